@@ -7,6 +7,9 @@
   <xsl:variable name="stack"/>
   <xsl:variable name="node"/>
   <xsl:variable name="image"/>
+  <!-- The names of the network cards, in their order, each filled up with spaces to 16 characters. -->
+  <xsl:variable name="cards"/>
+  <xsl:variable name="taps"/>
 
   <xsl:template match="node()|@*">
     <xsl:copy><xsl:apply-templates select="node()|@*"/></xsl:copy>
@@ -21,6 +24,7 @@
       <metadata>
         <halab:owner xmlns:halab="urn:halab:owner" stack="{$stack}" node="{$node}">
           <halab:root path="{devices/filesystem[target/@dir='/']/source/@dir}" image="{$image}"
+                      shared="{devices/filesystem[target/@dir='/srv/halab-shared']/source/@dir}"
                       seed="{devices/disk[serial='cloudinit']/source/@file}"/>
         </halab:owner>
       </metadata>
@@ -29,24 +33,29 @@
         <type>exe</type>
         <init>/usr/local/lib/halab/container-init</init>
       </os>
-      <features>
-        <privnet/>
-        <capabilities policy="default"><mknod state="on"/></capabilities>
-      </features>
+      <!-- Above the ids that /etc/subuid hands out. All nodes have the same, since they share files. -->
+      <idmap>
+        <uid start="0" target="1879048192" count="65536"/>
+        <gid start="0" target="1879048192" count="65536"/>
+      </idmap>
+      <features><privnet/></features>
       <on_poweroff>destroy</on_poweroff>
       <on_reboot>restart</on_reboot>
       <on_crash>destroy</on_crash>
       <devices>
+        <emulator>/etc/libvirt/container/start.sh</emulator>
+        <xsl:if test="$taps = 'yes'">
+          <hostdev mode="capabilities" type="misc"><source><char>/dev/net/tun</char></source></hostdev>
+        </xsl:if>
         <xsl:apply-templates select="devices/filesystem|devices/interface|devices/console"/>
       </devices>
     </xsl:copy>
   </xsl:template>
 
-  <!-- Cards are named as a VM's kernel names them. -->
   <xsl:template match="/domain/devices/interface">
     <xsl:copy>
       <xsl:apply-templates select="@*|mac|source"/>
-      <guest dev="eth{count(preceding-sibling::interface)}"/>
+      <guest dev="{normalize-space(substring($cards, 16 * count(preceding-sibling::interface) + 1, 16))}"/>
     </xsl:copy>
   </xsl:template>
 </xsl:stylesheet>

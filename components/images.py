@@ -25,6 +25,6 @@ class Image:
 
 @dataclass(frozen=True, slots=True)
 class Tree:
-    """Read-only folders that make up a root filesystem, the topmost first. What is in one never changes."""
+    """A root filesystem as a folder, whose content never changes."""
 
-    folders: tuple[Path, ...]
+    folder: Path

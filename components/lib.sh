@@ -18,6 +18,8 @@ fail() {
     exit 1
 }
 
+in_container() { [ -e /usr/local/lib/halab/container-init ]; }
+
 # retry_until SECONDS WHAT COMMAND...: run the command until it succeeds; on the limit fail with its last output.
 retry_until() {
     local limit=$1 what=$2 seen='' start=$SECONDS begun pause never
@@ -28,9 +30,9 @@ retry_until() {
         if ((SECONDS - start >= limit)); then
             fail "waited ${limit} s for ${what}; last seen: $(tail -n 1 <<<"$seen")"
         fi
-        # Twice as long as asking took, half a second to four: asking must not be what keeps a guest busy.
+        # Twice as long as asking took, a tenth of a second to four: asking must not be what keeps a guest busy.
         pause=$((2 * (${EPOCHREALTIME/[.,]/} - begun)))
-        pause=$((pause < 500000 ? 500000 : pause > 4000000 ? 4000000 : pause))
+        pause=$((pause < 100000 ? 100000 : pause > 4000000 ? 4000000 : pause))
         printf -v pause '%d.%06d' $((pause / 1000000)) $((pause % 1000000))
         read -rt "$pause" -u "$never" || :
     done
@@ -181,7 +183,7 @@ run_action() {
         tail -n 15 "$log" >&4
     else
         # A step that counts as done is not run again: a power cut must not take back what it wrote.
-        sync
+        if in_container; then sync --file-system /; else sync; fi
     fi
     exit "$status"
 }

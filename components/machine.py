@@ -16,7 +16,8 @@ from components.cmdline import EMULATED, GUEST, canonical
 from components.images import Image, ImageFile, Tree
 from components.seed import Seed
 from components.stylesheet import stylesheet
-from components.topology import Network, Node, Topology, digest
+from components.topology import Node, Topology, digest
+from components.variant import Role, Service
 
 #: Where a pool's folder is made; the usual place of a system's libvirtd, and inside the embedded hypervisor.
 _POOLS = "/var/lib/libvirt/images"
@@ -89,8 +90,21 @@ class Fabric(pulumi.ComponentResource):
                 # Kernels are hypervisor paths: from the pool they are, wherever the hypervisor is.
                 self._upload("kernel", image.kernel, "raw")
                 self._upload("initrd", image.initrd, "raw")
-        self.networks = {network.key: self._network(network) for network in topology.networks}
+        self.networks = {
+            network.key: self._network(network.key, network.name, network.bridge, [str(network.cidr)])
+            for network in topology.networks
+        }
+        if any(isinstance(image, Tree) for image in images.values()):
+            self._substitutes()
         self.register_outputs({"pool": self.pool.name})
+
+    def _substitutes(self) -> None:
+        """What containers have in place of NFS, of the floating IPs' VLAN, and of the kernel's tunnels."""
+        prefix = self.topology.prefix
+        options = _options(self, self.provider, ["*"])
+        self.shared = lv.Volume("shared", name=f"{prefix}-shared", pool=self.pool.name, format="dir", opts=options)
+        for key in sorted({card for node in self.topology.nodes for card in _more_cards(self.topology, node)}):
+            self.networks[key] = self._network(key, f"{prefix}-{key}", self.topology.cloud.bridge[:-1] + key[0], None)
 
     def _upload(self, what: str, file: ImageFile, format_: str) -> None:
         """A file as a volume, once: images share kernels. Another content is another resource."""
@@ -110,13 +124,13 @@ class Fabric(pulumi.ComponentResource):
         """The volume that holds a file of an image."""
         return self._volumes[file.digest]
 
-    def _network(self, network: Network) -> lv.Network:
+    def _network(self, key: str, name: str, bridge: str, addresses: list[str] | None) -> lv.Network:
         return lv.Network(
-            network.key,
-            name=network.name,
+            key,
+            name=name,
             mode="none",
-            bridge=network.bridge,
-            addresses=[str(network.cidr)],
+            bridge=bridge,
+            addresses=addresses,
             dhcp=lv.NetworkDhcpArgs(enabled=False),
             autostart=True,
             xml=lv.NetworkXmlArgs(xslt=stylesheet("network", stack=self.topology.stack.cloud)),
@@ -154,7 +168,8 @@ class Machine(pulumi.ComponentResource):
             **kind.volume,
             opts=_options(self, fabric.provider, ["*"], replacement_trigger=epoch),
         )
-        networks = [fabric.networks[nic.network] for nic in node.nics]
+        macs = {nic.network: nic.mac for nic in node.nics} | kind.cards
+        networks = [fabric.networks[key] for key in macs]
         self.domain: lv.Domain = lv.Domain(
             f"{node.name}-domain",
             name=node.domain,
@@ -163,8 +178,8 @@ class Machine(pulumi.ComponentResource):
             **kind.domain(self.overlay),
             cloudinit=self.seed.id,
             network_interfaces=[
-                lv.DomainNetworkInterfaceArgs(network_id=network.id, mac=nic.mac)
-                for network, nic in zip(networks, node.nics, strict=True)
+                lv.DomainNetworkInterfaceArgs(network_id=network.id, mac=mac)
+                for network, mac in zip(networks, macs.values(), strict=True)
             ],
             autostart=False,
             xml=lv.DomainXmlArgs(xslt=kind.stylesheet),
@@ -201,6 +216,7 @@ class _Vm:
             cache=stack.hypervisor.disk_cache,
             translations=str(node.translations),
         )
+        self.cards: dict[str, str] = {}
         self.cmdline = canonical(GUEST if domain_type == "kvm" else (*GUEST, *EMULATED))
         self.image = [file.digest for file in (image.disk, image.kernel, image.initrd)]
 
@@ -218,21 +234,46 @@ class _Vm:
         }
 
 
+def _more_cards(topology: Topology, node: Node) -> tuple[str, ...]:
+    """The cards that a container has and a VM has not, each named as its network is (provider.py, chassis.sh)."""
+    provides = Service.OVN in node.services or (node.role is Role.GATEWAY and topology.running(Service.OVN))
+    chassis = {Service.OVN, Service.COMPUTE} & set(node.services)
+    return (*(["provider"] if provides else []), *(["tunnel"] if chassis else []))
+
+
 class _Container:
     """What a node that is a container has of its own. The hypervisor mounts its root before each start."""
 
     def __init__(self, fabric: Fabric, node: Node, image: Tree) -> None:
-        self._node, self.cmdline = node, ""
-        self.image = [str(folder) for folder in image.folders]
+        topology = fabric.topology
+        self._fabric, self._node, self.cmdline = fabric, node, ""
+        self.image = [str(image.folder)]
         self.volume = {"name": node.domain, "format": "dir"}
+        #: Network to MAC address, beyond the node's own cards.
+        self.cards = {key: f"52:{digest(node.uuid, key)[:5].hex(':')}" for key in _more_cards(topology, node)}
+        names = [*(f"eth{index}" for index in range(len(node.nics))), *self.cards]
         self.stylesheet = stylesheet(
-            "container", uuid=node.uuid, stack=fabric.topology.stack.cloud, node=node.name, image=":".join(self.image)
+            "container",
+            uuid=node.uuid,
+            stack=topology.stack.cloud,
+            node=node.name,
+            image=str(image.folder),
+            cards="".join(name.ljust(16) for name in names),
+            taps="yes" if "tunnel" in self.cards else "no",
         )
 
     def domain(self, overlay: lv.Volume) -> dict[str, Any]:
-        root = pulumi.Output.format("{0}/root", overlay.id)
+        mounts: dict[str, pulumi.Input[str]] = {
+            "/": pulumi.Output.format("{0}/root", overlay.id),
+            "/var/log/console.log": f"/var/log/libvirt/qemu/{self._node.domain}-console.log",
+        }
+        if self._node.role is not Role.GATEWAY:
+            mounts["/srv/halab-shared"] = self._fabric.shared.id
         return {
             "vcpu": self._node.vcpus,
-            "filesystems": [lv.DomainFilesystemArgs(source=root, target="/", accessmode="passthrough", readonly=False)],
+            "filesystems": [
+                lv.DomainFilesystemArgs(source=source, target=target, accessmode="passthrough", readonly=False)
+                for target, source in mounts.items()
+            ],
             "consoles": [lv.DomainConsoleArgs(type="pty", target_type="lxc", target_port="0")],
         }

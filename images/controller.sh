@@ -16,9 +16,8 @@ unshare -n sh -c 'ip link set lo up
 	runuser -u rabbitmq -- env HOME=/tmp/rabbitmq RABBITMQ_NODENAME=rabbit@localhost RABBITMQ_MNESIA_BASE=/tmp/rabbitmq \
 		RABBITMQ_LOGS=- RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS="-pa /tmp/rabbitmq -s halab_rabbitmq prepare $1" \
 		/usr/lib/rabbitmq/bin/rabbitmq-server
-	epmd -kill' sh $queue
-grep -q SASL_BOOT_FILE $queue/env.conf
-chown -R root:root $queue
+	epmd -kill' sh $queue &
+rabbitmq=$!
 
 # The galera agent logs here; Debian's package leaves it to the journal.
 install -d -m 2750 -o mysql -g adm /var/log/mysql
@@ -61,6 +60,10 @@ assert idp.SAMLGenerator and 'saml2.sigver' in sys.modules"
 # The state check's account: the socket tells MariaDB which system user asks, so there is no password.
 useradd --system --no-create-home --home-dir /nonexistent --shell /usr/sbin/nologin --gid nogroup clustercheck
 mariadb --socket=$socket -e 'CREATE USER clustercheck@localhost IDENTIFIED VIA unix_socket'
+
+wait $rabbitmq
+grep -q SASL_BOOT_FILE $queue/env.conf
+chown -R root:root $queue
 
 stop_database
 install -m 0644 /dev/null "$data/debian-$(mariadbd --version | sed 's/.*Ver \([0-9]*\.[0-9]*\).*/\1/').flag"

@@ -35,7 +35,7 @@ printf '127.0.0.1 localhost\n::1 localhost\n' >/etc/hosts
 [ -e /usr/sbin/route ] || ln -s /usr/bin/busybox /usr/sbin/route
 printf 'auto lo\niface lo inet loopback\nsource /etc/network/interfaces.d/*\n' >/etc/network/interfaces
 
-python3 -m compileall -q -j 0 /usr/lib/python3 "/usr/lib/python3.$(python3 -c 'import sys; print(sys.version_info.minor)')" >/dev/null || true
+python3 -m compileall -q -j 0 -x /tests/ /usr/lib/python3 "/usr/lib/python3.$(python3 -c 'import sys; print(sys.version_info.minor)')" >/dev/null || true
 if [ -d /usr/share/fence ]; then python3 -m compileall -q /usr/share/fence; fi
 
 rm -f /usr/sbin/policy-rc.d /var/cache/apt/*.bin /var/cache/debconf/*-old /var/lib/dpkg/*-old

@@ -1,8 +1,12 @@
 #!/bin/sh
-# Inside the tree: kernel, initrd and package list to /tmp/out, then the kernel's files leave the tree (it boots directly).
+# Inside the base tree: Debian's kernel, its modules and an initrd to /out. VMs boot it directly, so it is only unpacked.
 set -eu
 images=/tmp/images
-out=/tmp/out
+out=/out
+cd /tmp
+download() { apt-get -q download "$(apt-cache depends linux-image-cloud-amd64 | sed -n 's/.*Depends: \(linux-image-.*\)/\1/p')"; }
+download || { apt-get -q update && download; }
+dpkg-deb --fsys-tarfile linux-image-*.deb | tar -C / --keep-directory-symlink -xf -
 version=$(ls /lib/modules)
 # Decompressed once here instead of at every modprobe in the guest.
 find "/lib/modules/$version" -name '*.ko.xz' -print0 | xargs -0 -r -P 2 -n 64 busybox unxz
@@ -19,5 +23,5 @@ done <$initrd/modules.order
 (cd $initrd && find . | sort | busybox cpio -o -H newc 2>/dev/null) >$out/initrd
 
 cp "/boot/vmlinuz-$version" $out/vmlinuz
-rm -f /boot/*
-dpkg-query -W -f '${Package}\t${Version}\n' >$out/packages
+mv /usr/lib/modules $out/
+dpkg-deb --show linux-image-*.deb >$out/packages

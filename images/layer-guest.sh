@@ -1,17 +1,14 @@
 #!/bin/sh
-# The tiny guest for instances, kernel and initrd, as the one thing in a tree. Runs on the host, in namespaces of its own.
-# In: BASE (the toolchain's .tar.zst), WORK (empty directory), OUT (.tar.zst).
+# The tiny guest for instances. Runs on the host, in namespaces of its own.
+# In: BELOW (the toolchain's tree), WORK and OUT (empty folders). Out: vmlinux and initrd in OUT/root.
 set -eu
+umask 022
 here=$(dirname "$0")
 . "$here/tree.sh"
 root=$WORK/root
-unpack_tree "$BASE" "$root"
+clone_tree "$BELOW" "$root"
 enter_tree "$root"
-mkdir "$root/tmp/guest"
-cp -R "$here/guest/." "$root/tmp/guest/"
+cp -R "$here/guest" "$root/tmp/"
 in_tree "$root" sh /tmp/guest/build.sh
-mkdir -p "$WORK/out/usr/share/halab"
-cp -R "$root/tmp/out" "$WORK/out/usr/share/halab/guest"
-leave_tree "$root"
-chmod -R go=rX "$WORK/out"
-pack_tree "$WORK/out" "$OUT"
+cp -R "$root/tmp/out" "$OUT/root"
+chmod -R go=rX "$OUT/root"

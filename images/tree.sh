@@ -1,12 +1,10 @@
 # Sourced by the layer and image scripts: a Debian tree as a directory, entered as a chroot.
 
-unpack_tree() { # TAR ROOT
-	mkdir -p "$2"
-	zstd -q -d -c "$1" | tar -C "$2" --numeric-owner --xattrs --xattrs-include='*' -xpf -
-}
-
-pack_tree() { # ROOT TAR
-	tar -C "$1" --numeric-owner --one-file-system --xattrs --xattrs-include='*' -cf - . | zstd -q -1 -T0 -f -o "$2"
+# clone_tree FROM TO: the files of /usr are hard links, so replace them, as dpkg does, and never write into one.
+clone_tree() {
+	mkdir -m 0755 "$2"
+	find "$1" -mindepth 1 -maxdepth 1 ! -name usr -exec cp -a --reflink=auto -t "$2" {} +
+	cp -al "$1/usr" "$2/"
 }
 
 enter_tree() { # ROOT
@@ -32,5 +30,6 @@ leave_tree() { # ROOT
 in_tree() { # ROOT COMMAND...
 	tree=$1
 	shift
-	chroot "$tree" env -i PATH=/usr/sbin:/usr/bin HOME=/root LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"
+	chroot "$tree" env -i PATH=/usr/sbin:/usr/bin HOME=/root LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive \
+		${http_proxy:+"http_proxy=$http_proxy"} ${https_proxy:+"https_proxy=$https_proxy"} ${no_proxy:+"no_proxy=$no_proxy"} "$@"
 }

@@ -45,7 +45,8 @@ def config(topology: Topology, cluster: Cluster) -> str:
     """corosync.conf, the same on every member. `wait_for_all`: no member fences others before it once saw them.
 
     After each message the token goes round `seqno_unchanged_const` times before it rests. Thirty, the default, are half
-    of corosync's processor time on an emulated member.
+    of corosync's processor time on an emulated member. The fallback is for containers, which may not enlarge a socket's
+    buffers beyond the host's limit.
     """
     nodes = "".join(_NODE.format(name=node.name, nodeid=nodeid(node), address=node.ip) for node in cluster.members)
     return f"""totem {{
@@ -62,6 +63,9 @@ nodelist {{
 quorum {{
     provider: corosync_votequorum
     wait_for_all: 1
+}}
+system {{
+    allow_knet_handle_fallback: yes
 }}
 logging {{
     to_logfile: yes

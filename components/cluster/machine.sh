@@ -7,7 +7,7 @@ ready() {
     if ! tr -d ' \n' <"$result" | grep -q '"errors":\[\]'; then
         fail "cloud-init met errors: $(tr -d '\n' <"$result"); see /var/log/cloud-init.log"
     fi
-    say "machine: up for $(cut -d. -f1 /proc/uptime) s"
+    say "machine: up for $(($(ps -o etimes= -p 1))) s"
 }
 
 secrets() {

@@ -1,17 +1,49 @@
 # shellcheck shell=bash
 # Open vSwitch and OVN's controller on one node. PEM, CA (files), SETTINGS (external-ids:key=value ...), BRIDGE (to the
-# floating IPs, on gateway chassis) with its PORT; ready: NAMES.
+# floating IPs, on gateway chassis) with its PORT, TUNNEL (a container's address for tunnels); ready: NAMES.
+
+# A container has Open vSwitch's user-space datapath, which sends tunnels through a bridge with a card of its own.
+# Segmentation offload: a veth leaves TCP's checksums to whoever takes its packets.
+in_user_space() {
+    local unit=/etc/systemd/system/tunnel.service
+    put_file $unit root root 0644 "[Unit]
+Description=Open vSwitch's end of the tunnels
+After=ovs-vswitchd.service
+PartOf=ovs-vswitchd.service
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=ovs-vsctl --timeout=60 --may-exist add-br br-tunnel -- set bridge br-tunnel datapath_type=netdev -- --may-exist add-port br-tunnel tunnel
+ExecStart=ip link set tunnel up arp off
+ExecStart=ip link set br-tunnel up
+ExecStart=ip address replace $TUNNEL dev br-tunnel
+
+[Install]
+WantedBy=ovs-vswitchd.service
+"
+    reload_units
+    ovs-vsctl --timeout=60 set Open_vSwitch . other_config:userspace-tso-enable=true
+    converge_unit tunnel.service $unit
+    SETTINGS+=" external-ids:ovn-bridge-datapath-type=netdev external-ids:ovn-encap-ip=${TUNNEL%/*}"
+}
 
 configure() {
+    local datapath='""'
     ovn_pem
     reload_units
     converge_unit openvswitch-switch.service /etc/openvswitch/system-id.conf
+    if in_container; then
+        datapath=netdev
+        in_user_space
+    fi
     # shellcheck disable=SC2086
     ovs-vsctl --timeout=60 set Open_vSwitch . $SETTINGS "external-ids:system-id=$(</etc/openvswitch/system-id.conf)"
     # Where nova plugs instances in, as a user of its own: on the loopback only.
     ovs-vsctl --timeout=60 set-manager ptcp:6640:127.0.0.1
     if [ -n "$BRIDGE" ]; then
-        ovs-vsctl --timeout=60 --may-exist add-br "$BRIDGE" -- --may-exist add-port "$BRIDGE" "$PORT"
+        ovs-vsctl --timeout=60 --may-exist add-br "$BRIDGE" -- set bridge "$BRIDGE" "datapath_type=$datapath" \
+            -- --may-exist add-port "$BRIDGE" "$PORT"
     fi
     converge_unit ovn-controller.service /etc/systemd/system/ovn-controller.service "$PEM"
     say "chassis: running"

@@ -3,7 +3,10 @@
 
 # PASS authentication takes eight characters; the rest of the password would be cut off with a warning.
 configure() {
-    sed 's/\(auth_pass ........\).*/\1/' /etc/keepalived/halab.conf.in |
+    local untracked=''
+    # The kernel tells a container nothing of processes, and keepalived would take HAProxy for dead.
+    if in_container; then untracked='/track_process/,/}/d'; fi
+    sed -e 's/\(auth_pass ........\).*/\1/' -e "$untracked" /etc/keepalived/halab.conf.in |
         put_file /etc/keepalived/keepalived.conf root root 0600
     keepalived -t -f /etc/keepalived/keepalived.conf || fail "keepalived refuses its configuration"
     reload_units

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The NFS server. EXPORT, OWNER (uid and gid of the directory); share: MODE; ready: ADDRESS, CLIENTS.
-# A container on a kernel without NFS has there a folder that its clients have too.
+# A container has no NFS, but there a folder that its clients have too.
 SHARED=/srv/halab-shared
 
 configure() {
@@ -8,9 +8,9 @@ configure() {
     top=$(dirname "$EXPORT")
     if mountpoint -q "$SHARED"; then
         # what an earlier storage node had is gone with it
-        [ -L "$top" ] || { find "$SHARED" -mindepth 1 -delete && ln -s "$SHARED" "$top"; }
+        [ -L "$top" ] || { find "$SHARED" -mindepth 2 -delete && ln -s "$SHARED" "$top"; }
         install -d -m 0750 -o "$OWNER" -g "$OWNER" "$EXPORT"
-        say "nfs: none in this kernel; $EXPORT is a folder that the clients have too"
+        say "nfs: none in a container; $EXPORT is a folder that the clients have too"
         return
     fi
     install -d -m 0755 "$top"

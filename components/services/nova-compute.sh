@@ -34,7 +34,7 @@ configure() {
     secret_file CA_PEM "$CA_FILE" root root 0644
     console_pem
     libvirt_pem
-    modprobe tun || fail "the kernel has no module tun, which instances' network cards need"
+    in_container || modprobe tun || fail "the kernel has no module tun, which instances' network cards need"
     # QEMU reads and writes volumes as a member of cinder's group: on NFS root is nobody, and cannot give them away.
     if [ -n "$VOLUMES" ]; then
         getent group "${VOLUMES%:*}" >/dev/null || groupadd --system --gid "${VOLUMES#*:}" "${VOLUMES%:*}"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from ipaddress import IPv4Network
 from pathlib import Path
 
 from components.parts import ServicePart
@@ -31,6 +32,8 @@ _ELECTION, _PROBE = 10_000, 60_000
 METADATA_AGENT = "neutron-ovn-metadata-agent"
 #: The name that neutron knows the floating IPs' network by, and the bridge to it.
 PHYSICAL_NETWORK, _BRIDGE = "outer", "br-ex"
+#: Where containers have the ends of their tunnels: set aside for tests (RFC 2544), so no stack's network.
+_TUNNELS = IPv4Network("198.18.0.0/16")
 _TLS = f"--private-key={PEM} --certificate={PEM} --ca-cert={CA}"
 
 
@@ -175,6 +178,7 @@ def chassis(topology: Topology) -> tuple[Step, ...]:
                 "SETTINGS": " ".join(f"external-ids:{key}={value}" for key, value in _settings(topology, node).items()),
                 "BRIDGE": _BRIDGE if Service.OVN in node.services else "",
                 "PORT": provider.INTERFACE,
+                "TUNNEL": f"{_TUNNELS[int(node.ip) % _TUNNELS.num_addresses]}/{_TUNNELS.prefixlen}",
             },
             files=(
                 # The chassis' name: one that is rebuilt is the same one again.

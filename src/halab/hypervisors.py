@@ -72,7 +72,7 @@ def choose(workspace: Workspace, *, containers: bool = True) -> Choice:
     if asked != "auto":
         return Choice(False, asked, "the stack file says so")
     if containers and nodes.expected(workspace) == nodes.CONTAINERS:
-        return _embedded(workspace, "it has containers")
+        return _embedded(workspace, "only it runs containers")
     if any(Path(path).exists() for path in SOCKETS) and answers(SYSTEM):
         return Choice(False, SYSTEM, "it answers")
     return _embedded(workspace, "no system libvirtd answers")

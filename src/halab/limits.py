@@ -14,7 +14,7 @@ _PLUMGRID, _MIRANTIS = "plumgrid-2016.md", "mirantis-2012.md"
 
 @dataclass(frozen=True, slots=True)
 class Limit:
-    """`seed` and `section`: where the architecture's description says so."""
+    """`seed` and `section`: where that is described."""
 
     name: str
     text: str
@@ -26,9 +26,20 @@ class Limit:
         return f'{self.seed}, "{self.section}"'
 
 
-def limits(topology: Topology) -> tuple[Limit, ...]:
-    """Those of a stack, in the order in which they are told. The collapsed and segregated layouts have none."""
-    return tuple(_limits(topology))
+def limits(topology: Topology, *, containers: bool = False) -> tuple[Limit, ...]:
+    """Those of a stack, in the order in which they are told. Collapsed and segregated clouds of VMs have none."""
+    of_nodes = (Limit(name, text, "docs/nodes.md", "Limits") for name, text in _of_containers(topology))
+    return (*_limits(topology), *(of_nodes if containers else ()))
+
+
+def _of_containers(topology: Topology) -> Iterator[tuple[str, str]]:
+    yield "one kernel", "containers have the host's kernel and clock; one that is switched off loses no unsynced write"
+    if topology.running(Service.NFS):
+        yield "no NFS", "the exports are a folder of the host: no client notices a lost storage node"
+    if topology.running(Service.OVN):
+        yield "user-space datapath", "Open vSwitch runs without the kernel's; tunnels and floating IPs have own cards"
+    if topology.running(Service.KEEPALIVED):
+        yield "no process tracking", "keepalived notices a dead HAProxy by its check alone, some seconds later"
 
 
 def _limits(topology: Topology) -> Iterator[Limit]:

@@ -51,7 +51,7 @@ def take(topology: Topology, described: object, preview: bool) -> Host:
     if not os.environ.get(URI):
         _read_whole(topology.stack.name)
     uri, domain_type = hypervisor(topology, preview)
-    built = trees(topology) if domain_type == "lxc" else images(topology, preview)
+    built = trees(topology, preview) if domain_type == "lxc" else images(topology, preview)
     own = keys(topology, preview)
     if preview or os.environ.get(URI):
         return Host(uri, domain_type, built, own, None)
@@ -147,12 +147,17 @@ def images(topology: Topology, preview: bool) -> dict[str, Image]:
     return {name: _image(name, preview) for name in sorted({node.image for node in topology.nodes})}
 
 
-def trees(topology: Topology) -> dict[str, Tree]:
+def trees(topology: Topology, preview: bool) -> dict[str, Tree]:
     """The same for containers."""
-    folders = getattr(cache, "folders", None)
-    if folders is None:
-        raise RefusedError("hypervisor.domain_type: lxc: there are no images for containers yet")
-    return {name: Tree(folders(name)) for name in sorted({node.image for node in topology.nodes})}
+    return {name: _tree(name, preview) for name in sorted({node.image for node in topology.nodes})}
+
+
+def _tree(name: str, preview: bool) -> Tree:
+    layer = spec.root(name)
+    folder = cache.built(layer)
+    if folder is None and not preview:
+        raise RefusedError(f"image {name}: not built for these package lists: run ./halab image build")
+    return Tree((folder or cache.layer_directory(layer)) / "root")
 
 
 def _image(name: str, preview: bool) -> Image:

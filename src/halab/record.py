@@ -37,6 +37,7 @@ class Record:
     `fenced`: fence device to the seconds of its proof. Times are UTC, ISO 8601: `since` of the first up, by the user
     `owner`; `built` of the last run of the program that did all it should; `verified` of the last verification that
     passed; `used` of when the cloud was first handed over to whoever uses it. "" where that is not so (yet).
+    `nodes`: why its nodes are VMs or containers.
     """
 
     hypervisor: str = ""
@@ -47,6 +48,7 @@ class Record:
     since: str = ""
     built: str = ""
     used: str = ""
+    nodes: str = ""
 
 
 def refuse_newer(state: Path, stack: str) -> None:

@@ -12,7 +12,7 @@ from typing import Any
 
 from rich.console import Console
 
-from halab import children
+from halab import nodes, children
 from halab.display import comparison as display
 from halab.display import text
 from halab.errors import DONE, FAILED, RefusedError
@@ -134,7 +134,7 @@ def _all(workspaces: Sequence[Workspace], faults: Sequence[str], console: Consol
                 f"{workspace.stack}: {fault.name} failed"
                 for fault in FAULTS
                 if (not faults or fault.name in faults)
-                and not fault.lacking(workspace.topology)
+                and not fault.why_not(workspace.topology, nodes.expected(workspace))
                 and not _halab(workspace, console, "fault", "run", fault.name)
             ]
         if not _halab(workspace, console, "down"):

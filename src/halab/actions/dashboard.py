@@ -201,7 +201,7 @@ class Board:
             "variant": workspace.topology.stack.variant,
             "nodes": len(workspace.topology.nodes),
             "drawing": str(hash(self._feed.drawing)),
-            "faults": fault.catalogue(workspace.topology),
+            "faults": fault.catalogue(workspace),
             "blow": blow.document() if blow else None,
         }
 

@@ -33,7 +33,7 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
         packages(workspace, embedded, yes, console, test=True)
         _pulumi(yes, console)
     about_host = host.examine(demand(workspace, embedded))
-    about_stack = [*needs.rows(workspace, admission.emulates(workspace)), *_beside_others(workspace)]
+    about_stack = [*needs.rows(workspace), *_beside_others(workspace)]
     bad = host.failed([*about_host, *about_stack])
     if as_json:
         rows = [
@@ -53,25 +53,26 @@ def _row(about: str, check: Check) -> dict[str, str]:
     return {"about": about, "name": check.name, "verdict": check.verdict, "seen": check.seen, "mend": check.mend}
 
 
-def require(workspace: Workspace, hypervisor: hypervisors.Choice, yes: bool, console: Console) -> None:
-    """Print what is not as it should be; offer to install what is missing, or install it when `yes`.
+def require(workspace: Workspace, hypervisor: hypervisors.Choice, install: bool, console: Console) -> None:
+    """Print what is not as it should be; with `install`, say what is missing and install it.
 
     Raises RefusedError where the stack could not run.
     """
-    if host.lacks(hypervisor.embedded) and (yes or sys.stdin.isatty()):
-        packages(workspace, hypervisor.embedded, yes, console)
+    if install:
+        packages(workspace, hypervisor.embedded, True, console)
     checks = host.examine(demand(workspace, hypervisor.embedded))
     first = not workspace.checkpoint.exists()
     if first:
         for check in checks:
-            if check.verdict is Verdict.WARN:
+            # up itself says what its nodes are without KVM
+            if check.verdict is Verdict.WARN and check.name != "KVM":
                 console.print(Text.assemble(("note: ", "yellow"), f"{check.name}: {_short(check.seen)}"))
     # Whether there is room is for the admission to say, which knows the other stacks.
     if bad := [check for check in host.failed(checks) if check.name not in _ROOM]:
         console.print(findings(bad))
         raise RefusedError(
             f"this host lacks {', '.join(c.name for c in bad)} (above); nothing was created; "
-            "mend it, or have it installed (--yes); --no-doctor tries nevertheless"
+            "mend it, or have it installed (./halab doctor --install); --no-doctor tries nevertheless"
         )
 
 
@@ -122,6 +123,7 @@ def packages(workspace: Workspace, embedded: bool, yes: bool, console: Console, 
     """Install what is missing, `test`: also what only the tests use, after asking unless `yes`."""
 
     def ask(plan: list[str]) -> bool:
+        console.print("this host lacks packages:")
         for line in plan:
             console.print(f"  {line}")
         return _agreed("install these?", yes)

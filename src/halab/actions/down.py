@@ -13,7 +13,7 @@ from pathlib import Path
 from rich.console import Console
 from rich.text import Text
 
-from halab import engines, hypervisors
+from halab import engines, hypervisors, nodes
 from halab.actions import console as console_logs
 from halab.actions import snapshot
 from halab.actions.interrupt import interruptible
@@ -21,6 +21,7 @@ from halab.display import text
 from halab.display.progress import Progress
 from halab.display.run import RunDisplay
 from halab.embedded.engine.errors import EngineError, LockedError
+from halab.embedded.engine.lock import locked
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.embedded.hypervisor.paths import HypervisorError
 from halab.errors import DONE, FAILED, HalabError
@@ -112,7 +113,11 @@ def _take_down(workspace: Workspace, uri: str, console: Console, verbose: bool) 
     embedded = Hypervisor(workspace.stack, workspace.state)
     own = embedded.paths.serve(uri)
     unfinished = snapshot.let_go(workspace, hypervisors.EMBEDDED if own else uri, console)
-    if workspace.checkpoint.exists():
+    if nodes.contained(workspace):
+        # All that the engine would delete one by one goes with the hypervisor, and a folder needs no libvirtd for that.
+        with locked(workspace.checkpoint, console.print):
+            embedded.stop()
+    elif workspace.checkpoint.exists():
         try:
             if own:
                 embedded.start()

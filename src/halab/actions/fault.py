@@ -13,8 +13,7 @@ from dataclasses import asdict, dataclass
 
 from rich.console import Console
 
-from components.topology import Topology
-from halab import children, hypervisors
+from halab import children, hypervisors, nodes
 from halab.actions import golden
 from halab.actions.experiment import Experiment
 from halab.display import fault as display
@@ -42,21 +41,22 @@ class FaultOptions:
 
 def show(workspace: Workspace, *, as_json: bool) -> int:
     if as_json:
-        print(json.dumps({"stack": workspace.stack, "faults": catalogue(workspace.topology)}, indent=1))
+        print(json.dumps({"stack": workspace.stack, "faults": catalogue(workspace)}, indent=1))
     else:
-        text.console().print(display.listing(workspace.topology))
+        text.console().print(display.listing(workspace.topology, nodes.expected(workspace)))
     return DONE
 
 
-def catalogue(topology: Topology) -> list[dict[str, object]]:
+def catalogue(workspace: Workspace) -> list[dict[str, object]]:
     """Every fault, for programs."""
+    topology, domain_type = workspace.topology, nodes.expected(workspace)
     return [
         {
             "name": fault.name,
             "does": fault.does,
             "expects": fault.expects,
-            "applies": not fault.lacking(topology),
-            "why_not": fault.lacking(topology),
+            "applies": not fault.why_not(topology, domain_type),
+            "why_not": fault.why_not(topology, domain_type),
             "goals": dict(fault.goals(topology)),
         }
         for fault in faults.FAULTS
@@ -70,7 +70,7 @@ def named(workspace: Workspace, name: str) -> Fault:
     except KeyError:
         known = ", ".join(fault.name for fault in faults.FAULTS)
         raise RefusedError(f"NAME: {name!r}: there are {known}") from None
-    if lacking := fault.lacking(workspace.topology):
+    if lacking := fault.why_not(workspace.topology, nodes.expected(workspace)):
         raise RefusedError(f"NAME: {name!r}: not in stack {workspace.stack}: {lacking}")
     return fault
 

@@ -41,9 +41,9 @@ def run(project: Path, origin: str, name: str, snapshot: str | None, *, overcomm
     stack = parse(name, yaml.safe_load(written)["config"][CONFIG_KEY], file)
     workspace = Workspace(project, derive(stack), first.state)
     _refuse_taken(workspace, path, place)
-    site = Site(workspace, hypervisors.choose(workspace))
     steps = Steps(console)
     known = store.read(place)
+    site = Site.for_saved(workspace, known)
     emulated, engine = known.host.domain_type == "qemu", str(known.record["engine"])
     # long before it would be admitted: a refusal is not to be waited for
     admission.refuse(workspace, site.name, emulated, overcommit=overcommit)
@@ -67,7 +67,7 @@ def run(project: Path, origin: str, name: str, snapshot: str | None, *, overcomm
     console.print(
         Text.assemble(
             (f"{name} is up", "bold green"),
-            f" after {text.duration(seconds)}: {text.counted(len(found.guests), 'VM')} as {place.name} left them",
+            f" after {text.duration(seconds)}: {text.counted(len(found.guests), 'node')} as {place.name} left them",
         )
     )
     console.print(f"  its file: {file}; next: ./halab status · ./halab down   (--stack {name})")

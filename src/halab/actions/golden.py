@@ -26,16 +26,14 @@ from halab.workspace import Workspace
 _AGAIN = 300.0
 
 
-def key(workspace: Workspace, kind: str) -> str:
+def key(workspace: Workspace, kind: str, domain_type: str = "") -> str:
     """What the golden cloud of the stack is found by today. `kind`: embedded or system. Raises RefusedError."""
     from halab.snapshot import host
     from halab.snapshot.key import key as compute
 
-    domain_type = hypervisors.domain_type(workspace)
-    if domain_type == nodes.CONTAINERS:
-        raise RefusedError(f"{workspace.stack}: there are no snapshots of containers")
-    here = host.here(kind, domain_type)
-    return compute(workspace.topology.stack, program.images(workspace.topology, False), here)
+    domain_type = domain_type or hypervisors.domain_type(workspace)
+    images = program.trees if domain_type == nodes.CONTAINERS else program.images
+    return compute(workspace.topology.stack, images(workspace.topology, False), host.here(kind, domain_type))
 
 
 def known_key(workspace: Workspace, kind: str) -> str:
@@ -66,7 +64,7 @@ def settle(workspace: Workspace, choice: Choice, console: Console) -> Place | No
     return place if found.op == "restore" and place.golden else None
 
 
-def bring_back(workspace: Workspace, choice: Choice, console: Console) -> Place | None:
+def bring_back(workspace: Workspace, choice: Choice, domain_type: str, console: Console) -> Place | None:
     """The golden cloud that an up would build, if there is one that is whole; None: it has to be built."""
     from halab.snapshot.restore import checked, restore
     from halab.snapshot.site import Site
@@ -75,7 +73,7 @@ def bring_back(workspace: Workspace, choice: Choice, console: Console) -> Place 
         site = Site(workspace, choice)
     except RefusedError:
         return None
-    place = store.golden(workspace.state, key(workspace, site.kind))
+    place = store.golden(workspace.state, key(workspace, site.kind, domain_type))
     if not place.exists():
         return None
     console.print(f"bringing back {place.name}, which is what would be built (--fresh builds it anew)")
@@ -120,7 +118,7 @@ def keep(workspace: Workspace, choice: Choice, console: Console, *, anew: bool) 
         return None
     # Its VMs went on all at once: on a busy host a Galera member may be without the others for a moment.
     with steps("all services well"):
-        well = wait_for(lambda: status.look_again(workspace, choice.uri).well, _AGAIN, interval=5)
+        well = wait_for(lambda: status.look_again(workspace, choice.uri).well, _AGAIN, interval=1)
     if not well:
         steps.say(f"not all services are well again after {_AGAIN:.0f} s: ./halab status --stack {workspace.stack}")
     took = text.duration(sum(steps.seconds.values()))

@@ -1,18 +1,21 @@
-"""The images a stack's VMs boot."""
+"""The images that a stack's nodes run on."""
 
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from pathlib import Path
 
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
 
 from halab import image as images
+from halab import hypervisors, nodes
 from halab.display import text
 from halab.display.model import table
 from halab.errors import DONE, HalabError, RefusedError
-from halab.image import cache
+from halab.image import cache, spec
+from halab.stacks.known import occupied
 from halab.workspace import Workspace
 
 
@@ -20,62 +23,62 @@ def needed(workspace: Workspace) -> tuple[str, ...]:
     return tuple(sorted({node.image for node in workspace.topology.nodes}))
 
 
-def ensure(workspace: Workspace, console: Console) -> None:
-    """Build those of the stack's images that are missing."""
-    missing = []
-    for name in needed(workspace):
-        folder = cache.image_directory(name)
-        if images.Image.cached(name) is not None:
-            cache.note_use(folder)
-            continue
-        missing.append(name)
-        if folder.exists():
+def ensure(workspace: Workspace, console: Console, *, containers: bool = False) -> None:
+    """Build those of the stack's images that are missing. Those of containers stay for as long as the stack does."""
+    layers = {name: spec.top(name, containers=containers) for name in needed(workspace)}
+    missing = [name for name, layer in layers.items() if cache.built(layer) is None]
+    for name in missing:
+        if not containers and (folder := cache.image_directory(name)).exists():
             console.print(f"image {name} is damaged: {cache.damage(folder)}")
     if missing:
         console.print(f"building {text.counted(len(missing), 'image')}, once for this host: {', '.join(missing)}")
-        _build(missing, console, fresh=False)
+    folders = _build(list(layers.values()), console)
+    for folder in folders if containers else ():
+        cache.pin(folder / "root", workspace.paths.root)
 
 
-def build(workspace: Workspace, names: tuple[str, ...], *, rebuild: bool) -> int:
+def build(workspace: Workspace, names: tuple[str, ...], *, rebuild: bool, disks: bool = False) -> int:
+    """`disks`: what VMs boot, also where the stack would have containers."""
     known = images.NAMES
     for name in names:
         if name not in known:
             raise RefusedError(f"NAME: {name!r}: there are {', '.join(known)}")
-    built = _build(names or needed(workspace), text.console(), fresh=rebuild)
-    for name, path in built.items():
+    # `pulumi up` makes VMs wherever a system libvirtd is.
+    disks = disks or any(Path(socket).exists() for socket in hypervisors.SOCKETS)
+    containers = not disks and nodes.choose(workspace).domain_type == nodes.CONTAINERS
+    names = names or needed(workspace)
+    built = _build([spec.top(name, containers=containers) for name in names], text.console(), fresh=rebuild)
+    for name, path in zip(names, built, strict=True):
         print(f"{name}: {path}")
     return DONE
 
 
 def tree(name: str, console: Console) -> Path:
-    """The archive of images/NAME.list, made where it is missing."""
-    try:
-        with _Bars((name,), console) as bars:
-            return images.tree(name, bars.show)
-    except images.ImageBuildError as error:
-        raise HalabError(str(error)) from None
+    """A Debian tree with the packages of images/NAME.list, made where it is missing."""
+    return _build([spec.installed(name)], console)[0] / "root"
 
 
-def _build(names: tuple[str, ...] | list[str], console: Console, *, fresh: bool) -> dict[str, str]:
+def _build(layers: Sequence[spec.Layer], console: Console, *, fresh: bool = False) -> list[Path]:
     try:
-        with _Bars(names, console) as bars:
-            built = images.build(names, bars.show, fresh=fresh)
+        with _Bars(console) as bars:
+            return images.build(layers, bars.show, fresh=fresh)
     except images.ImageBuildError as error:
         raise HalabError(str(error)) from None
-    return {name: str(one.qcow2.parent) for name, one in built.items()}
 
 
 def show(workspace: Workspace, *, as_json: bool) -> int:
     rows = []
+    containers = nodes.expected(workspace) == nodes.CONTAINERS
     for name in needed(workspace):
-        found = images.Image.cached(name)
+        layer = spec.top(name, containers=containers)
+        found = cache.built(layer)
         rows.append(
             {
                 "image": name,
-                "key": images.image_key(name)[:12],
+                "key": layer.key()[:12],
                 "built": found is not None,
-                "bytes": found.qcow2.stat().st_blocks * 512 if found else 0,
-                "path": str(cache.image_directory(name)),
+                "bytes": occupied(found) if found else 0,
+                "path": str(found or (cache.layer_directory(layer) if containers else cache.image_directory(name))),
             }
         )
     if as_json:
@@ -90,35 +93,32 @@ def show(workspace: Workspace, *, as_json: bool) -> int:
 
 
 class _Bars:
-    """A bar per image on a terminal; elsewhere a line whenever the words change."""
+    """A bar per layer on a terminal; elsewhere a line when a layer begins and when it is built."""
 
-    def __init__(self, names: tuple[str, ...] | list[str], console: Console) -> None:
+    def __init__(self, console: Console) -> None:
         self._console = console
-        self._said: dict[str, str] = {}
         self._bars = Progress(
-            TextColumn("{task.fields[image]:<12}"),
+            TextColumn("{task.description:<24}"),
             BarColumn(),
             TimeElapsedColumn(),
-            TextColumn("{task.fields[words]}"),
+            TextColumn("{task.fields[words]}", markup=False),
             console=console,
             disable=not console.is_terminal,
         )
-        self._tasks: dict[str, TaskID] = {
-            name: self._bars.add_task(name, total=1.0, image=name, words="waiting") for name in names
-        }
+        self._tasks: dict[str, TaskID] = {}
 
     def __enter__(self) -> _Bars:
-        self._bars.start()
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._bars.stop()
+        if self._tasks:
+            self._bars.stop()
 
     def show(self, progress: images.Progress) -> None:
         if self._console.is_terminal:
-            self._bars.update(self._tasks[progress.image], completed=progress.done, words=progress.text)
-            return
-        words = progress.text.split(":")[0].split(" ")[0]
-        if self._said.get(progress.image) != words:
-            self._said[progress.image] = words
-            self._console.print(f"image {progress.image}: {progress.done:.0%} {progress.text}")
+            if progress.layer not in self._tasks:
+                self._bars.start()
+                self._tasks[progress.layer] = self._bars.add_task(progress.layer, total=1.0, words="")
+            self._bars.update(self._tasks[progress.layer], completed=progress.done, words=progress.text)
+        elif progress.done in (0.0, 1.0):
+            self._console.print(f"image {progress.layer}: {progress.text}")

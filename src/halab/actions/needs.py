@@ -11,30 +11,32 @@ from pathlib import Path
 from components.services import gateway
 from components.topology import Topology
 from components.variant import Service
-from halab import engines, hypervisors
+from halab import engines, hypervisors, nodes
 from halab.display.text import counted, duration
 from halab.embedded.hypervisor.fence import MULTICAST, PORT
 from halab.errors import RefusedError
 from halab.host.doctor import Check, Verdict
-from halab.image import cache
+from halab.image import cache, spec
 from halab.stacks import budget
 from halab.timing import History
 from halab.workspace import Workspace
 
 
-def rows(workspace: Workspace, emulated: bool) -> list[Check]:
-    """Nothing is changed. `emulated`: whether its VMs will be."""
-    topology = workspace.topology
+def rows(workspace: Workspace) -> list[Check]:
+    """Nothing is changed."""
+    topology, domain_type = workspace.topology, nodes.expected(workspace)
+    emulated, containers = domain_type == nodes.EMULATED, domain_type == nodes.CONTAINERS
     return [
         _described(workspace),
-        _engine(),
+        Check("engine", Verdict.OK, str(engines.choose("auto", domain_type)).removeprefix("engine: ")),
+        _kind(workspace),
         _hypervisor(workspace),
         _vms(topology),
         memory(topology, emulated),
         disk(topology),
         processors(topology, len(os.sched_getaffinity(0)), emulated),
-        *images(topology, cache.cache_root()),
-        duration_of_up(workspace, emulated),
+        *images(topology, cache.cache_root(), containers=containers),
+        duration_of_up(workspace, domain_type),
         *addresses(topology),
         ports(topology),
     ]
@@ -48,8 +50,11 @@ def _described(workspace: Workspace) -> Check:
     return Check("stack", Verdict.OK, said + "not up")
 
 
-def _engine() -> Check:
-    return Check("engine", Verdict.OK, str(engines.choose("auto")).removeprefix("engine: "))
+def _kind(workspace: Workspace) -> Check:
+    try:
+        return Check("nodes", Verdict.OK, str(nodes.choose(workspace)).removeprefix("nodes: "))
+    except RefusedError as error:
+        return Check("nodes", Verdict.FAIL, str(error), "hypervisor.domain_type: auto")
 
 
 def _hypervisor(workspace: Workspace) -> Check:
@@ -81,7 +86,7 @@ def _vms(topology: Topology) -> Check:
 def memory(topology: Topology, emulated: bool) -> Check:
     """At most, with what qemu needs for each beside its memory; whether there is room is the admission's to say."""
     takes = {node.name: f"{budget.memory_of(node, emulated)} MiB" for node in topology.nodes}
-    beside = "qemu and translated code" if emulated else "qemu"
+    beside = "qemu and translated code" if emulated else "what serves each"
     total = budget.memory(topology, emulated)
     return Check("memory of VMs", Verdict.OK, f"up to {total} MiB with {beside}: {_each(topology, takes)}")
 
@@ -105,27 +110,26 @@ def processors(topology: Topology, cores: int, emulated: bool) -> Check:
     return Check("processors", Verdict.OK, seen)
 
 
-def images(topology: Topology, root: Path) -> Iterator[Check]:
+def images(topology: Topology, root: Path, *, containers: bool = False) -> Iterator[Check]:
     """Each image with its place in the cache, or what building it takes."""
     took = cache.seconds(root)
     for name in sorted({node.image for node in topology.nodes}):
-        folder, built = cache.image_directory(name, root), cache.Image.cached(name, root)
-        if built is not None:
-            size = sum(path.stat().st_blocks for path in folder.iterdir()) * 512 >> 20
-            yield Check(f"image {name}", Verdict.OK, f"built, {size} MiB in {folder}")
+        folder, layer = cache.image_directory(name, root), spec.top(name, containers=containers)
+        if built := cache.built(layer, root):
+            yield Check(f"image {name}", Verdict.OK, f"built, in {built}")
             continue
-        known = [took.get(part) for part in cache.parts(name, root)]
+        known = [took.get(part.name) for part in cache.to_build([layer], root)]
         time = sum(one for one in known if one is not None)
         about = f"about {duration(time)}, as the last time" if None not in known else "nobody knows how long, here"
-        state = f"damaged: {cache.damage(folder)}" if folder.exists() else "not built"
+        state = f"damaged: {cache.damage(folder)}" if folder.exists() and not containers else "not built"
         mend = f"up builds it ({about}); sooner: ./halab image build {name}"
         yield Check(f"image {name}", Verdict.WARN, state, mend)
 
 
-def duration_of_up(workspace: Workspace, emulated: bool) -> Check:
+def duration_of_up(workspace: Workspace, domain_type: str) -> Check:
     """By what earlier ups took on this host, of this stack, or else of any."""
     names = [step.name for step in workspace.plan.steps]
-    how = "emulated" if emulated else "with KVM"
+    how, emulated = nodes.WORDS[domain_type], domain_type == nodes.EMULATED
     own = History.read(workspace.history).remaining(names, {})
     if own is not None:
         whole = own + _around(workspace.build)

@@ -12,7 +12,6 @@ from rich.text import Text
 from halab import engines, hypervisors, impact, nodes
 from halab.display import diff, model, text
 from halab.embedded.engine.events import Diagnostic, Event, Summary
-from halab.embedded.hypervisor.hypervisor import Hypervisor
 from halab.embedded.provider import ProviderError
 from halab.engines.embedded import Embedded
 from halab.errors import DONE, FAILED, RefusedError
@@ -62,7 +61,7 @@ def changes(workspace: Workspace, console: Console, target: Sequence[str] = (), 
     """The embedded engine's preview against the stack's state, which both engines keep in the same place."""
     record = workspace.record()
     known = record.hypervisor if record else hypervisors.EMBEDDED
-    uri = Hypervisor(workspace.stack, workspace.state).uri if known in ("", hypervisors.EMBEDDED) else known
+    uri = workspace.paths.uri if known in ("", hypervisors.EMBEDDED) else known
     runner = Embedded(workspace, uri, engines.environment(uri, nodes.expected(workspace)), keep=False)
 
     def on_event(event: Event) -> None:

@@ -16,7 +16,7 @@ from halab import hypervisors
 from halab.display import text
 from halab.display.steps import Steps
 from halab.errors import DONE, FAILED, RefusedError
-from halab.snapshot import disks, intent, store
+from halab.snapshot import disks, folders, intent, store
 from halab.snapshot.manifest import DamagedError, Manifest
 from halab.snapshot.store import Place
 from halab.stacks import admission, ages, claims
@@ -53,6 +53,7 @@ def restore(workspace: Workspace, name: str, *, overcommit: bool, as_json: bool)
     site = Site(workspace, hypervisors.choose(workspace))
     place = store.find(workspace.state, workspace.stack, name, _key(workspace, site.kind, name))
     known = store.read(place)
+    site = Site.for_saved(workspace, known)
     emulated, engine = known.host.domain_type == "qemu", str(known.record["engine"])
     # long before it would be admitted: a refusal is not to be waited for
     admission.refuse(workspace, site.name, emulated, overcommit=overcommit)
@@ -84,7 +85,7 @@ def _told(
         Text.assemble(
             (f"{workspace.stack} is {what}", "bold green"),
             f" {'as' if what == 'saved' else 'from'} {place.name} after {text.duration(seconds)} "
-            f"({text.counted(len(made.guests), 'VM')}, {taken} with its images)",
+            f"({text.counted(len(made.guests), 'node')}, {taken}{'' if made.containers else ' with its images'})",
         )
     )
 
@@ -162,8 +163,11 @@ def show(workspace: Workspace, name: str, *, as_json: bool) -> int:
     )
     console.print(f"  {place.folder}")
     where = f"{found.host.domain_type}, QEMU {found.host.qemu}, {found.host.hypervisor} hypervisor"
-    console.print(f"  to be resumed under {where}{found.host.cpu and ', ' + found.host.cpu}")
-    for node, guest in found.guests.items():
+    if found.containers:
+        console.print(f"  containers, to be booted on {', '.join(sorted(map(str, folders.images(found))))}")
+    else:
+        console.print(f"  to be resumed under {where}{found.host.cpu and ', ' + found.host.cpu}")
+    for node, guest in () if found.containers else found.guests.items():
         layers = ", ".join(found.layers[disk] for disk in guest.disks)
         console.print(f"  {node:<14} {guest.ip:<15} RAM {text.size(found.files[f'ram/{node}.save'].size):>7}  {layers}")
     for path, one in found.files.items():

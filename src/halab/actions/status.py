@@ -7,7 +7,7 @@ import json
 from collections.abc import Mapping
 from dataclasses import asdict
 
-from halab import status
+from halab import nodes, status
 from halab.actions import cloud
 from halab.display import text
 from halab.display.status import screen
@@ -22,10 +22,11 @@ _LIMIT, _EACH = 15.0, 5.0
 
 
 def run(workspace: Workspace, *, as_json: bool) -> int:
-    report = look(workspace)
+    report, kind = look(workspace), nodes.choose(workspace)
     if as_json:
-        print(json.dumps({**asdict(report), "well": report.well}, indent=1))
+        print(json.dumps({**asdict(report), "domain_type": kind.domain_type, "well": report.well}, indent=1))
     else:
+        text.console().print(f"{kind}\n")
         text.console().print(screen(report))
     return DONE if report.well else FAILED
 
@@ -54,7 +55,8 @@ async def ask(
     asked = [_one(workspace, remote, name, vm, limit) for name, vm in vms.items()]
     answers = dict(zip(vms, await asyncio.gather(*asked), strict=True))
     record = workspace.record()
-    return answers, status.report(workspace.topology, answers, record.fenced if record else {})
+    proofs = record.fenced if record else {}
+    return answers, status.report(workspace.topology, answers, proofs, containers=nodes.contained(workspace))
 
 
 async def _one(workspace: Workspace, remote: Remote, name: str, vm: str, limit: float) -> NodeAnswer:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import time
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from rich.console import Console
@@ -39,7 +39,7 @@ class UpOptions:
     verify: bool = True
     fence_proof: bool = True
     doctor: bool = True
-    yes: bool = False
+    install: bool = True
     refresh: bool = False
     every_step: bool = False
     verbose: bool = False
@@ -65,17 +65,18 @@ def run(workspace: Workspace, options: UpOptions) -> int:
         for line in _room(workspace, hypervisor, options):
             console.print(Text.assemble(("note: ", "yellow"), line))
         if options.doctor:
-            doctor.require(workspace, hypervisor, options.yes, console)
+            doctor.require(workspace, hypervisor, options.install, console)
         # the check has found out whether KVM works
-        hypervisor = hypervisors.choose(workspace, containers=containers)
-        kind = nodes.choose(workspace, containers=containers and hypervisor.embedded)
+        kind = nodes.choose(workspace, containers=containers)
+        checked, hypervisor = hypervisor, hypervisors.choose(workspace, containers=kind.domain_type == nodes.CONTAINERS)
+        if options.doctor and hypervisor.embedded != checked.embedded:
+            doctor.require(workspace, hypervisor, options.install, console)
     domain_type = kind.domain_type
     engine = engines.choose(options.engine, domain_type)
     console.print(f"{engine}\n{hypervisor}\n{kind}")
-    if domain_type == nodes.CONTAINERS:
-        options = replace(options, golden=False, fresh=True)  # there are no snapshots of them
     emulated = domain_type == nodes.EMULATED
     with admission.admitted(workspace, hypervisor.name, engine.name, emulated, overcommit=options.overcommit):
+        workspace.note(nodes=kind.why)
         return _bring_up(workspace, options, engine, hypervisor, domain_type, targets, parts, console)
 
 
@@ -96,8 +97,7 @@ def _bring_up(
     console: Console,
 ) -> int:
     with parts.timed("images"):
-        if domain_type != nodes.CONTAINERS:
-            image.ensure(workspace, console)
+        image.ensure(workspace, console, containers=domain_type == nodes.CONTAINERS)
     with parts.timed("hypervisor"):
         _start(workspace, hypervisor, domain_type)
         hypervisor = hypervisors.choose(workspace)
@@ -106,7 +106,7 @@ def _bring_up(
         console.print(Text(f"{line}: it is again as it was made", style="yellow"))
     if not (workspace.checkpoint.exists() or options.fresh or options.until):
         with parts.timed("golden cloud"):
-            source = golden.bring_back(workspace, hypervisor, console)
+            source = golden.bring_back(workspace, hypervisor, domain_type, console)
     with parts.timed("build"):
         runner = engines.runner(workspace, engine, hypervisor, domain_type, options.parallel)
         refresh = _refresh_needed(workspace, hypervisor, options)

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from rich.console import Console
 from rich.text import Text
 
-from halab import hypervisors
+from halab import hypervisors, nodes
 from halab.actions import cloud, image
 from halab.display import text
 from halab.errors import DONE, FAILED, RefusedError
@@ -64,7 +64,7 @@ def ask(
 ) -> Report:
     """Each answer is printed as it comes; the stack's record notes whether a cloud that was asked all of them passed.
 
-    `tree`: an archive with tempest, whose `tests` (a regular expression) are run when all else is answered.
+    `tree`: a folder with tempest, whose `tests` (a regular expression) are run when all else is answered.
     """
     from halab.verify.questions import QUESTIONS
 
@@ -102,6 +102,7 @@ async def _ask(
             ca=own.ca,
             state=tuple(path for path in (workspace.engine_state, workspace.logs) if path.exists()),
             secret_names={node: frozenset(found) for node, found in names.items()},
+            containers=nodes.contained(workspace),
         )
         report = await verify.run(context, questions, told)
         if tree is None:

@@ -8,7 +8,7 @@ import typer
 
 from halab.cli import options
 
-HELP = """The VM images: one per package set, built from images/ once per host and cached by content."""
+HELP = """The nodes' images: one per package set, built from images/ once per host and cached by content."""
 
 app = typer.Typer(
     help=HELP,
@@ -23,13 +23,14 @@ Names = Annotated[list[str] | None, typer.Argument(metavar="NAME", help="Images;
 def build(
     names: Names = None,
     rebuild: Annotated[bool, typer.Option("--rebuild", help="Also those that are in the cache.")] = False,
+    disks: Annotated[bool, typer.Option("--disks", help="Build what VMs boot, also where nodes are containers.")] = False,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
     """Build what is missing, with a progress bar."""
     found = options.workspace(stack)
     from halab.actions.image import build as run
 
-    return run(found, tuple(names or ()), rebuild=rebuild)
+    return run(found, tuple(names or ()), rebuild=rebuild, disks=disks)
 
 
 @app.command("list")

@@ -11,7 +11,7 @@ from halab.cli import options
 HELP = options.prose(
     """Bring a stack up, or bring it to what its file says now, and verify it.
 
-Checks the host (and offers to install what it lacks), builds the images if they are missing (once per host), starts
+Checks the host (as root it installs what is missing), builds the images if they are missing (once per host), starts
 the hypervisor, runs the program, asks the cloud itself whether it works, keeps it for later ups, and, the first time,
 has each VM fenced once. Interrupted or failed: run it again, it goes on where it stopped. Run again when all is well,
 it changes nothing.
@@ -54,7 +54,10 @@ def up(
     fence_proof: Annotated[
         bool, typer.Option("--fence-proof/--no-fence-proof", help="Have each VM fenced once, the first time.")
     ] = True,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Install what the host lacks without asking.")] = False,
+    install: Annotated[
+        bool, typer.Option("--install/--no-install", help="Install the packages that the host lacks, or refuse.")
+    ] = True,
+    _yes: Annotated[bool, typer.Option("--yes", "-y", help="Change nothing: up asks no question.")] = False,
     checks: Annotated[bool, typer.Option("--doctor/--no-doctor", help="Check the host first.")] = True,
     refresh: Annotated[
         bool, typer.Option("--refresh", help="First look at what is really there, and mend what differs.")
@@ -96,7 +99,7 @@ def up(
             verify=verify,
             fence_proof=fence_proof,
             doctor=checks,
-            yes=yes,
+            install=install,
             refresh=refresh,
             every_step=every_step,
             verbose=verbose,

@@ -10,13 +10,14 @@ from halab.display.model import table
 from halab.display.text import duration
 from halab.fault.faults import FAULTS
 from halab.fault.result import Result
+from halab.nodes import WORDS
 
 
-def listing(topology: Topology) -> RenderableType:
+def listing(topology: Topology, domain_type: str) -> RenderableType:
     """Every fault, what it does, what is to come of it, and its goals for this topology."""
     found = table("fault", "does", "expects", "goals")
     for fault in FAULTS:
-        lacking = fault.lacking(topology)
+        lacking = fault.why_not(topology, domain_type)
         goals = ", ".join(f"{name} ≤ {seconds:.0f} s" for name, seconds in fault.goals(topology).items())
         found.add_row(
             fault.name, fault.does, fault.expects, Text(f"not here: {lacking}", style="yellow") if lacking else goals
@@ -43,7 +44,8 @@ def outcome(result: Result) -> RenderableType:
             _milliseconds(one["during"]["median"]),
             _milliseconds(one["during"]["worst"]),
         )
-    lines = [f"hit: {', '.join(result.victims)}"] if result.victims else []
+    lines = [f"nodes: {WORDS[result.accelerator]}"]
+    lines += [f"hit: {', '.join(result.victims)}"] if result.victims else []
     lines += [f"{node} ran anew after {duration(seconds)}" for node, seconds in result.fenced.items()]
     if result.well is not None:
         goal = result.goals.get("well")

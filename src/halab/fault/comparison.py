@@ -219,7 +219,7 @@ def reason(cost: Cost, base: Cost) -> str:
 def machine(host: Mapping[str, Any], accelerator: str) -> str:
     """A machine in one line, from what a result or an up notes of it."""
     return f"{host['cpu']}, {host['cores']} cores, {host['memory_gib']} GiB, Linux {host['kernel']}, " + (
-        EMULATED if accelerator == "qemu" else "KVM"
+        {"qemu": EMULATED, "lxc": "containers"}.get(accelerator, "KVM")
     )
 
 

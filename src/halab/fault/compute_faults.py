@@ -161,5 +161,6 @@ FAULTS = (
         _storage_away,
         lambda topology: {"ping": 5, "instance": 5, "well": 300},
         lacking=_needs_volumes,
+        needs_vms="containers share a folder in place of NFS, which no cable leads to",
     ),
 )

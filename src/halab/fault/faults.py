@@ -63,6 +63,16 @@ async def _all_off(scene: Scene) -> tuple[str, ...]:
     return tuple(victims)
 
 
+async def _all_reset(scene: Scene) -> tuple[str, ...]:
+    for node in core(scene.topology):
+        await scene.run(node.name, "sync --file-system /\n")
+    return await _all_off(scene)
+
+
+def _all_back(topology: Topology) -> Goals:
+    return {"well": 900 if len(topology.clusters) < 2 else 1200}
+
+
 def _kill(process: str, whom: Callable[[Scene], str]) -> Inject:
     """SIGKILL to every process of that name on one node."""
 
@@ -180,7 +190,16 @@ FAULTS = (
         "hard power-off of every node of the cloud's clusters, and on again in random order",
         "it comes back by itself where a cluster manages it, by ./halab recover where none does; no write is lost",
         _all_off,
-        lambda topology: {"well": 900 if len(topology.clusters) < 2 else 1200},
+        _all_back,
+        heal=_recover,
+        needs_vms="a container that is switched off keeps what it never synced; all-reset is the same without that loss",
+    ),
+    Fault(
+        "all-reset",
+        "every node of the cloud's clusters syncs its disk, is switched off, and on again in random order",
+        "it comes back by itself where a cluster manages it, by ./halab recover where none does",
+        _all_reset,
+        _all_back,
         heal=_recover,
     ),
     *compute_faults.FAULTS,

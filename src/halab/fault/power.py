@@ -4,10 +4,14 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Mapping
+from contextlib import closing
 from dataclasses import dataclass
 
 from components.topology import Topology
 from halab import children
+from halab.embedded.provider import ProviderError
+from halab.embedded.providers.libvirt.domain import switch_off
+from halab.embedded.providers.libvirt.host import Host, api
 from halab.errors import HalabError, RefusedError
 
 _LIMIT = 30.0
@@ -30,10 +34,18 @@ class Power:
 
     def __init__(self, topology: Topology, uri: str) -> None:
         self._topology, self._uri = topology, uri
+        self._containers = uri.startswith("lxc")
 
     def off(self, node: str) -> None:
         """At once, as by pulling the plug."""
-        self._virsh("destroy", self._domain(node))
+        if not self._containers:
+            self._virsh("destroy", self._domain(node))
+            return
+        try:
+            with closing(Host(self._uri)) as host:
+                switch_off(host.connection().lookupByName(self._domain(node)))
+        except (ProviderError, api().libvirtError) as error:
+            raise HalabError(f"switching {node} off: {error}") from None
 
     def on(self, node: str) -> None:
         self._virsh("start", self._domain(node))
@@ -45,9 +57,17 @@ class Power:
         self._virsh("resume", self._domain(node))
 
     def link(self, node: str, *, up: bool) -> None:
-        """All cables of the VM; one that is switched off and on again has them in."""
-        for nic in self._topology.node(node).nics:
-            self._virsh("domif-setlink", self._domain(node), nic.mac, "up" if up else "down")
+        """All cables of the VM; one that is switched off and on again has them in.
+
+        libvirt pulls none of a container: their ends at the bridges go down, so call it from the stack's network.
+        """
+        state = "up" if up else "down"
+        for card in self._virsh("domiflist", self._domain(node)).strip().splitlines():
+            end, *_, mac = card.split()
+            if not self._containers:
+                self._virsh("domif-setlink", self._domain(node), mac, state)
+            elif (done := children.ask(["ip", "link", "set", "dev", end, state])).returncode:
+                raise HalabError(f"the cable {end} of {node}: {done.stderr.strip()}")
 
     def vms(self) -> Mapping[str, Vm]:
         """By node."""

@@ -62,6 +62,7 @@ class Fault:
     it returns the words for it, "" for nothing.
 
     `lacking`: why a topology cannot have it, "" if it can. `expects` is for people, `goals` for the comparison.
+    `needs_vms`: why containers cannot have it, "" if they can.
     """
 
     name: str
@@ -71,6 +72,12 @@ class Fault:
     goals: Callable[[Topology], Goals]
     lacking: Callable[[Topology], str] = lambda topology: ""
     heal: Heal | None = None
+    needs_vms: str = ""
+
+    def why_not(self, topology: Topology, domain_type: str) -> str:
+        """Why a cloud of such nodes cannot have it, "" if it can."""
+        unfit = self.needs_vms and domain_type == "lxc"
+        return self.lacking(topology) or (f"needs VMs (hypervisor.domain_type): {self.needs_vms}" if unfit else "")
 
 
 def off(scene: Scene, *victims: str) -> tuple[str, ...]:

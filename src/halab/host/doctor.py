@@ -160,7 +160,8 @@ def _requirement(requirement: Requirement, versions: Mapping[str, str]) -> Check
         told = ", ".join(sorted({versions[package] for package in _packages(requirement) if package in versions}))
         return Check(requirement.name, Verdict.OK, f"{path} ({told})" if told else path)
     seen = f"not found; {requirement.why}"
-    return Check(requirement.name, Verdict.FAIL, seen, how_to_get(requirement, release(), os.geteuid() == 0))
+    verdict = Verdict.WARN if requirement.optional else Verdict.FAIL
+    return Check(requirement.name, verdict, seen, how_to_get(requirement, release(), os.geteuid() == 0))
 
 
 def _packages(requirement: Requirement) -> tuple[str, ...]:
@@ -196,7 +197,7 @@ def _kvm(usable: bool, seen: str) -> tuple[Verdict, str, str]:
     elif not os.access("/dev/kvm", os.R_OK | os.W_OK):
         mend = "join the group of /dev/kvm (usually kvm) and log in again"
     else:
-        mend = "none needed; VMs are emulated, which is slow"
+        mend = "none needed; nodes are containers or emulated VMs"
     return Verdict.WARN, seen, mend
 
 

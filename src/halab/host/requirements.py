@@ -37,6 +37,7 @@ class Requirement:
     hit satisfies it.
     `packages`: what brings it; `on` overrides that per release, with nothing where it has none.
     `backports`: releases on which it comes from the backports archive.
+    `optional`: it is installed with the rest, but a stack can run without it.
     """
 
     name: str
@@ -46,6 +47,7 @@ class Requirement:
     need: Need = Need.ALWAYS
     on: tuple[tuple[Release, tuple[str, ...]], ...] = ()
     backports: tuple[Release, ...] = ()
+    optional: bool = False
 
     def packages_on(self, release: Release) -> tuple[str, ...]:
         return dict(self.on).get(release, self.packages)
@@ -93,6 +95,15 @@ REQUIREMENTS: tuple[Requirement, ...] = (
         backports=_OLD,
     ),
     Requirement(
+        "libvirt's LXC driver",
+        "runs nodes as containers where there is no KVM",
+        ("/usr/lib/*/libvirt/connection-driver/libvirt_driver_lxc.so",),
+        ("libvirt-daemon-driver-lxc",),
+        Need.EMBEDDED,
+        backports=_OLD,
+        optional=True,
+    ),
+    Requirement(
         "libvirt's user",
         "qemu runs as it, not as root",
         ("user:libvirt-qemu",),
@@ -137,7 +148,7 @@ REQUIREMENTS: tuple[Requirement, ...] = (
         ("debian-archive-keyring",),
     ),
     Requirement("mke2fs", "makes the images' file systems", ("mke2fs",), ("e2fsprogs",)),
-    Requirement("zstd", "packs images and kernels", ("zstd",), ("zstd",)),
+    Requirement("zstd", "unpacks the VMs' kernel", ("zstd",), ("zstd",)),
     Requirement(
         "static busybox",
         "the initrd of images and of the probe guest",

@@ -1,6 +1,6 @@
 """Guest images: Debian trees from the package lists in `images/`, built once and cached by content."""
 
-from halab.image.build import ImageBuildError, Progress, build, namespaces, tree
+from halab.image.build import ImageBuildError, Progress, build, namespaces
 from halab.image.cache import Image, cache_root
 from halab.image.spec import NAMES, SOURCES, image_key
 
@@ -14,5 +14,4 @@ __all__ = [
     "cache_root",
     "image_key",
     "namespaces",
-    "tree",
 ]

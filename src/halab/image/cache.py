@@ -1,5 +1,8 @@
 """Built images on disk: `<cache>/images/<name>-<key12>/` with root.qcow2, vmlinux, initrd and manifest.json.
 
+Layers are `<cache>/layers/<name>-<key12>-<time>/root/`. None ever changes, since containers run on them: a rebuild
+makes another, and `users/` beside `root/` has a link to each node and snapshot that needs one.
+
 A directory appears under its final name only when complete, so a build that dies leaves nothing that looks built.
 """
 
@@ -8,9 +11,8 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-import shutil
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -129,12 +131,28 @@ def damage(directory: Path, *, full: bool = False) -> str | None:
     return None
 
 
-def parts(name: str, root: Path) -> list[str]:
-    """What a build of the image has to make: the layers that are not in the cache, and the image itself."""
-    layers = {"base": tree(root, "base")} | {f"{one} packages": packages_layer(root, one) for one in spec.layers(name)}
-    if name in spec.WITH_GUEST and not guest(root).exists():
-        layers |= {"toolchain": tree(root, "toolchain"), "guest": guest(root)}
-    return [*(part for part, path in layers.items() if not path.exists()), f"{name} image"]
+def built(layer: spec.Layer, root: Path | None = None) -> Path | None:
+    """The folder of a layer's last build from today's sources, None without one that is whole."""
+    if layer.name in spec.NAMES:
+        folder = image_directory(layer.name, root)
+        return folder if damage(folder) is None else None
+    stem = layer_directory(layer, root)
+    return max(stem.parent.glob(f"{stem.name}-*"), default=None)
+
+
+def layer_directory(layer: spec.Layer, root: Path | None = None) -> Path:
+    """What the folders of a layer's builds begin with."""
+    return (root or cache_root()) / "layers" / f"{layer.name}-{layer.key()[:12]}"
+
+
+def to_build(layers: Iterable[spec.Layer], root: Path, *, fresh: bool = False) -> list[spec.Layer]:
+    """The layers that a build of these has to make, each after those below it; `fresh`: those in the cache too."""
+    found: dict[str, spec.Layer] = {}
+    for layer in layers:
+        if fresh or built(layer, root) is None:
+            found |= {below.name: below for below in to_build(layer.below.values(), root, fresh=fresh)}
+            found[layer.name] = layer
+    return list(found.values())
 
 
 def seconds(root: Path | None = None) -> dict[str, float]:
@@ -153,32 +171,27 @@ def learn_seconds(took: Mapping[str, float], root: Path) -> None:
 
 
 def note_use(path: Path) -> None:
-    """An image's directory or a layer is in use today: `forget_unused` goes by that."""
+    """An image's directory or a layer is in use today: `unused` goes by that."""
     with suppress(PermissionError):  # a cache of another user's
         os.utime(path)
 
 
-def forget_unused(root: Path) -> None:
-    """Delete the images and layers that nothing has used for two weeks: those of sources that were edited since."""
+def pin(tree: Path, user: Path) -> None:
+    """Keep the layer with that `root/` for as long as the path `user` exists. Raises OSError."""
+    users = tree.parent / "users"
+    users.mkdir(exist_ok=True)
+    with suppress(FileExistsError):
+        (users / hashlib.sha256(bytes(user)).hexdigest()[:16]).symlink_to(user)
+
+
+def unused(root: Path) -> list[Path]:
+    """The images and layers that nothing has used for two weeks, and that no container or snapshot needs."""
     oldest = time.time() - _KEPT * 86400
-    for path in [*(root / "images").glob("*"), *(root / "layers").glob("*")]:
-        if path.stat().st_mtime < oldest:
-            shutil.rmtree(path) if path.is_dir() else path.unlink()
-
-
-def tree(root: Path, name: str) -> Path:
-    """The archive of a list's packages alone; `root`: the cache. It need not exist. All images begin with `base`."""
-    return root / "layers" / f"{name}-{spec.tree_key(name)[:12]}.tar.zst"
-
-
-def packages_layer(root: Path, name: str) -> Path:
-    """The archive of an image's packages; it need not exist. Raises FileNotFoundError for a name that is no image's."""
-    return root / "layers" / f"{name}-{spec.packages_key(name)[:12]}.tar.zst"
-
-
-def guest(root: Path) -> Path:
-    """The archive of the tiny guest for instances; it need not exist."""
-    return root / "layers" / f"guest-{spec.guest_key()[:12]}.tar.zst"
+    return [
+        path
+        for path in (*root.glob("images/*"), *root.glob("layers/*"))
+        if path.stat().st_mtime < oldest and not any(user.exists() for user in path.glob("users/*"))
+    ]
 
 
 def file_digest(path: Path) -> str:

@@ -1,14 +1,15 @@
 """What an image is made of, and the keys that follow from it. Pure apart from reading the files of `images/`.
 
-A tree is built in layers, each cached by its own key: the base (common packages), the packages of one image on top of
-it or of another image's, and the bootable image from that. A change of a script that only assembles does not install
-packages again.
+An image is built in layers, each a folder that is cached by its own key: Debian, the common packages, the image's own
+packages, the root that a container runs on, and from that root and the kernel the disk that a VM boots. A change of a
+script that only assembles does not install packages again.
 """
 
 from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 
 #: The checkout's `images/`.
@@ -24,21 +25,9 @@ SUITE = "trixie"
 #: Virtual size of the root disk, bytes: overlays of at least this size fit, larger ones are grown into at boot.
 ROOT_SIZE = 8 << 30
 #: Raised when this package changes what it does with the same sources.
-BUILDER = "1"
+BUILDER = "2"
 
-_BASE_SCRIPTS = ("layer-base.sh",)
-_INSTALL_SCRIPTS = ("layer-install.sh", "tree.sh")
-_ASSEMBLE_SOURCES = (
-    "assemble.sh",
-    "tree.sh",
-    "finish.sh",
-    "kernel.sh",
-    "masked-units.list",
-    "masked-generators.list",
-    "masked-udev-rules.list",
-    "initrd",
-    "files",
-)
+_ROOT_SOURCES = ("tree.sh", "finish.sh", "masked-units.list", "masked-generators.list", "masked-udev-rules.list", "files")
 #: What the scripts of single images call.
 _CALLED: Mapping[str, tuple[str, ...]] = {
     "controller": ("start",),
@@ -46,9 +35,30 @@ _CALLED: Mapping[str, tuple[str, ...]] = {
     "compute-full": ("start",),
     "compute-apis": ("controller-full.sh", "controller.sh", "controller", "compute-full.sh", "start"),
 }
-#: The images that have the tiny guest for instances, and what builds that in the tree of `toolchain`.
+#: The images that have the tiny guest for instances.
 WITH_GUEST = frozenset({"controller-full", "compute-full", "compute-apis"})
-_GUEST_SOURCES = ("layer-guest.sh", "tree.sh", "guest")
+
+
+@dataclass(frozen=True, slots=True)
+class Layer:
+    """A folder that `script` makes. Its environment has `settings`, and the folder of each layer in `below`.
+
+    `reads`: what the script takes from `images/`.
+    """
+
+    name: str
+    script: str
+    reads: tuple[str, ...] = ()
+    settings: Mapping[str, str] = field(default_factory=dict)
+    below: Mapping[str, Layer] = field(default_factory=dict)
+
+    def key(self, sources: Path = SOURCES) -> str:
+        """A hash over everything it is built from: 64 hex digits. Raises FileNotFoundError."""
+        below = [layer.key(sources) for layer in self.below.values()]
+        return _digest([BUILDER, *below, *self.settings.values(), *_contents(sources, (self.script, *self.reads))])
+
+
+DEBIAN = Layer("debian", "layer-debian.sh", settings={"SUITE": SUITE})
 
 
 def entries(text: str) -> tuple[str, ...]:
@@ -72,27 +82,38 @@ def layers(name: str) -> tuple[str, ...]:
     return (*layers(EXTENDS[name]), name) if name in EXTENDS else (name,)
 
 
-def tree_key(name: str, sources: Path = SOURCES) -> str:
-    """Key of a tree with the packages of one list alone, like `base`, on which all images are built: 64 hex digits."""
-    return _digest([BUILDER, SUITE, *sorted(own_packages(name, sources)), *_contents(sources, _BASE_SCRIPTS)])
+def installed(name: str, sources: Path = SOURCES) -> Layer:
+    """The tree with the packages of images/NAME.list. Raises FileNotFoundError."""
+    below = installed(EXTENDS.get(name, "base"), sources) if name in NAMES else DEBIAN
+    listed = " ".join(sorted(own_packages(name, sources)))
+    return Layer(f"{name}-packages", "layer-install.sh", ("tree.sh",), {"PACKAGES": listed}, {"BELOW": below})
 
 
-def packages_key(name: str, sources: Path = SOURCES) -> str:
-    """Key of an image's tree with its packages installed: 64 hex digits."""
-    below = packages_key(EXTENDS[name], sources) if name in EXTENDS else tree_key("base", sources)
-    return _digest([below, *sorted(own_packages(name, sources)), *_contents(sources, _INSTALL_SCRIPTS)])
+def root(name: str, sources: Path = SOURCES) -> Layer:
+    """The root file system of an image of NAMES."""
+    own = [own for own in (f"{name}.sh", name, *_CALLED.get(name, ())) if (sources / own).exists()]
+    below = {"BELOW": installed(name, sources)}
+    if name in WITH_GUEST:
+        toolchain = installed("toolchain", sources)
+        below["GUEST"] = Layer("guest", "layer-guest.sh", ("tree.sh", "guest"), below={"BELOW": toolchain})
+    return Layer(f"{name}-root", "assemble.sh", (*_ROOT_SOURCES, *own), {"NAME": name}, below)
 
 
-def guest_key(sources: Path = SOURCES) -> str:
-    """Key of the tiny guest for instances: 64 hex digits."""
-    return _digest([tree_key("toolchain", sources), *_contents(sources, _GUEST_SOURCES)])
+def disk(name: str, sources: Path = SOURCES) -> Layer:
+    """What a VM of an image of NAMES boots."""
+    base = installed("base", sources)
+    kernel = Layer("kernel", "layer-kernel.sh", ("tree.sh", "kernel.sh", "initrd"), below={"BELOW": base})
+    return Layer(name, "disk.sh", (), {"SIZE": str(ROOT_SIZE)}, {"BELOW": root(name, sources), "KERNEL": kernel})
+
+
+def top(name: str, *, containers: bool) -> Layer:
+    """The layer that nodes of an image run on."""
+    return root(name) if containers else disk(name)
 
 
 def image_key(name: str, sources: Path = SOURCES) -> str:
-    """Key of a bootable image, a hash over everything it is built from: 64 hex digits. Raises FileNotFoundError."""
-    own = [own for own in (f"{name}.sh", name, *_CALLED.get(name, ())) if (sources / own).exists()]
-    below = [packages_key(name, sources), *([guest_key(sources)] if name in WITH_GUEST else [])]
-    return _digest([*below, name, str(ROOT_SIZE), *_contents(sources, (*_ASSEMBLE_SOURCES, *own))])
+    """Key of a bootable image: 64 hex digits. Raises FileNotFoundError."""
+    return disk(name, sources).key(sources)
 
 
 def _contents(sources: Path, names: Iterable[str]) -> Iterable[str]:

@@ -23,6 +23,8 @@ _WORDS: Mapping[str, str] = {
 
 def here(hypervisor: str, domain_type: str) -> Host:
     """This host. `hypervisor`: "embedded" or "system". Raises RefusedError without an emulator."""
+    if domain_type == "lxc":  # containers come back by a boot, on any host
+        return Host(hypervisor, domain_type, "", "")
     try:
         said = children.ask([_EMULATOR, "--version"]).stdout
     except FileNotFoundError:

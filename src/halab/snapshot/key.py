@@ -16,7 +16,7 @@ from typing import Any
 
 import components
 from components.cmdline import EMULATED, GUEST
-from components.images import Image
+from components.images import Image, Tree
 from components.plan import plan
 from components.secrets import Secrets
 from components.seed import seed
@@ -27,10 +27,10 @@ from halab.snapshot.manifest import FORMAT, Host
 
 _SECRETS = Secrets(bytes(32), datetime(2000, 1, 1, tzinfo=UTC))
 #: What turns the model into resources: a change there may change a VM without a change in the model.
-_RESOURCES = ("machine.py", "lab.py", "bootstrap.py", "stylesheet.py", "cmdline.py", "domain.xsl", "network.xsl")
+_RESOURCES = ("machine.py", "lab.py", "bootstrap.py", "stylesheet.py", "cmdline.py", "domain.xsl", "container.xsl", "network.xsl")
 
 
-def key(stack: Stack, images: Mapping[str, Image], host: Host) -> str:
+def key(stack: Stack, images: Mapping[str, Image | Tree], host: Host) -> str:
     """64 hex digits. `images` by name, for every image of the stack's nodes."""
     topology = derive(
         # a fork is the same cloud, and where it runs is in `host`
@@ -39,21 +39,25 @@ def key(stack: Stack, images: Mapping[str, Image], host: Host) -> str:
     return hashlib.sha256(json.dumps(document(topology, images, host), sort_keys=True).encode()).hexdigest()
 
 
-def document(topology: Topology, images: Mapping[str, Image], host: Host) -> dict[str, Any]:
+def document(topology: Topology, images: Mapping[str, Image | Tree], host: Host) -> dict[str, Any]:
     """What is hashed, as JSON."""
     folder = Path(components.__path__[0])
     return {
         "format": FORMAT,
         "host": asdict(host),
         "topology": _plain(topology),
-        "images": {
-            name: [file.digest for file in (image.disk, image.kernel, image.initrd)] for name, image in images.items()
-        },
+        "images": {name: _image(image) for name, image in images.items()},
         "seeds": {node.name: _plain(seed(topology, node, _SECRETS)) for node in topology.nodes},
         "command_line": [*GUEST, *EMULATED],
         "resources": {name: (folder / name).read_text() for name in _RESOURCES},
         "steps": [_step(step) for step in sorted(plan(topology).steps, key=lambda step: step.name)],
     }
+
+
+def _image(image: Image | Tree) -> list[str]:
+    if isinstance(image, Tree):
+        return [str(image.folder)]
+    return [file.digest for file in (image.disk, image.kernel, image.initrd)]
 
 
 def _step(step: Step) -> dict[str, Any]:

@@ -19,7 +19,8 @@ from components.variant import Role
 from halab.embedded.hypervisor import INSIDE_POOL, Paths
 from halab.embedded.hypervisor.links import links
 from halab.embedded.hypervisor.waiting import wait_for
-from halab.embedded.providers.libvirt.host import api, define, find, gone
+from halab.embedded.providers.libvirt.domain import remove, switch_off
+from halab.embedded.providers.libvirt.host import api, define, find
 from halab.embedded.providers.libvirt.network import stop_bridgeless
 from halab.errors import HalabError, again
 from halab.snapshot import ram
@@ -161,7 +162,7 @@ class Live:
 
         def idle(domain: Any) -> bool:
             try:
-                if not domain.isActive():
+                if not domain.isActive() or domain.OSType() == "exe":  # libvirt saves no container
                     return True
                 if domain.jobInfo()[0] != libvirt.VIR_DOMAIN_JOB_NONE:
                     domain.abortJob()
@@ -190,20 +191,10 @@ class Live:
 
     def clear(self, kept: Iterable[str]) -> None:
         """No VM of the cloud runs any more, and those not in `kept` are not even defined."""
-        libvirt = self._libvirt
-
-        def off(_: str, domain: Any) -> None:
-            try:
-                if domain.isActive():
-                    domain.destroy()
-            except libvirt.libvirtError as error:
-                if not gone(error, "VIR_ERR_OPERATION_INVALID"):
-                    raise
-
         domains = self.domains()
-        self.each("switching off", domains, off)
+        self.each("switching off", domains, lambda _, domain: switch_off(domain))
         for node in domains.keys() - set(kept):
-            domains[node].undefineFlags(libvirt.VIR_DOMAIN_UNDEFINE_NVRAM | libvirt.VIR_DOMAIN_UNDEFINE_MANAGED_SAVE)
+            remove(domains[node])
 
     def define_networks(self, networks: Mapping[str, str]) -> None:
         """These networks run, as defined, on their bridges. No VM may be on one that is otherwise.
@@ -242,7 +233,7 @@ class Live:
         """Node to definition; one of that name with another identity is replaced. The VMs are to be off."""
         for node, domain in self.domains().items():
             if node in definitions and domain.UUIDString() != _uuid(definitions[node]):
-                domain.undefineFlags(self._libvirt.VIR_DOMAIN_UNDEFINE_NVRAM)
+                remove(domain)
         with ThreadPoolExecutor() as at_once:
             list(at_once.map(partial(define, self._connection), definitions.values()))
 

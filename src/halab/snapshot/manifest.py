@@ -17,7 +17,8 @@ from halab.embedded.providers.libvirt.upload import data_sections
 from halab.errors import HalabError, NewerError
 from halab.workspace import write_text
 
-FORMAT = 2
+#: The newest format: that of containers, with an archive of each node's files where VMs, in 2, have RAM and disks.
+FORMAT, VM_FORMAT = 3, 2
 NAME = "manifest.json"
 Inode = tuple[int, int]
 _BLOCK = 256 * 1024
@@ -87,6 +88,10 @@ class Manifest:
     files: Mapping[str, File] = field(default_factory=dict)
 
     @property
+    def containers(self) -> bool:
+        return self.host.domain_type == "lxc"
+
+    @property
     def size(self) -> int:
         """Bytes of all files."""
         return sum(file.size for file in self.files.values())
@@ -94,7 +99,7 @@ class Manifest:
 
 def write(folder: Path, manifest: Manifest) -> None:
     body = asdict(manifest)
-    document = {"format": FORMAT, "sha256": _digest(body), "snapshot": body}
+    document = {"format": FORMAT if manifest.containers else VM_FORMAT, "sha256": _digest(body), "snapshot": body}
     write_text(folder / NAME, json.dumps(document, indent=1) + "\n")
 
 
@@ -106,8 +111,8 @@ def read(folder: Path) -> Manifest:
         body = document["snapshot"]
         if document["format"] > FORMAT:
             raise NewerSnapshotError(str(NewerError(path, document["format"], FORMAT)))
-        if document["format"] != FORMAT:
-            raise DamagedError(f"{path}: format {document['format']}, this halab reads {FORMAT}")
+        if document["format"] < VM_FORMAT:
+            raise DamagedError(f"{path}: format {document['format']}, this halab reads {VM_FORMAT} and {FORMAT}")
         if document["sha256"] != _digest(body):
             raise DamagedError(f"{path}: its own checksum does not fit")
         return _manifest(body)

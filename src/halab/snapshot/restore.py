@@ -1,5 +1,7 @@
 """Bring a saved cloud back: what runs of the stack goes, and the VMs are where they were when it was saved.
 
+Containers boot from the files they had, as after a loss of all at once.
+
 The same makes a fork: a snapshot of one stack brought back as another, whose state is rewritten to its name.
 """
 
@@ -15,10 +17,11 @@ from halab.actions import fence_daemon
 from halab.embedded.engine.lock import locked
 from halab.embedded.hypervisor import FenceConfig
 from halab.errors import RefusedError
-from halab.snapshot import disks, guests, host, intent, state, store
+from halab.image import cache
+from halab.snapshot import cold, disks, folders, guests, host, intent, state, store
 from halab.snapshot.intent import Intent, Phase
 from halab.snapshot.live import Live, pool_folder
-from halab.snapshot.manifest import Manifest
+from halab.snapshot.manifest import DamagedError, Manifest
 from halab.snapshot.site import Say, Site, Step
 from halab.snapshot.store import Place
 from halab.workspace import Workspace
@@ -61,6 +64,8 @@ def checked(site: Site, place: Place, step: Step) -> Manifest:
         )
     if reason := host.differs(found.host, host.here(site.kind, found.host.domain_type)):
         raise RefusedError(f"snapshot {place.name}: {reason}; ./halab up --fresh builds the cloud here")
+    if gone := [image for image in folders.images(found) if not image.exists()]:
+        raise DamagedError(f"snapshot {place.name}: its image {gone[0]} is gone; ./halab up --fresh builds the cloud")
     with step("checksums of all files compared"), ThreadPoolExecutor(1) as beside:
         opened = beside.submit(state.load, workspace, place.folder)
         store.check(place, found)
@@ -80,15 +85,26 @@ def bring(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> No
             config = _state(site, place.folder, found)
             # as it was saved, which its file may not say any more
             site.workspace = workspace.as_it_stands()
-        with step(f"RAM of {len(nodes)} VMs back"):
-            live.load_ram(place.folder / "ram", nodes)
-        with step("all VMs resumed"):
-            live.resume(nodes)
-    asyncio.run(_awake(site, found, step, say))
+        if found.containers:
+            with step(f"{len(nodes)} containers started"):
+                for image in folders.images(found):
+                    cache.pin(image, workspace.paths.root)
+                live.start(nodes)
+        else:
+            with step(f"RAM of {len(nodes)} VMs back"):
+                live.load_ram(place.folder / "ram", nodes)
+            with step("all VMs resumed"):
+                live.resume(nodes)
+    if not found.containers:
+        asyncio.run(_awake(site, found, step, say))
+    # Clusters that boot start their fence devices first of all.
     with step("fencing on"):
         if config is not None:
             site.fence.configure(config)
         site.fence.release(site.prefix)
+    if found.containers and found.well:
+        with step("all services well"):
+            asyncio.run(cold.until_well(site))
     intent.forget(workspace)
     place.touch()
 
@@ -100,7 +116,9 @@ def _objects(live: Live, folder: Path, found: Manifest) -> None:
     fresh = not pool.exists()
     with ThreadPoolExecutor() as at_once:
         begun = [
-            at_once.submit(disks.fill, pool, seen, folder / "pool", found.layers),
+            at_once.submit(folders.fill, pool, folder / "pool")
+            if found.containers
+            else at_once.submit(disks.fill, pool, seen, folder / "pool", found.layers),
             at_once.submit(live.define_networks, found.networks),
             at_once.submit(live.define_domains, {node: guest.xml for node, guest in found.guests.items()}),
         ]
@@ -116,7 +134,7 @@ def _state(site: Site, folder: Path, found: Manifest) -> FenceConfig | None:
     """The engine's state, keys and record of the stack; how fencing is configured by that."""
     workspace = site.workspace
     loaded = state.put_back(workspace, folder, state.Names(found.stack, found.root))
-    saved = {key: value for key, value in found.record.items() if key in ("engine", "fenced", "verified", "built")}
+    saved = {key: value for key, value in found.record.items() if key in ("engine", "fenced", "verified", "built", "nodes")}
     workspace.note(hypervisor=site.name, **saved)
     given = state.fencing(loaded)
     return fence_daemon.parse(given)[1] if given else None

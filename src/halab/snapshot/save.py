@@ -1,4 +1,7 @@
-"""Save a cloud that runs: all VMs suspended together, RAM written, disks frozen, and on they go."""
+"""Save a cloud that runs: all VMs suspended together, RAM written, disks frozen, and on they go.
+
+Of containers, which are suspended together too, only what they have written is saved.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,8 @@ import asyncio
 import os
 import secrets
 import shutil
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -16,7 +20,8 @@ from lxml import etree
 from halab import sound
 from halab.embedded.engine.lock import locked
 from halab.errors import HalabError, RefusedError, again
-from halab.snapshot import disks, guests, host, intent, manifest, ram, state, store
+from halab.image import cache
+from halab.snapshot import disks, folders, guests, host, intent, manifest, ram, state, store
 from halab.snapshot.intent import Intent, Phase
 from halab.snapshot.live import Live, pool_folder
 from halab.snapshot.live import disks as disks_of
@@ -24,6 +29,7 @@ from halab.snapshot.manifest import Guest, Manifest
 from halab.snapshot.site import Say, Site, Step
 from halab.snapshot.store import Place
 from halab.stacks.host import free
+from halab.stacks.known import occupied
 from halab.workspace import now as taken
 
 _MIB = 1024**2
@@ -45,7 +51,9 @@ def save(site: Site, place: Place, step: Step, say: Say, *, as_it_is: bool = Fal
             _refuse_unwell(site, step)
         _refuse_full(site, live, place, draft)
         with store.writing(place) as folder:
-            _freeze(site, live, draft, folder, step, say)
+            for image in folders.images(draft):
+                cache.pin(image, place.folder)
+            (_copy if draft.containers else _freeze)(site, live, draft, folder, step, say)
             with step("files linked, checksums taken"):
                 _gather(site, live, draft, folder)
                 made = replace(
@@ -118,7 +126,7 @@ def _refuse_unwell(site: Site, step: Step) -> None:
 def _refuse_full(site: Site, live: Live, place: Place, draft: Manifest) -> None:
     """RAM images are at most as large as RAM; disks cost nothing where they can be linked."""
     pool = live.here(pool_folder(draft.pool))
-    needed = draft.memory * _MIB + _reserve(draft)
+    needed = (occupied(pool) if draft.containers else draft.memory * _MIB) + _reserve(draft)
     if not disks.shares(pool, place.folder):
         needed += sum(path.stat().st_blocks * 512 for path in pool.iterdir() if path.is_file())
     if (short := needed - free(place.folder)) > 0:
@@ -130,6 +138,44 @@ def _refuse_full(site: Site, live: Live, place: Place, draft: Manifest) -> None:
 
 def _reserve(draft: Manifest) -> int:
     return (1 + len(draft.layers)) * _MIB
+
+
+def _copy(site: Site, live: Live, draft: Manifest, folder: Path, step: Step, say: Say) -> None:
+    """What containers have written, all at one moment; they run on afterwards, also when it fails."""
+    nodes = list(draft.guests)
+    store.need(folder, intent.file(site.workspace))
+    # Nothing of the cloud changes: whoever finds this cut short has only to resume it.
+    intent.note(site.workspace, Intent("save", str(folder), Phase.RESUMING, {}))
+    with _or_back(site, step, say):
+        with step(f"{len(nodes)} containers frozen, their files copied, resumed"):
+            site.fence.hold()
+            live.suspend(nodes)
+            folders.pack(live.here(pool_folder(draft.pool)), folder / "pool")
+            live.resume(nodes)
+        awake(site, nodes, step, say)
+
+
+@contextmanager
+def _or_back(site: Site, step: Step, say: Say) -> Iterator[None]:
+    """After the block no save is under way: it is done, or the cloud is brought back."""
+    try:
+        yield
+    except BaseException as error:
+        if found := intent.read(site.workspace):
+            _make_room(Path(found.folder))
+        say(f"{error or 'interrupted'}: the VMs are brought back")
+        # the libvirtd that was asked may be what has died
+        site.start()
+        with site.live() as anew:
+            bring_back(site, anew, step, say)
+        raise
+    intent.forget(site.workspace)
+
+
+def _make_room(folder: Path) -> None:
+    """Delete of a save that failed what no cloud needs to come back: the disk may be full."""
+    for path in (folder / _RESERVE, *folder.glob("pool/*.tar")):
+        path.unlink(missing_ok=True)
 
 
 def _freeze(site: Site, live: Live, draft: Manifest, folder: Path, step: Step, say: Say) -> None:
@@ -148,7 +194,7 @@ def _freeze(site: Site, live: Live, draft: Manifest, folder: Path, step: Step, s
         raise HalabError(f"{folder}: {error.strerror}; ./halab snapshot prune makes room") from None
     store.need(folder, intent.file(workspace))
     reached(Phase.SAVING)
-    try:
+    with _or_back(site, step, say):
         with step("fencing held off, all VMs suspended"):
             site.fence.hold()
             live.suspend(nodes)
@@ -165,15 +211,6 @@ def _freeze(site: Site, live: Live, draft: Manifest, folder: Path, step: Step, s
             reached(Phase.RESUMING)
             live.resume(nodes)
         awake(site, nodes, step, say)
-    except BaseException as error:
-        (folder / _RESERVE).unlink(missing_ok=True)
-        say(f"{error or 'interrupted'}: the VMs are brought back")
-        # the libvirtd that was asked may be what has died
-        site.start()
-        with site.live() as anew:
-            bring_back(site, anew, step, say)
-        raise
-    intent.forget(workspace)
     (folder / _RESERVE).unlink()
 
 
@@ -184,9 +221,10 @@ def awake(site: Site, nodes: Iterable[str], step: Step, say: Say) -> None:
         async with site.remote() as remote:
             return await guests.set_clocks(remote, site.known(nodes))
 
-    with step("clocks set"):
-        for problem in asyncio.run(clocks()).values():
-            say(f"its clock is late: {problem}")
+    if not site.containers:  # which have the host's
+        with step("clocks set"):
+            for problem in asyncio.run(clocks()).values():
+                say(f"its clock is late: {problem}")
     with step("fencing on"):
         site.fence.release(site.prefix)
 
@@ -200,7 +238,7 @@ def bring_back(site: Site, live: Live, step: Step, say: Say) -> None:
     found = intent.read(workspace)
     if found is None:
         return
-    (Path(found.folder) / _RESERVE).unlink(missing_ok=True)
+    _make_room(Path(found.folder))
     site.fence.hold()
     live.abandon_jobs()
     folder, states = Path(found.folder) / "ram", live.states()
@@ -233,7 +271,7 @@ def bring_back(site: Site, live: Live, step: Step, say: Say) -> None:
 def _gather(site: Site, live: Live, draft: Manifest, folder: Path) -> None:
     """Everything but RAM into the snapshot's folder."""
     pool = live.here(pool_folder(draft.pool))
-    (folder / "pool").mkdir(mode=0o700)
+    (folder / "pool").mkdir(mode=0o700, exist_ok=True)
     try:
         for name in sorted(disks.needed(pool, draft.layers) - draft.layers.keys()):
             disks.share(pool / name, folder / "pool" / name)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from urllib.parse import urlsplit
 
-from halab import hypervisors
+from halab import hypervisors, nodes
 from halab.actions import cloud
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.embedded.hypervisor.waiting import wait_for
@@ -15,6 +15,7 @@ from halab.embedded.providers.libvirt.host import api
 from halab.errors import HalabError, RefusedError, again
 from halab.remote import Remote
 from halab.snapshot.live import Live
+from halab.snapshot.manifest import Manifest
 from halab.workspace import Workspace
 
 #: Around something that takes time: its name goes in, and whoever watches is shown it and how long it took.
@@ -26,13 +27,16 @@ Say = Callable[[str], None]
 class Site:
     """Raises RefusedError for a hypervisor on which RAM and disks are out of reach."""
 
-    def __init__(self, workspace: Workspace, choice: hypervisors.Choice) -> None:
+    def __init__(self, workspace: Workspace, choice: hypervisors.Choice, *, containers: bool = False) -> None:
+        """`containers`: whether a stack that is down is to get some."""
         self.workspace, self.name = workspace, choice.name
+        self.containers = containers or nodes.contained(workspace)
         forced = workspace.topology.stack.hypervisor.domain_type
-        kvm = None if forced in ("auto", "lxc") else forced == "kvm"
-        self.embedded = Hypervisor(workspace.stack, workspace.state, kvm) if choice.embedded else None
-        self._uri = choice.uri
-        self.fence = self.embedded.fence if self.embedded else Fence(workspace.paths, choice.uri)
+        kvm = None if forced == "auto" and not self.containers else forced == "kvm"
+        own = Hypervisor(workspace.stack, workspace.state, kvm, containers=self.containers)
+        self.embedded = own if choice.embedded else None
+        self.uri = own.uri if choice.embedded else choice.uri
+        self.fence = own.fence if choice.embedded else Fence(workspace.paths, choice.uri)
         if os.geteuid() != 0:
             raise RefusedError(f"{workspace.stack}: snapshots need root: RAM and disks of VMs are root's")
         if not choice.embedded and (urlsplit(choice.uri).hostname or urlsplit(choice.uri).path != "/system"):
@@ -40,6 +44,14 @@ class Site:
                 f"{workspace.stack}: it lives on {choice.uri}; snapshots are of the embedded hypervisor and of "
                 f"{hypervisors.SYSTEM} on this host"
             )
+
+    @classmethod
+    def for_saved(cls, workspace: Workspace, saved: Manifest) -> Site:
+        """Where a snapshot comes back, with the nodes it has. Raises RefusedError for a stack that has another kind."""
+        kind = saved.host.domain_type
+        nodes.refuse_other(workspace, kind, f"snapshot {saved.name} is of {nodes.WORDS[kind]}")
+        choice = hypervisors.choose(workspace, containers=saved.containers)
+        return cls(workspace, choice, containers=saved.containers)
 
     @property
     def kind(self) -> str:
@@ -65,12 +77,12 @@ class Site:
     def live(self) -> Iterator[Live]:
         """The stack's VMs. An error of libvirt within the block leaves it as a HalabError."""
         libvirt = api()
-        found = Live(self._uri, self.workspace.topology.prefix, self.workspace.paths if self.embedded else None)
+        found = Live(self.uri, self.workspace.topology.prefix, self.workspace.paths if self.embedded else None)
         try:
             yield found
         except libvirt.libvirtError as error:
             said = error.get_error_message()
-            raise HalabError(f"libvirt on {self._uri}: {said}; {again(said)}, it goes on from there") from error
+            raise HalabError(f"libvirt on {self.uri}: {said}; {again(said)}, it goes on from there") from error
         finally:
             with suppress(libvirt.libvirtError):  # the daemon may be gone, the connection with it
                 found.close()

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from halab.embedded.engine.lock import held
 from halab.embedded.provider import ProviderError
+from halab.embedded.hypervisor.paths import Paths
 from halab.record import checkpoint, emptied, known_record
 from halab.stacks import claims, objects
 from halab.stacks.claims import EMBEDDED
@@ -38,7 +39,7 @@ def _has_vms(root: Path, at: str, cloud: str) -> bool:
     from halab import hypervisors
 
     if at == EMBEDDED:
-        return any((root / "etc" / "qemu").glob("*.xml"))
+        return bool(Paths(root.name, root).domains())
     if not claims.on_this_host(at) or not hypervisors.answers(at, _ANSWER_LIMIT):
         return True
     try:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -17,7 +18,7 @@ _UNITS = {"k": 1 / 1024, "m": 1, "g": 1024}
 
 @dataclass(frozen=True, slots=True)
 class Running:
-    """A process of a hypervisor: a VM (`domain`) or, without one, what serves it.
+    """A process of a hypervisor: a VM or container (`domain`) or, without one, what serves it.
 
     `memory` and `translations`: MiB that the VM was given and that its translated code may take; `rss` in bytes;
     `root`: the folder of the embedded hypervisor that it belongs to, None for one of the system's.
@@ -44,22 +45,38 @@ def running() -> list[Running]:
 
 
 def peak(pid: int) -> int:
-    """The most memory that a process has had, in bytes (proc_pid_status(5), VmHWM); 0 if it has ended."""
+    """The most memory that a process has had, in bytes (proc_pid_status(5), VmHWM); 0 if it has ended.
+
+    Of what serves a container, what the container has now.
+    """
     with suppress(OSError):
+        if Path(f"/proc/{pid}/comm").read_text().strip() == "libvirt_lxc":
+            return _of_container(pid)
         for line in Path(f"/proc/{pid}/status").read_text().splitlines():
             if line.startswith("VmHWM:"):
                 return int(line.split()[1]) * 1024
     return 0
 
 
+def _of_container(pid: int) -> int:
+    """Bytes that the programs in its control group have, without the cache of files, which containers share."""
+    groups = dict(line.split(":", 2)[1:] for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines())
+    folder = f"/memory{groups['memory']}" if "memory" in groups else groups[""]
+    counts = Path(f"/sys/fs/cgroup{folder}/memory.stat").read_text()
+    return sum(map(int, re.findall(r"^(?:rss|anon|shmem) (\d+)$", counts, re.MULTILINE)))
+
+
 def _process(pid: int, here: Sequence[Mount], roots: dict[int, Path | None]) -> list[Running]:
     argv = tuple(part.decode(errors="replace") for part in Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[:-1])
     kind, _, domain = role_of(argv).partition(":")
-    if kind not in ("qemu", "holder", "libvirtd", "virtlogd", "fence_virtd"):
+    if kind not in ("qemu", "lxc", "holder", "libvirtd", "virtlogd", "fence_virtd"):
         return []
     root = _root(pid, here, roots)
     if root is None and kind != "qemu":
         return []
+    if root and kind == "lxc":
+        given = re.search(r"<memory unit='KiB'>(\d+)", (root / "etc" / "lxc" / f"{domain}.xml").read_text())
+        return [Running(pid, domain, int(given[1]) // 1024 if given else 0, 0, _of_container(pid), root)]
     resident = int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * _PAGE
     return [Running(pid, domain, *sizes(argv), resident, root)]
 

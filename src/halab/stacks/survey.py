@@ -10,6 +10,7 @@ from pathlib import Path
 
 from components.variant import Variant
 from halab import hypervisors
+from halab.embedded.hypervisor.paths import Paths
 from halab.embedded.provider import ProviderError
 from halab.record import FILE, refuse_newer
 from halab.stacks import ages, budget, claims, objects
@@ -76,7 +77,7 @@ def _row(one: Known, there: Mapping[str, Mapping[str, Sequence[str]] | None], no
     at = one.record.hypervisor if one.record else ""
     defined: int | None
     if at in ("", EMBEDDED):
-        defined = len(list((one.root / "etc" / "qemu").glob("*.xml")))
+        defined = len(Paths(one.name, one.root).domains())
     else:
         owners = there[at]
         cloud = one.topology.stack.cloud if one.topology else one.name

@@ -163,7 +163,7 @@ def _service_troubles(service: ServiceLine) -> list[str]:
     return found or [f"{service.service}: at work on {' and '.join(busy)} at once"]
 
 
-def report(topology: Topology, answers: Mapping[str, NodeAnswer], proofs: Mapping[str, float]) -> Report:
+def report(topology: Topology, answers: Mapping[str, NodeAnswer], proofs: Mapping[str, float], *, containers: bool = False) -> Report:
     """What the answers mean. `proofs`: node to the seconds of the last proof of its fencing."""
     states, problems = _clusters(topology, answers)
     return Report(
@@ -174,7 +174,7 @@ def report(topology: Topology, answers: Mapping[str, NodeAnswer], proofs: Mappin
         fencing=tuple(_fencing(topology, states, proofs)),
         clusters=tuple(_cluster_words(states)),
         problems=problems,
-        limits=limits(topology),
+        limits=limits(topology, containers=containers),
     )
 
 
@@ -281,6 +281,8 @@ def _member(
         if "listens" not in lines:
             return Member(node.name, "not listening", False)
         return Member(node.name, f"{peers} of {wanted_peers} peers", peers == wanted_peers)
+    if service is Service.NFS and "shared" in answer.said:
+        return Member(node.name, "a shared folder", True)
     if (service, node.name) in backends:
         state = backends[service, node.name]
         return Member(node.name, state, state == "UP")

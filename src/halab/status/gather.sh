@@ -5,7 +5,8 @@ set -u
 section() { printf '== %s\n' "$1"; }
 
 section up
-cut -d. -f1 /proc/uptime
+# A container's /proc/uptime is the host's.
+ps -o etimes= -p 1
 section addresses
 ip -o -4 address show | awk '{sub("/.*", "", $4); print $4}'
 section units
@@ -31,6 +32,9 @@ for service in $SERVICES; do
             ss -Htn state listening '( sport = :5672 or sport = :5671 )' | awk 'NR == 1 {print "listens"}'
             ss -Htn state established '( sport = :25672 or dport = :25672 )' |
                 awk '{sub(":[0-9]+$", "", $4); gsub(/[][]|::ffff:/, "", $4); print "peer", $4}' | sort -u
+            ;;
+        nfs)
+            if [ /srv/halab -ef /srv/halab-shared ]; then section shared; fi
             ;;
         haproxy)
             section haproxy

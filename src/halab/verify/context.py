@@ -52,6 +52,7 @@ class Context:
     state: tuple[Path, ...] = ()
     limit: float = 890.0
     secret_names: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    containers: bool = False
 
     async def everywhere(self, nodes: tuple[str, ...], script: str) -> dict[str, str]:
         """The script on all the nodes at once: node -> stdout."""

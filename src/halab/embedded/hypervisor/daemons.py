@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import pwd
-import shlex
 import socket
 import struct
 import subprocess
@@ -13,11 +12,11 @@ import uuid
 from pathlib import Path
 
 from halab import children
+from halab.embedded.hypervisor import container
 from halab.embedded.hypervisor.namespaces import inside, tail
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
 from halab.embedded.hypervisor.processes import Process
 
-_HOOK, _INIT = (Path(__file__).with_name(name) for name in ("container.sh", "container-init.sh"))
 _UUIDS = uuid.UUID("5a0c9a52-6b3f-4bb8-9f0e-0a5d0b0d7c11")
 QEMU_USER = "libvirt-qemu"
 START_LIMIT = 60.0
@@ -93,12 +92,6 @@ def lxc_conf() -> str:
     return 'security_driver = "none"\n'
 
 
-def _hook(paths: Paths) -> str:
-    """The program that libvirtd calls before a container starts and after it ended."""
-    first, rest = _HOOK.read_text().split("\n", 1)
-    return f"{first}\nHALAB_ROOT={shlex.quote(os.path.realpath(paths.root))}\n{rest}"
-
-
 def qemu_gid() -> int:
     """The group qemu runs as: the primary group of libvirt-qemu (kvm on Debian and Ubuntu)."""
     try:
@@ -126,9 +119,10 @@ def lay_out(paths: Paths, *, containers: bool) -> None:
     }.items():
         write(paths.etc / name, text.encode())
     if containers:
-        (paths.etc / "hooks").mkdir(exist_ok=True)
-        write(paths.etc / "hooks" / "lxc", _hook(paths).encode(), 0o700)
-        write(paths.etc / "container-init", _INIT.read_bytes())
+        (paths.log / "qemu").chmod(0o755)  # a container's root, who is nobody here, finds its console's log there
+        (paths.etc / "container").mkdir(exist_ok=True)
+        for name, content in container.programs(paths).items():
+            write(paths.etc / "container" / name, content, 0o700)
         write(paths.lxc_conf, lxc_conf().encode())
 
 

@@ -62,13 +62,17 @@ class Hypervisor:
         self._containers = containers
 
     @property
+    def _driver(self) -> str:
+        return "lxc" if self._containers else self.paths.driver
+
+    @property
     def fence(self) -> Fence:
-        return Fence(self.paths, f"{self.paths.driver}:///system")
+        return Fence(self.paths, f"{self._driver}:///system")
 
     @property
     def uri(self) -> str:
         """The libvirt URI of this stack, usable from outside its namespaces."""
-        return self.paths.uri
+        return self.paths.uri.replace(self.paths.driver, self._driver, 1)
 
     def start(self) -> None:
         """Make it run: heal what is dead, start what is missing, leave what runs.
@@ -84,7 +88,7 @@ class Hypervisor:
         with self._locked() as lock:
             self._end_orphans()
             self._forget_earlier_boot()
-            lay_out(self.paths, containers=self._containers or self.paths.driver == "lxc")
+            lay_out(self.paths, containers=self._driver == "lxc")
             holder = self._held(lock)
             restarted = self._serve(holder, lock)
             if self.paths.driver == "qemu":
@@ -221,7 +225,7 @@ class Hypervisor:
 
     def _serve(self, holder: Process, lock: int) -> bool:
         """virtlogd and libvirtd up and answering; True when libvirtd had to be started."""
-        if _role(self.processes(), "virtlogd") is None:
+        if self._driver == "qemu" and _role(self.processes(), "virtlogd") is None:
             start_daemon(self.paths, holder, "virtlogd", lock)
         libvirtd = _role(self.processes(), "libvirtd")
         if libvirtd is not None:

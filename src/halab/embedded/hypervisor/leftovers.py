@@ -21,7 +21,8 @@ def files(paths: Paths) -> list[str]:
         ("domain", paths.etc, "lxc/*.xml"),
         ("network", paths.etc, "qemu/networks/*.xml"),
         ("pool", paths.etc, "storage/*.xml"),
-        ("volume", paths.pool, "**/*"),
+        ("volume", paths.pool, "*"),
+        ("volume", paths.pool, "*/*"),
         ("nvram", paths.lib, "qemu/nvram/*"),
         ("saved domain", paths.lib, "qemu/save/*"),
         ("lease", paths.lib, "dnsmasq/*"),
@@ -40,10 +41,10 @@ def files(paths: Paths) -> list[str]:
 
 def drop_groups() -> None:
     """Remove the control groups of containers that ended while no libvirtd was there to see it, and those in a cgroup2
-    beside cgroup1, which libvirt does not know (container-init.sh).
+    beside cgroup1, which libvirt does not know (container/start.sh).
     """
     for groups in (_GROUPS, *_GROUPS.glob("*/")):
-        for group in groups.glob("machine/lxc-*.libvirt-lxc"):
+        for group in groups.glob("machine/lxc-*-halab-*.libvirt-lxc"):
             if Path("/proc", group.name.split("-")[1]).exists():
                 continue
             for folder, _folders, _files in os.walk(group, topdown=False):

@@ -110,12 +110,16 @@ class Paths:
     @property
     def driver(self) -> str:
         """Of libvirt's drivers the one that has the stack's nodes: "lxc" or "qemu". Networks and pools have both."""
-        return "lxc" if self.lxc_conf.exists() else "qemu"
+        return "lxc" if os.path.exists(self.lxc_conf) else "qemu"
 
     @property
     def uri(self) -> str:
         """The connection URI that works from outside the namespaces."""
         return f"{self.driver}+unix:///system?socket={self.socket}"
+
+    def domains(self) -> list[Path]:
+        """The definitions of the stack's nodes."""
+        return [path for driver in ("qemu", "lxc") for path in (self.etc / driver).glob("*.xml")]
 
     def serve(self, uri: str) -> bool:
         """Whether that is a URI of this stack's own libvirtd, by whichever driver."""

@@ -2,7 +2,7 @@
 
 A process belongs to a stack when /run in its mount namespace is a bind mount of the stack's own `run` folder
 (proc(5), mountinfo): no pid file has to be believed, and a reused pid cannot be mistaken. Of a container it is the
-first process, with which all others end; its root's mount is named after the stack (container.sh).
+first process, with which all others end; its root's mount is named after the stack (container/start.sh).
 """
 
 from __future__ import annotations

@@ -9,7 +9,8 @@ from halab.verify.report import Finding
 
 async def design(context: Context) -> list[Finding]:
     """What is not asked because the architecture cannot do it."""
-    return [Finding(one.name, True, one.text, by_design=one.source) for one in limits(context.topology)]
+    found = limits(context.topology, containers=context.containers)
+    return [Finding(one.name, True, one.text, by_design=one.source) for one in found]
 
 
 QUESTIONS = (design,)

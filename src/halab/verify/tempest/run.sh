@@ -1,14 +1,14 @@
 #!/bin/sh
 # Tempest's smoke tests, in a tree in memory that goes with this script's namespaces. In: IMAGES (the checkout's images/), TREE
-# (.tar.zst), ROOT (an empty folder), LOG (a file), CA (a certificate), HOSTS (text of hosts(5)), REPORT (report.py), TESTS and
+# (a folder), ROOT (an empty folder), LOG (a file), CA (a certificate), HOSTS (text of hosts(5)), REPORT (report.py), TESTS and
 # EXCEPT (regular expressions of tests); on stdin tempest.conf, which has a password. Out: a line of JSON for each test.
 set -eu
 # shellcheck source=../../../../images/tree.sh
 . "$IMAGES/tree.sh"
 mount -t tmpfs -o mode=0755 tmpfs "$ROOT"
 # Half of it is there for apt, and for languages that nobody reads here.
-export TAR_OPTIONS='--exclude=./var/cache --exclude=./var/lib/apt --exclude=./usr/lib/locale/locale-archive'
-unpack_tree "$TREE" "$ROOT"
+tar -C "$TREE" --exclude=./var/cache --exclude=./var/lib/apt --exclude=./dev/* --exclude=./usr/lib/locale/locale-archive -cf - . |
+	tar -C "$ROOT" --numeric-owner -xpf -
 enter_tree "$ROOT"
 (umask 077 && cat >"$ROOT/run/tempest.conf")
 : >"$ROOT/run/tempest.log"

@@ -125,7 +125,7 @@ class Domain:
             if inputs["running"]:
                 domain.create()
         except libvirt.libvirtError as error:
-            _remove(domain)
+            remove(domain)
             raise ProviderError(f"Domain {name} does not start: {said(error)}") from error
         return Created(domain.UUIDString(), stated(inputs) | live(host, domain, stated(inputs)))
 
@@ -144,8 +144,8 @@ class Domain:
             domain.create()
         elif inputs["running"] and paused(domain):
             domain.resume()
-        elif not inputs["running"] and domain.isActive():
-            domain.destroy()
+        elif not inputs["running"]:
+            switch_off(domain)
         if inputs.get("cloudinit") != old.get("cloudinit") and inputs.get("cloudinit"):
             flags = libvirt.VIR_DOMAIN_AFFECT_CONFIG
             if domain.isActive():
@@ -157,25 +157,33 @@ class Domain:
     def delete(self, host: Host, call: Call, id_: str, outputs: Props) -> None:
         domain = _by_id(host, id_)
         if domain is not None:
-            _remove(domain)
+            remove(domain)
 
 
 def _by_id(host: Host, id_: str) -> Any | None:
     return find(lambda: host.connection().lookupByUUIDString(id_), "VIR_ERR_NO_DOMAIN")
 
 
-def _remove(domain: Any) -> None:
+def switch_off(domain: Any) -> None:
+    """As by pulling the plug; one that is off is fine. libvirt alone would ask a container's programs to end first."""
+    libvirt = api()
+    try:
+        if domain.OSType() == "exe":
+            domain.sendProcessSignal(1, libvirt.VIR_DOMAIN_PROCESS_SIGNAL_KILL)
+    except libvirt.libvirtError:
+        pass  # it has ended already
+    try:
+        domain.destroy()
+    except libvirt.libvirtError:
+        if domain.isActive():
+            raise
+
+
+def remove(domain: Any) -> None:
     """Power off and undefine, with everything libvirt keeps beside the definition. A domain already gone is fine."""
     libvirt = api()
     try:
-        if domain.isActive():
-            try:
-                if domain.OSType() == "exe":  # libvirt gives what is in a container 1.6 s to end by itself
-                    domain.sendProcessSignal(1, libvirt.VIR_DOMAIN_PROCESS_SIGNAL_KILL)
-                domain.destroy()
-            except libvirt.libvirtError as error:
-                if not gone(error, "VIR_ERR_OPERATION_INVALID"):  # it went off by itself meanwhile
-                    raise
+        switch_off(domain)
         try:
             domain.undefineFlags(
                 libvirt.VIR_DOMAIN_UNDEFINE_NVRAM

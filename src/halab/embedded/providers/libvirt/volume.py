@@ -136,7 +136,7 @@ def delete_volume(host: Host, call: Call, key: str, pool_name: str) -> None:
             return
         if format_of(etree.fromstring(volume.XMLDesc(0))) == _FOLDER and (seen := daemon_view(host.uri, volume.path())):
             for entry in os.scandir(seen):  # libvirt deletes an empty folder only
-                shutil.rmtree(entry)
+                shutil.rmtree(entry) if entry.is_dir(follow_symlinks=False) else os.unlink(entry)
         try:
             volume.delete(0)
         except libvirt.libvirtError as error:
