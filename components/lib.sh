@@ -30,9 +30,9 @@ retry_until() {
         if ((SECONDS - start >= limit)); then
             fail "waited ${limit} s for ${what}; last seen: $(tail -n 1 <<<"$seen")"
         fi
-        # Twice as long as asking took, a tenth of a second to four: asking must not be what keeps a guest busy.
-        pause=$((2 * (${EPOCHREALTIME/[.,]/} - begun)))
-        pause=$((pause < 100000 ? 100000 : pause > 4000000 ? 4000000 : pause))
+        # Four times as long as asking took, a fifth of a second to four: asking must not be what keeps a guest busy.
+        pause=$((4 * (${EPOCHREALTIME/[.,]/} - begun)))
+        pause=$((pause < 200000 ? 200000 : pause > 4000000 ? 4000000 : pause))
         printf -v pause '%d.%06d' $((pause / 1000000)) $((pause % 1000000))
         read -rt "$pause" -u "$never" || :
     done

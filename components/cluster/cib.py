@@ -29,7 +29,7 @@ def properties(topology: Topology, cluster: Cluster) -> dict[str, str]:
         "stonith-enabled": "true",
         "stonith-timeout": f"{timers.stonith}s",
         "no-quorum-policy": "stop",
-        "dc-deadtime": "5s",
+        "dc-deadtime": "2s",
         "cluster-recheck-interval": f"{timers.recheck}s",
         "start-failure-is-fatal": "false",
         "load-threshold": "2000%",

@@ -46,8 +46,9 @@ def config(topology: Topology, cluster: Cluster) -> str:
 
     After each message the token goes round `seqno_unchanged_const` times before it rests. Thirty, the default, are half
     of corosync's processor time on an emulated member. The fallback is for containers, which may not enlarge a socket's
-    buffers beyond the host's limit.
+    buffers beyond the host's limit. By itself knet takes half of `token` to call a link up.
     """
+    token = topology.stack.timers.token
     nodes = "".join(_NODE.format(name=node.name, nodeid=nodeid(node), address=node.ip) for node in cluster.members)
     return f"""totem {{
     version: 2
@@ -55,8 +56,14 @@ def config(topology: Topology, cluster: Cluster) -> str:
     transport: knet
     crypto_cipher: aes256
     crypto_hash: sha256
-    token: {topology.stack.timers.token}
+    token: {token}
     seqno_unchanged_const: 3
+    interface {{
+        linknumber: 0
+        knet_ping_interval: {min(500, token // 4)}
+        knet_ping_timeout: {token // 2}
+        knet_pong_count: 1
+    }}
 }}
 nodelist {{
 {nodes}}}

@@ -84,6 +84,8 @@ def provider_options(topology: Topology, node: Node) -> dict[str, str]:
         "evs.keepalive_period": f"PT{max(1, suspect // 4)}S",
         "evs.inactive_check_period": "PT1S",
         "gmcast.peer_timeout": f"PT{contact}S",
+        # Two members that dial one another at once drop both connections, and wait this long.
+        "gmcast.time_wait": "PT1S",
         "pc.announce_timeout": f"PT{contact}S",
         "pc.wait_prim_timeout": f"PT{6 * suspect}S",
         "socket.ssl": "yes",

@@ -110,7 +110,7 @@ def _proxy(topology: Topology, listener: Listener) -> str:
     # Nobody takes over from the only one: while it is slow its clients wait, and are not refused.
     fall = 3 if len(nodes) > 1 else 20
     server = (
-        f"    default-server port {listener.check_port} inter {inter}s fastinter 1s fall {fall}"
+        f"    default-server port {listener.check_port} inter {inter}s fastinter 1s downinter 1s fall {fall}"
         " observe layer4 error-limit 1 on-error fastinter"
     )
     if listener.single:

@@ -34,7 +34,8 @@ enter() {
     say "haproxy: $(cat "$ENTERED"/*.cfg | grep -c '^    server ') backends entered"
 }
 
-accepts() { (exec 5<>"/dev/tcp/$1"); }
+# The kernel asks ever more seldom for an address that nobody has yet.
+accepts() { ping -q -c 1 -W 1 "${1%/*}" && (exec 5<>"/dev/tcp/$1"); }
 
 ready() {
     local front

@@ -30,8 +30,8 @@ def config(topology: Topology, node: Node) -> str:
         for index, peer in enumerate(topology.voters(Service.RABBITMQ), start=1)
     )
     return f"""cluster_formation.peer_discovery_backend = classic_config
-{peers}cluster_formation.discovery_retry_limit = 120
-cluster_formation.discovery_retry_interval = 5000
+{peers}cluster_formation.discovery_retry_limit = 600
+cluster_formation.discovery_retry_interval = 1000
 cluster_name = {topology.stack.cloud}
 cluster_partition_handling = pause_minority
 default_queue_type = quorum

@@ -220,7 +220,8 @@ class _Prover:
     ) -> None:
         seen = "no answer"
         while time.monotonic() - start < self._limit:
-            await asyncio.sleep(_PAUSE)
+            # a tenth of the time so far: a container is back in seconds
+            await asyncio.sleep(min(_PAUSE, max(0.3, (time.monotonic() - start) / 10)))
             try:
                 boot, starting, managed = await self._boot(node.name)
                 if boot == old:

@@ -50,6 +50,17 @@ def choose(workspace: Workspace, *, containers: bool = True) -> Kind:
     return Kind(EMULATED, f"{seen}; no containers: {without}") if without else Kind(CONTAINERS, seen)
 
 
+def foreseen(workspace: Workspace) -> Kind:
+    """`choose` without a guest that is booted for it: where KVM was never tried, it counts as working."""
+    if workspace.topology.stack.hypervisor.domain_type == "auto" and _untried(workspace) and not contained(workspace):
+        return Kind(KVM, "there is a /dev/kvm, which an up tries first")
+    return choose(workspace)
+
+
+def _untried(workspace: Workspace) -> bool:
+    return os.access("/dev/kvm", os.R_OK | os.W_OK) and not (workspace.state / "probe.json").exists()
+
+
 def contained(workspace: Workspace) -> bool:
     """Whether the stack is up with containers."""
     return workspace.paths.driver == CONTAINERS
@@ -71,8 +82,7 @@ def expected(workspace: Workspace) -> str:
         return asked
     if contained(workspace):
         return CONTAINERS
-    known = (workspace.state / "probe.json").exists()
-    if os.access("/dev/kvm", os.R_OK | os.W_OK) and not (known and not virt_type(workspace.state).kvm):
+    if _untried(workspace) or virt_type(workspace.state).kvm:
         return KVM
     return EMULATED if workspace.made or _lacking(workspace) else CONTAINERS
 

@@ -108,7 +108,7 @@ def test_an_image_that_was_cut_short_is_named_and_built_again(
             (folder / file).write_bytes(os.urandom(5000))
         cache.write_manifest(folder, name, "key", {})
     built: list[str] = []
-    monkeypatch.setattr(image, "_build", lambda names, console, fresh: built.extend(names))
+    monkeypatch.setattr(image, "_build", lambda layers, _: built.extend(x.name for x in layers if not cache.built(x)))
     said = Console(record=True, width=300, file=open(os.devnull, "w"))  # noqa: SIM115
     image.ensure(workspace, said)
     assert built == []

@@ -23,7 +23,7 @@ def test_a_build_whose_progress_cannot_be_shown_ends_instead_of_waiting_forever(
     def gone(line: str) -> None:
         raise BrokenPipeError("the terminal is closed")
 
-    builder = _Builder(tmp_path, lambda progress: None, False)
+    builder = _Builder(tmp_path, lambda progress: None)
     with pytest.raises(BrokenPipeError):
         builder._run("controller", "talks.sh", tmp_path, {}, gone)
 
@@ -35,7 +35,7 @@ def test_a_build_beside_many_open_files_tells_its_progress(tmp_path: Path, monke
     with ExitStack() as many:
         for _ in range(20):
             many.enter_context(Path(os.devnull).open())
-        _Builder(tmp_path, lambda progress: None, False)._run("controller", "talks.sh", tmp_path, {}, told.append)
+        _Builder(tmp_path, lambda progress: None)._run("controller", "talks.sh", tmp_path, {}, told.append)
     assert told == ["pmstatus:package:50.0:Unpacking\n"]
 
 
@@ -44,10 +44,11 @@ def test_a_killed_build_leaves_its_scratch_directory_only_until_the_next(
 ) -> None:
     monkeypatch.setenv("HALAB_CACHE", str(tmp_path))
     monkeypatch.setattr(spec, "SOURCES", tmp_path / "none")
+    layer = spec.Layer("some", "disk.sh")
     left = tmp_path / "work" / "tmpkilled" / "root"
     left.mkdir(parents=True)
     with pytest.raises((ImageBuildError, OSError)):
-        build(["gateway"])
+        build([layer])
     assert not left.parent.exists()
 
 
@@ -55,10 +56,8 @@ def test_an_image_is_not_kept_as_that_of_sources_which_were_edited_while_it_was_
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     keys = iter(["before", "after"])
-    monkeypatch.setattr(spec, "image_key", lambda name: next(keys))
-    monkeypatch.setattr(_Builder, "packages", lambda self, name, image: tmp_path)
+    monkeypatch.setattr(spec.Layer, "key", lambda self: next(keys))
     monkeypatch.setattr(_Builder, "_run", lambda *_: None)
-    monkeypatch.setattr("halab.image.cache.image_directory", lambda name, root: root / "images" / name)
     with pytest.raises(ImageBuildError, match="edited while it was built; build again"):
-        _Builder(tmp_path, lambda progress: None, False).image("gateway")
-    assert not (tmp_path / "images" / "gateway").exists()
+        _Builder(tmp_path, lambda progress: None).make([spec.DEBIAN])
+    assert list((tmp_path / "layers").iterdir()) == []

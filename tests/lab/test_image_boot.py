@@ -17,10 +17,8 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
 from components.cmdline import GUEST
-from halab import turn
 from halab.embedded.providers.libvirt.seed import seed_iso
-from halab.image import build
-from tests.lab.clock import has_time
+from halab.image import Image, build, spec
 
 UUID = "5e1f1e5a-0c3d-4f6e-9b57-6d1c7a0e2f11"
 MAC = "52:54:00:12:34:56"
@@ -42,7 +40,8 @@ class Guest:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        image = build(["gateway"])["gateway"]
+        image = Image.load(build([spec.disk("gateway")])[0])
+        assert image is not None
         login, login_public = key_pair()
         host, host_public = key_pair()
         self.key = folder / "key"
@@ -142,7 +141,6 @@ class Guest:
 @pytest.fixture(scope="module")
 def guest(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Guest]:
     """One whose power was cut in its first boot: whatever it is asked, it came up all the same."""
-    has_time(12, turn.END)
     guest = Guest(tmp_path_factory.mktemp("guest"))
     try:
         guest.until("an answer over ssh", lambda: guest.ssh("true").returncode == 0)

@@ -1,7 +1,4 @@
-"""What `up` and `down` make of a host on which things went wrong, with three VMs that have no steps.
-
-Run after the default stack's test, so the images are there.
-"""
+"""What `up` and `down` make of a host on which things went wrong, with three VMs that have no steps."""
 
 from __future__ import annotations
 
@@ -21,11 +18,9 @@ from typing import Any
 
 import pytest
 
-from halab import turn
 from halab.embedded.hypervisor import Hypervisor, state_folder
 from halab.embedded.hypervisor.waiting import wait_for
 from tests.engine import inventory
-from tests.lab.clock import has_time
 
 ROOT = Path(__file__).parents[2]
 #: Seconds for one command; beside another cloud that comes up, VMs alone take four minutes to boot.
@@ -38,7 +33,7 @@ STACK = """
 config:
   halab:stack:
     variant: collapsed
-    hypervisor: {uri: embedded}
+    hypervisor: {uri: embedded, domain_type: qemu}
     roles:
       controller:
         count: 3
@@ -220,7 +215,6 @@ def hand_on(source: Path, target: Path) -> None:
 @pytest.fixture(scope="module")
 def learned(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """What this host's halab knows of it already, for stacks of the test's own."""
-    has_time(30, turn.END)
     folder = tmp_path_factory.mktemp("learned")
     hand_on(state_folder(), folder)
     return folder

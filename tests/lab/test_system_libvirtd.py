@@ -18,7 +18,6 @@ import pytest
 
 from components.topology import derive
 from components.variant import load
-from halab import turn
 from halab.embedded.hypervisor import state_folder
 from halab.embedded.hypervisor.links import links
 from halab.embedded.hypervisor.waiting import wait_for
@@ -26,7 +25,6 @@ from halab.host.install import exists
 from halab.host.probe import virt_type
 from halab.host.requirements import Need, missing
 from tests.engine.cli import build, home
-from tests.lab.clock import has_time
 from tests.lab.system_libvirtd import system_libvirtd
 from tests.lab.test_resilience import ALL, LIMIT, ROOT, STACK, UP, Trial, hand_on
 
@@ -53,7 +51,7 @@ class SystemTrial(Trial):
     """On a libvirtd that halab finds by itself. `host`: the folder that has what this libvirtd keeps."""
 
     def __init__(self, folder: Path, inside: tuple[str, ...]) -> None:
-        super().__init__(folder, STACK.replace("    hypervisor: {uri: embedded}\n", ""), inside)
+        super().__init__(folder, STACK.replace("uri: embedded, ", ""), inside)
         self.host = folder / "host"
 
     @property
@@ -102,7 +100,6 @@ class SystemTrial(Trial):
 @pytest.fixture(scope="module")
 def stack() -> Iterator[SystemTrial]:
     """One that is not up yet, on a host that others use too."""
-    has_time(15, turn.END)
     with tempfile.TemporaryDirectory(prefix="hl") as name:
         folder, learned = Path(name), state_folder()
         if (learned / "cache" / "libvirt").exists():

@@ -20,7 +20,7 @@ from halab.host import doctor as host
 from halab.host.doctor import Check, Verdict
 from halab.host.install import exists
 from halab.host.requirements import Release, Requirement
-from halab.image import cache
+from halab.image import cache, spec
 from halab.stacks import admission, budget
 from halab.stacks.admission import Obstacles
 from halab.timing import History
@@ -45,10 +45,10 @@ def sized(topology: Topology, role: Role, **sizes: int) -> Topology:
 
 
 def test_a_stack_s_rows_name_everything_it_takes_of_the_host_and_make_nothing(workspace: Workspace) -> None:
-    rows = {check.name: check for check in needs.rows(workspace, emulated=True)}
+    rows = {check.name: check for check in needs.rows(workspace)}
     images = {f"image {name}" for name in ("compute", "controller", "gateway", "storage")}
     assert rows.keys() == images | {
-        *("stack", "engine", "hypervisor", "VMs", "memory of VMs", "disk of VMs", "processors", "an up takes"),
+        *("stack", "engine", "nodes", "hypervisor", "VMs", "memory of VMs", "disk of VMs", "processors", "an up takes"),
         *("network cloud", "network outer", "addresses", "ports"),
     }
     assert "3 controller (3072 MiB, 1 vCPU, 8 GiB)" in rows["VMs"].seen
@@ -64,7 +64,7 @@ def test_a_stack_s_rows_name_everything_it_takes_of_the_host_and_make_nothing(wo
 @pytest.mark.parametrize("name", Variant)
 def test_every_stack_that_comes_with_halab_has_its_rows(name: str, workspace: Workspace) -> None:
     other = Workspace.load(ROOT, name)
-    rows = needs.rows(other, emulated=False)
+    rows = needs.rows(other)
     assert all(check.seen for check in rows)
     assert rows[0].verdict is Verdict.OK
 
@@ -80,7 +80,7 @@ def test_memory_is_the_sum_that_an_up_is_refused_by(collapsed: Topology, emulate
 
 def test_a_vm_wider_than_the_host_is_a_warning_that_names_the_key(collapsed: Topology) -> None:
     wide = sized(collapsed, Role.COMPUTE, vcpus=4)
-    check = needs.processors(wide, cores=2, emulated=False)
+    check = needs.processors(wide, cores=2)
     assert (check.verdict, check.mend.split(":")[0]) == (Verdict.WARN, "roles.compute.vcpus")
     assert needs.processors(wide, cores=4, emulated=False).verdict is Verdict.OK
 
@@ -100,15 +100,15 @@ def test_an_image_that_is_not_built_says_how_long_building_took_the_last_time(
     before = {check.name: check for check in needs.images(collapsed, tmp_path)}
     assert before["image compute"].seen == "not built"
     assert "nobody knows" in before["image compute"].mend
-    cache.learn_seconds({"base": 60.0, "compute packages": 90.0, "compute image": 30.04}, tmp_path)
+    cache.learn_seconds({"debian": 40.0, "base-packages": 20.0, "compute-packages": 60.0}, tmp_path)
+    cache.learn_seconds({"compute-root": 10.0, "kernel": 20.0, "compute": 30.04}, tmp_path)
     after = {check.name: check for check in needs.images(collapsed, tmp_path)}
     assert "about 3 min 00 s, as the last time" in after["image compute"].mend
     assert "./halab image build compute" in after["image compute"].mend
     assert "nobody knows" in after["image controller"].mend
-    cache.tree(tmp_path, "base").parent.mkdir()
-    cache.tree(tmp_path, "base").touch()
+    Path(f"{cache.layer_directory(spec.installed('base'), tmp_path)}-1").mkdir(parents=True)
     assert "about 2 min 00 s" in next(iter(needs.images(collapsed, tmp_path))).mend
-    assert cache.seconds(tmp_path)["compute image"] == 30.0
+    assert cache.seconds(tmp_path)["compute"] == 30.0
 
 
 def test_a_damaged_image_is_said_to_be_so(collapsed: Topology, tmp_path: Path) -> None:
@@ -117,19 +117,19 @@ def test_a_damaged_image_is_said_to_be_so(collapsed: Topology, tmp_path: Path) -
 
 
 def test_how_long_an_up_takes_is_known_from_earlier_ones_or_said_to_be_unknown(workspace: Workspace) -> None:
-    assert "not known before the first one on this host (emulated)" in needs.duration_of_up(workspace, True).seen
+    assert "not known before the first one on this host (emulated VMs)" in needs.duration_of_up(workspace, "qemu").seen
     seconds = {step.name: 10.0 for step in workspace.plan.steps}
     other = workspace.history.with_name("other.json")
     write_json(other, {"seconds": seconds, "together": 5.0})
     expected = f"about {duration(len(seconds) * 10 / 5)}"
-    assert f"{expected} (with KVM), by other stacks' ups here" in needs.duration_of_up(workspace, False).seen
+    assert f"{expected} (VMs on KVM), by other stacks' ups here" in needs.duration_of_up(workspace, "kvm").seen
     write_json(other.with_name("other.build.json"), {"parts": {"build": 300.0, "fencing": 200.0}})
     longer = f"about {duration(len(seconds) * 10 / 5 + 200)}"
-    assert f"{longer} (with KVM), by other stacks' ups here" in needs.duration_of_up(workspace, False).seen
+    assert f"{longer} (VMs on KVM), by other stacks' ups here" in needs.duration_of_up(workspace, "kvm").seen
     write_json(workspace.history, {"seconds": seconds, "together": 2.0})
-    assert f"about {duration(len(seconds) * 5)}" in needs.duration_of_up(workspace, False).seen
+    assert f"about {duration(len(seconds) * 5)}" in needs.duration_of_up(workspace, "kvm").seen
     write_json(workspace.build, {"parts": {"images": 900.0, "build": 300.0, "verification": 30.0, "fencing": 200.0}})
-    assert f"about {duration(len(seconds) * 5 + 230)}" in needs.duration_of_up(workspace, False).seen
+    assert f"about {duration(len(seconds) * 5 + 230)}" in needs.duration_of_up(workspace, "kvm").seen
 
 
 def test_histories_of_several_stacks_are_one_that_promises_the_least() -> None:
@@ -143,12 +143,12 @@ def test_a_libvirtd_that_is_asked_for_and_does_not_answer_is_a_failed_row(
     choice = hypervisors.Choice(False, "qemu:///system", "the stack file says so")
     monkeypatch.setattr(hypervisors, "choose", lambda _: choice)
     monkeypatch.setattr(hypervisors, "answers", lambda _: False)
-    rows = {check.name: check for check in needs.rows(workspace, emulated=False)}
+    rows = {check.name: check for check in needs.rows(workspace)}
     assert rows["hypervisor"].verdict is Verdict.FAIL
     assert rows["hypervisor"].seen == "qemu:///system (the stack file says so): it does not answer"
     assert "virsh -c qemu:///system version" in rows["hypervisor"].mend
     monkeypatch.setattr(hypervisors, "answers", lambda _: True)
-    rows = {check.name: check for check in needs.rows(workspace, emulated=False)}
+    rows = {check.name: check for check in needs.rows(workspace)}
     assert rows["hypervisor"].verdict is Verdict.OK
 
 

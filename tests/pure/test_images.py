@@ -5,14 +5,12 @@ from __future__ import annotations
 import json
 import os
 import shutil
-from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
 
 from components.services import keystone, openstack
 from halab.image import cache, spec
-from halab.image.build import _Builder
 from halab.image.kernel import KernelError, zstd_payload
 
 
@@ -60,11 +58,11 @@ def test_a_comment_or_another_order_in_a_list_changes_no_key(sources: Path) -> N
 @pytest.mark.parametrize("file", ["finish.sh", "assemble.sh", "initrd/init", "files/etc/ssh/sshd_config"])
 def test_a_change_of_a_shared_file_builds_every_image_but_installs_no_package_again(sources: Path, file: str) -> None:
     before = keys(sources)
-    layers = {name: spec.packages_key(name, sources) for name in spec.NAMES}
+    layers = {name: spec.installed(name, sources).key(sources) for name in spec.NAMES}
     with (sources / file).open("a") as opened:
         opened.write("\n# changed\n")
     assert changed(before, keys(sources)) == set(spec.NAMES)
-    assert layers == {name: spec.packages_key(name, sources) for name in spec.NAMES}
+    assert layers == {name: spec.installed(name, sources).key(sources) for name in spec.NAMES}
 
 
 def test_a_new_or_a_newly_executable_file_changes_the_keys(sources: Path) -> None:
@@ -93,7 +91,7 @@ def test_the_guest_for_instances_concerns_the_images_that_have_one(sources: Path
 
 def test_every_file_under_images_is_in_some_key(sources: Path) -> None:
     def every() -> dict[str, str]:
-        return {**keys(sources), "tempest": spec.tree_key("tempest", sources)}
+        return {**keys(sources), "tempest": spec.installed("tempest", sources).key(sources)}
 
     files = [path for path in sources.rglob("*") if path.is_file()]
     for path in files:
@@ -201,24 +199,32 @@ def test_a_manifest_that_cannot_be_read_is_damage(tmp_path: Path) -> None:
     assert cache.Image.cached("gateway", tmp_path) is None
 
 
-def test_packages_go_on_top_of_those_of_the_image_below_and_each_layer_is_made_once(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    made: list[tuple[str, str]] = []
+def missing(root: Path, *layers: spec.Layer, fresh: bool = False) -> list[str]:
+    return [layer.name for layer in cache.to_build(layers, root, fresh=fresh)]
 
-    def layer(
-        self: _Builder, name: str, script: str, environment: Mapping[str, str], target: Path, on_line: object
-    ) -> None:
-        made.append((target.name.rpartition("-")[0], Path(environment["BASE"]).name.rpartition("-")[0]))
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.touch()
 
-    monkeypatch.setattr(_Builder, "_layer", layer)
-    for fresh in (False, True):
-        builder = _Builder(tmp_path, lambda progress: None, fresh)
-        for name in ("controller-full", "controller"):
-            builder.packages(name, name)
-    assert made == [("controller", "base"), ("controller-full", "controller")] * 2
+def test_packages_go_on_top_of_those_of_the_image_below_and_each_layer_is_made_once(tmp_path: Path) -> None:
+    found = missing(tmp_path, spec.installed("controller-full"), spec.installed("controller"))
+    assert found == ["debian", "base-packages", "controller-packages", "controller-full-packages"]
+
+
+def test_a_build_goes_on_above_the_last_whole_layer_and_only_vms_get_kernel_and_disk(tmp_path: Path) -> None:
+    for name in ("base", "gateway"):
+        Path(f"{cache.layer_directory(spec.installed(name), tmp_path)}-1").mkdir(parents=True)
+    assert missing(tmp_path, spec.root("gateway")) == ["gateway-root"]
+    assert missing(tmp_path, spec.disk("gateway")) == ["gateway-root", "kernel", "gateway"]
+    assert missing(tmp_path, spec.root("gateway"), fresh=True)[0] == "debian"
+
+
+def test_an_old_layer_stays_for_as_long_as_a_stack_or_snapshot_that_runs_on_it(tmp_path: Path) -> None:
+    layer, user = tmp_path / "layers" / "gateway-root-0-1", tmp_path / "stack"
+    layer.mkdir(parents=True)
+    user.mkdir()
+    cache.pin(layer / "root", user)
+    os.utime(layer, (0, 0))
+    assert cache.unused(tmp_path) == []
+    user.rmdir()
+    assert cache.unused(tmp_path) == [layer]
 
 
 def bzimage(payload: bytes, protocol: int = 0x20F) -> bytes:
@@ -263,5 +269,4 @@ def test_what_nothing_has_used_for_two_weeks_goes(tmp_path: Path) -> None:
     for path in (image, layer, used):
         os.utime(path, (0, 0))
     cache.note_use(used)
-    cache.forget_unused(tmp_path)
-    assert [path.exists() for path in (image, layer, used)] == [False, False, True]
+    assert cache.unused(tmp_path) == [image, layer]

@@ -55,7 +55,7 @@ def test_a_trial_has_one_controller_and_says_what_that_means() -> None:
 )
 def test_verify_tells_each_with_its_seed_and_docs_name_the_section(name: str, docs: str) -> None:
     class Asked:
-        topology = stack(name)
+        topology, containers = stack(name), False
 
     found = asyncio.run(design.design(Asked()))  # type: ignore[arg-type]
     page = (PROJECT / "docs" / f"{docs}.md").read_text()

@@ -531,7 +531,10 @@ def test_a_save_that_would_fill_the_disk_is_refused_before_a_vm_is_touched(
     workspace = Workspace(ROOT, derive(load(ROOT, "collapsed")), tmp_path)
     site, live = SimpleNamespace(workspace=workspace), SimpleNamespace(here=lambda seen: pool)
     draft = SimpleNamespace(
-        memory=3070, layers={"disk.qcow2": "~1"}, pool=f"<pool><target><path>{pool}</path></target></pool>"
+        containers=False,
+        memory=3070,
+        layers={"disk.qcow2": "~1"},
+        pool=f"<pool><target><path>{pool}</path></target></pool>",
     )
     place = Place(tmp_path / "snapshots" / "collapsed" / "x", "collapsed", False)
     monkeypatch.setattr(disks, "shares", lambda one, other: shares)

@@ -150,7 +150,7 @@ def test_of_several_faults_those_after_one_that_failed_are_left_out(
         return SimpleNamespace(fault=chosen.name, ok=chosen.name != "queue-kill")
 
     monkeypatch.setattr(experiment, "_one", one)
-    names = ("proxy-kill", "queue-kill", "all-off")
+    names = ("proxy-kill", "queue-kill", "all-reset")
     faults = [fault.named(mine, name) for name in names]
     assert not asyncio.run(experiment.carry_out(faults, lambda found: kept.append(found.fault)))
     assert kept == ["proxy-kill", "queue-kill"]

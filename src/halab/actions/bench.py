@@ -11,7 +11,8 @@ from typing import Any
 from rich.console import Console
 
 from components.variant import stack_file
-from halab.bench import builds, cluster, commands
+from halab import nodes
+from halab.bench import builds, cluster, commands, life
 from halab.bench.figures import Result
 from halab.bench.host import describe
 from halab.bench.lab import CHECKOUT, Lab, described
@@ -36,7 +37,7 @@ def run(
             raise RefusedError(f"WHAT: {name!r}: there are {', '.join(NAMES)}")
     asked = [name for name in NAMES if name in (names or ("preview", "graph"))]
     console = text.console(error=True)
-    machine = describe(workspace.state)
+    machine = describe(workspace.state) | {"virtualization": nodes.choose(workspace).domain_type}
     results: list[Result] = []
     for part in _parts(asked):
         results += _take(workspace, part, repeat or _REPEAT[part[0]], baseline, console)
@@ -74,6 +75,8 @@ def _take(
     if baseline == "core" and "up" in part:
         builds.core(lab.described)
     with lab.session():
+        if baseline in ("emulated", "none") and "up" in part:
+            return life.run(lab, repeat, tell, emulated=baseline == "emulated")
         return builds.run(lab, part, baseline, repeat, tell)
 
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from rich.console import Console
 
-from halab import nodes, children
+from halab import children, nodes
 from halab.display import comparison as display
 from halab.display import text
 from halab.errors import DONE, FAILED, RefusedError

@@ -26,6 +26,7 @@ from halab.fault.probe import Loop, Probe, Row
 from halab.fault.result import Result
 from halab.fault.scene import Fault, Scene
 from halab.keys import Keys
+from halab.nodes import EMULATED
 from halab.remote import Remote
 from halab.verify.context import Context, script
 from halab.verify.report import Finding
@@ -33,6 +34,8 @@ from halab.workspace import Workspace, now
 
 #: The longest that a service's own monitor waits between two looks (components/services/*.py), seconds.
 _MONITOR = 45.0
+#: Seconds of calm before a fault, and between two looks at the cloud, where nodes run at the host's speed.
+_CALM, _LOOKS = 5.0, 1.5
 #: How often a recovery is tried, and seconds between two tries: emulated nodes boot for minutes.
 _RECOVERIES, _RECOVERY_PAUSE = 20, 20.0
 #: Seconds for one script on a database member.
@@ -72,7 +75,7 @@ class Experiment:
         """
         async with cloud.remote(self._workspace) as remote:
             if self._workspace.topology.running(Service.COMPUTE):
-                self._console.print("before the fault: an instance boots; if emulated, in a quarter of an hour")
+                self._console.print("before the fault: an instance boots (in emulated VMs: for a quarter of an hour)")
             async with witness.present(self._context(remote), self._power.vms) as instance:
                 if instance:
                     self._console.print(f"before the fault: the instance answers on {instance.host}")
@@ -170,6 +173,7 @@ class Experiment:
     async def _watched(self, remote: Remote, fault: Fault, loop: Loop) -> tuple[Course, Mapping[str, ProbeSummary]]:
         """The fault between a calm and a calm, and what each probe saw of it."""
         timers = self._workspace.topology.stack.timers
+        calm, looks = (course.CALM, None) if self._accelerator == EMULATED else (_CALM, _LOOKS)
         conductor = Conductor(
             fault,
             loop,
@@ -177,6 +181,8 @@ class Experiment:
             self._power.vms,
             settle=course.settle(timers.token / 1000, _MONITOR),
             limit=self._until,
+            calm=calm,
+            looks=looks,
             tell=lambda at, what: self._console.print(f"{at:7.1f} s  {what}"),
         )
         self._console.print(f"{fault.name}: {fault.does}; seed {self._seed}")
@@ -184,7 +190,7 @@ class Experiment:
         await conductor.calm()
         done = await conductor.carry_out(scene)
         samples = loop.samples(conductor.zero)
-        return done, {name: summary(found, -course.CALM, done.ended) for name, found in samples.items()}
+        return done, {name: summary(found, -calm, done.ended) for name, found in samples.items()}
 
     async def _scene(self, remote: Remote, conductor: Conductor) -> Scene:
         """Raises HalabError for a cloud that is not well."""

@@ -26,7 +26,7 @@ def prove(
     `disposable`: that one is brought back afterwards, so that what was fenced need not work again.
     """
     after = "then the cloud is brought back as it is now" if disposable else "and has to come back"
-    console.print(f"fencing: each of {len(nodes)} VMs is fenced once, {after} (--no-fence-proof: do not)")
+    console.print(f"fencing: each of {len(nodes)} nodes is fenced once, {after} (--no-fence-proof: do not)")
     proven: dict[str, float] = {}
 
     def note(proof: fence_proof.Proof) -> None:

@@ -9,8 +9,8 @@ from pathlib import Path
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
 
-from halab import image as images
 from halab import hypervisors, nodes
+from halab import image as images
 from halab.display import text
 from halab.display.model import table
 from halab.errors import DONE, HalabError, RefusedError

@@ -52,7 +52,7 @@ def _described(workspace: Workspace) -> Check:
 
 def _kind(workspace: Workspace) -> Check:
     try:
-        return Check("nodes", Verdict.OK, str(nodes.choose(workspace)).removeprefix("nodes: "))
+        return Check("nodes", Verdict.OK, str(nodes.foreseen(workspace)).removeprefix("nodes: "))
     except RefusedError as error:
         return Check("nodes", Verdict.FAIL, str(error), "hypervisor.domain_type: auto")
 

@@ -22,7 +22,7 @@ _LIMIT, _EACH = 15.0, 5.0
 
 
 def run(workspace: Workspace, *, as_json: bool) -> int:
-    report, kind = look(workspace), nodes.choose(workspace)
+    report, kind = look(workspace), nodes.foreseen(workspace)
     if as_json:
         print(json.dumps({**asdict(report), "domain_type": kind.domain_type, "well": report.well}, indent=1))
     else:

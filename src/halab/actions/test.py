@@ -11,10 +11,10 @@ import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from pathlib import Path
 
-from halab import children, turn
+from components.variant import Variant
+from halab import children
 from halab.actions import doctor as actions
 from halab.display import text
 from halab.display.text import duration
@@ -26,8 +26,8 @@ TIERS = ("lint", "pure", "recipe", "program", "engine", "lab")
 #: The part of the lab tier that has all architectures.
 VARIANTS = "variants"
 _FAST = tuple(tier for tier in TIERS if tier != "lab")
-#: Tiers that leave a processor idle for minutes.
-_BESIDE_IMAGES = ("recipe", "program", "engine")
+#: Environment: the architectures that the lab tries, with commas between.
+CHOICE = "HALAB_TEST_VARIANT"
 _COUNT = re.compile(r"(\d+) (passed|failed|errors?|skipped|xfailed|xpassed|deselected)\b")
 #: pytest's exit code for a folder without tests.
 _NOTHING = 5
@@ -44,7 +44,7 @@ class Tier:
     seconds: float
 
 
-def run(workspace: Workspace, *, fast: bool, yes: bool, only: Sequence[str], all_variants: bool = False) -> int:
+def run(workspace: Workspace, *, fast: bool, install: bool, only: Sequence[str], all_variants: bool = False) -> int:
     """`all_variants`: nothing but every architecture's up, fault and down."""
     for name in only:
         if name not in TIERS:
@@ -54,10 +54,9 @@ def run(workspace: Workspace, *, fast: bool, yes: bool, only: Sequence[str], all
     chosen = [tier for tier in (_FAST if fast else TIERS) if not only or tier in only]
     if all_variants:
         chosen = [VARIANTS]
-        os.environ[turn.CHOICE] = turn.ALL
-    os.environ.setdefault(turn.BEGAN, str(time.time()))
-    turn.chosen(os.environ, datetime.now(UTC).date())  # a name that is none is refused before anything runs
-    _prepare(workspace, yes)
+        os.environ[CHOICE] = "all"
+    variants(os.environ.get(CHOICE, ""))  # a name that is none is refused before anything runs
+    _prepare(workspace, install)
     began, done = time.monotonic(), _tiers(workspace.project, chosen)
     print()
     for tier in done:
@@ -68,6 +67,15 @@ def run(workspace: Workspace, *, fast: bool, yes: bool, only: Sequence[str], all
     return FAILED if failed or not passed else DONE
 
 
+def variants(asked: str) -> tuple[Variant, ...]:
+    """The architectures of a value of CHOICE. Raises RefusedError for a name that is none."""
+    names = [name.strip() for name in asked.split(",")] if asked not in ("", "all") else list(Variant)
+    for name in names:
+        if name not in set(Variant):
+            raise RefusedError(f"{CHOICE}: {name!r}: there are {', '.join(sorted(Variant))}, and all")
+    return tuple(map(Variant, names))
+
+
 def _tiers(project: Path, chosen: Sequence[str]) -> list[Tier]:
     """The tiers one after the other; while they run the images are built that the lab, which comes last, needs.
 
@@ -76,44 +84,42 @@ def _tiers(project: Path, chosen: Sequence[str]) -> list[Tier]:
     # In a shell's background it is ignored, by what is begun there too: a tier could not be ended (_pytest).
     signal.signal(signal.SIGINT, signal.default_int_handler)
     done: list[Tier] = []
-    images: subprocess.Popen[bytes] | None = None
-    pulumi = _pulumi_cli(project) if "engine" in chosen else None
+    # What goes wrong there the test says that needs it, since it builds what is missing.
+    needs = {"engine": "tests.engine.cli.build", "lab": "tests.lab.images"}
+    builds = {tier: _in_background(project, module) for tier, module in needs.items() if tier in chosen}
     try:
         for name in chosen:
             failed = any(tier.failed for tier in done)
             if name == "lab" and failed:
                 print("=== lab: not run, a cheaper tier failed", flush=True)
                 break
-            if images is None and name in _BESIDE_IMAGES and "lab" in chosen and not failed:
-                # What goes wrong the lab's own up says, which builds what is missing.
-                quiet = subprocess.DEVNULL
-                images = children.start([project / "halab", "image", "build"], cwd=project, stdout=quiet, stderr=quiet)
+            if name in builds and builds[name].poll() is None:
+                print(f"=== {name}: waits for {needs[name]}, which takes minutes the first time", flush=True)
+                builds[name].wait()
             print(f"=== {name}", flush=True)
             done.append(_lint(project) if name == "lint" else _pytest(project, name))
     finally:
-        for begun in (images, pulumi):
-            if begun is not None:
-                begun.terminate()
-                begun.wait()
+        for begun in builds.values():
+            begun.terminate()
+            begun.wait()
     return done
 
 
-def _pulumi_cli(project: Path) -> subprocess.Popen[bytes]:
-    """The build of the Pulumi CLI that the engine tier runs; minutes the first time, nothing after that."""
-    command = ["nice", sys.executable, "-m", "tests.engine.cli.build"]
+def _in_background(project: Path, module: str) -> subprocess.Popen[bytes]:
+    """The build of what a tier needs: minutes the first time, nothing after that."""
+    command = ["nice", sys.executable, "-m", module]
     quiet = subprocess.DEVNULL
-    environment = {**os.environ, "PYTHONPATH": f"{project}{os.pathsep}{project / 'src'}"}
-    return subprocess.Popen(command, cwd=project, env=environment, stdin=quiet, stdout=quiet, stderr=quiet)
+    environment = children.environment(**children.modules())
+    return children.start(command, cwd=project, env=environment, stdin=quiet, stdout=quiet, stderr=quiet)
 
 
-def _prepare(workspace: Workspace, yes: bool) -> None:
-    """The programs that tests run, installed when `yes`; without them those tests say that they are skipped."""
-    lacking = doctor.lacks(embedded=True, test=True)
-    if lacking and yes:
+def _prepare(workspace: Workspace, install: bool) -> None:
+    """The programs that tests run, installed where that may be; without them those tests say that they are skipped."""
+    if install:
         actions.packages(workspace, True, True, text.console(), test=True)
-    elif lacking:
+    if lacking := doctor.lacks(embedded=True, test=True):
         names = ", ".join(one.name for one in lacking)
-        print(f"this host lacks {names}: tests that need them are skipped (--yes installs them)", flush=True)
+        print(f"this host lacks {names}: tests that need them are skipped ({doctor.INSTALL}, as root)", flush=True)
 
 
 def _lint(project: Path) -> Tier:

@@ -12,7 +12,7 @@ from halab.bench.figures import Figure, Result
 from halab.bench.lab import CHECKOUT, Lab
 from halab.errors import RefusedError
 
-Baseline = Literal["serial", "computed", "core"]
+Baseline = Literal["serial", "computed", "core", "emulated", "none"]
 Tell = Callable[[str], None]
 
 #: Cold, neither from a golden cloud nor kept as one; the fence proof is no part of building.
@@ -130,7 +130,7 @@ def _build(document: dict[str, Any]) -> float:
     return float(document["parts"]["build"])
 
 
-def _token(lab: Lab, stack: str) -> float:
+def token(lab: Lab, stack: str) -> float:
     """Seconds that a token through the VIP let itself be waited for."""
     return lab.execute([sys.executable, "-m", "halab.bench.token", stack, f"{_TOKEN_LIMIT:.0f}"]).seconds
 
@@ -138,11 +138,11 @@ def _token(lab: Lab, stack: str) -> float:
 def _back(lab: Lab, names: Collection[str], cold: dict[str, Any], repeat: int, tell: Tell) -> list[Result]:
     """Of a cloud that is up. What a restore replaces is the build alone: verification is left out of both."""
     built = sum(cold["parts"].get(part, 0.0) for part in ("host", "images", "hypervisor", "build"))
-    beside = Figure(_COLD, (built + _token(lab, lab.stack),))
+    beside = Figure(_COLD, (built + token(lab, lab.stack),))
     snapshot = f"bench-{time.time():.0f}"
     tell("saving the cloud")
     saved = lab.execute([*lab.group("snapshot", "save"), snapshot, "--json"])
-    ways = {"restore": _restore, "fork": _fork}
+    ways = {"restore": _restore, "fork": fork}
     results = []
     try:
         for name in ways:
@@ -168,10 +168,10 @@ _UNTIL = {
 
 def _restore(lab: Lab, snapshot: str) -> tuple[float, dict[str, Any]]:
     back = lab.execute([*lab.group("snapshot", "restore"), snapshot, "--json"])
-    return back.seconds + _token(lab, lab.stack), back.json()
+    return back.seconds + token(lab, lab.stack), back.json()
 
 
-def _fork(lab: Lab, snapshot: str) -> tuple[float, dict[str, Any]]:
+def fork(lab: Lab, snapshot: str) -> tuple[float, dict[str, Any]]:
     copy = f"{lab.stack}-2"
     file = lab.project / "stacks" / f"Pulumi.{copy}.yaml"
     # a bench that was killed may have left one
@@ -180,7 +180,7 @@ def _fork(lab: Lab, snapshot: str) -> tuple[float, dict[str, Any]]:
         made = lab.execute(
             [str(CHECKOUT / "halab"), "fork", lab.stack, copy, "--snapshot", snapshot, "--overcommit", "--json"]
         )
-        return made.seconds + _token(lab, copy), made.json()
+        return made.seconds + token(lab, copy), made.json()
     finally:
         if file.exists():
             lab.run("down", stack=copy)

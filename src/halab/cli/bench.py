@@ -21,7 +21,9 @@ EPILOG = """Examples:
 
 ./halab bench                                 preview and graph: seconds
 
-./halab bench up                              cold up beside the same steps one after another: half an hour and more
+./halab bench up                              cold up beside the same steps one after another
+
+./halab bench up --baseline emulated          up, preview, fork, a fault, down and up again, each beside emulated VMs
 
 ./halab bench up --baseline computed          without that second run; the sum it prints is no measurement
 
@@ -46,10 +48,10 @@ def bench(
         int | None, typer.Option(min=1, max=1000, metavar="N", help="How often each is taken; the median counts.")
     ] = None,
     baseline: Annotated[
-        Literal["serial", "computed", "core"],
+        Literal["serial", "computed", "core", "emulated", "none"],
         typer.Option(
-            help="What `up` is compared with: a real run of one step after another, a mere sum, or the stack's control "
-            "plane alone."
+            help="Compare `up` with one step after another, their mere sum, or the control plane alone. With emulated "
+            "or none, time each command of a cloud's life, beside emulated VMs or alone."
         ),
     ] = "serial",
     stack: options.Stack = options.DEFAULT_STACK,

@@ -23,7 +23,9 @@ Names = Annotated[list[str] | None, typer.Argument(metavar="NAME", help="Images;
 def build(
     names: Names = None,
     rebuild: Annotated[bool, typer.Option("--rebuild", help="Also those that are in the cache.")] = False,
-    disks: Annotated[bool, typer.Option("--disks", help="Build what VMs boot, also where nodes are containers.")] = False,
+    disks: Annotated[
+        bool, typer.Option("--disks", help="Build what VMs boot, also where nodes are containers.")
+    ] = False,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
     """Build what is missing, with a progress bar."""

@@ -6,16 +6,14 @@ from typing import Annotated
 
 import typer
 
-from halab import turn
 from halab.cli import options
 
 HELP = options.prose(
-    f"""Run halab's own tests, tier by tier: lint, pure, recipe, program, engine, and the lab itself.
+    """Run halab's own tests, tier by tier: lint, pure, recipe, program, engine, and the lab itself.
 
-The lab tier is the real default stack: up, verify, a second up, a fault, verify, down; then one of the other
-architectures, a different one each day ({turn.CHOICE} names another): up, verify, down. That one is left out, and the
-reason printed, where less is left of the {turn.LIMIT:.0f} minutes for all tests than it needs. The lab tier needs the
-host that `up` needs; the tiers before it need no VM; its images are built beside them."""
+The lab tier brings up real clouds: all five architectures, each verified and hit by a fault; one with instances, which
+loses a compute; and a small one of emulated VMs. It needs the host that `up` needs, and leaves your own stacks alone.
+As root, the command first installs the programs that the tests use."""
 )
 
 EPILOG = """Examples:
@@ -39,7 +37,10 @@ def register(app: typer.Typer) -> None:
 
 def run_tests(
     fast: Annotated[bool, typer.Option("--fast", help="Without the lab tier.")] = False,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Install what the host lacks without asking.")] = False,
+    install: Annotated[
+        bool, typer.Option("--install/--no-install", help="Install the programs that tests need, or skip those tests.")
+    ] = True,
+    _yes: Annotated[bool, typer.Option("--yes", "-y", help="Change nothing: test asks no question.")] = False,
     all_variants: Annotated[
         bool, typer.Option("--all-variants", help="Only the lab, with every architecture: up, verify, a fault, down.")
     ] = False,
@@ -48,4 +49,4 @@ def run_tests(
     found = options.workspace(options.DEFAULT_STACK)
     from halab.actions.test import run
 
-    return run(found, fast=fast, yes=yes, only=tuple(tier or ()), all_variants=all_variants)
+    return run(found, fast=fast, install=install, only=tuple(tier or ()), all_variants=all_variants)

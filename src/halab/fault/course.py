@@ -58,7 +58,7 @@ class Course:
 
 class Conductor:
     """Carries one fault out. `settle`: seconds from which on a cloud that looks well is believed: until then it may
-    not have noticed. `limit`: seconds for all to be well again."""
+    not have noticed. `limit`: seconds for all to be well again; `looks`: between two looks at the cloud."""
 
     def __init__(
         self,
@@ -70,10 +70,12 @@ class Conductor:
         settle: float,
         limit: float,
         calm: float = CALM,
+        looks: float | None = None,
         tell: Callable[[float, str], None] = lambda at, what: None,
     ) -> None:
         self._fault, self._loop, self._look, self._vms, self._tell = fault, loop, look, vms, tell
         self._settle, self._limit, self._calm = settle, limit, calm
+        self._pause = looks or _LOOK
         self._zero = 0.0
         self._looks: list[tuple[float, Look]] = []
         self.course = Course()
@@ -168,7 +170,7 @@ class Conductor:
                 self._note(look.problem)
             if look.breach and look.breach not in self.course.breaches:
                 self.course.breaches.append(look.breach)
-            await asyncio.sleep(_LOOK)
+            await asyncio.sleep(self._pause)
 
     def _now(self) -> float:
         return time.monotonic() - self._zero
@@ -205,7 +207,9 @@ class Conductor:
     def _is_well(self) -> bool:
         well = streak((at, look.well) for at, look in self._looks)
         self.course.well = None if well is None else round(well, 1)
-        return well is not None and self._looks[-1][0] >= self._settle
+        # Once all victims run anew there is nothing left for a cluster to notice.
+        anew = [self.course.fenced.get(victim, self._settle) for victim in self.course.victims]
+        return well is not None and self._looks[-1][0] >= min(self._settle, max(anew, default=self._settle))
 
 
 def settle(token: float, monitor: float) -> float:

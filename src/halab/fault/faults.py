@@ -9,6 +9,7 @@ from __future__ import annotations
 import csv
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 
 from components.services import openstack
 from components.topology import Node, Topology
@@ -52,21 +53,17 @@ async def _freeze(scene: Scene) -> tuple[str, ...]:
     return (victim,)
 
 
-async def _all_off(scene: Scene) -> tuple[str, ...]:
+async def _all_off(scene: Scene, *, synced: bool = False) -> tuple[str, ...]:
     victims = [node.name for node in core(scene.topology)]
     scene.strike(f"{', '.join(victims)} switched off")
+    for victim in victims if synced else ():
+        await scene.run(victim, "sync --file-system /\n")
     for victim in victims:
         scene.power.off(victim)
     scene.chance.shuffle(victims)
     for victim in victims:
         scene.power.on(victim)
     return tuple(victims)
-
-
-async def _all_reset(scene: Scene) -> tuple[str, ...]:
-    for node in core(scene.topology):
-        await scene.run(node.name, "sync --file-system /\n")
-    return await _all_off(scene)
 
 
 def _all_back(topology: Topology) -> Goals:
@@ -192,13 +189,13 @@ FAULTS = (
         _all_off,
         _all_back,
         heal=_recover,
-        needs_vms="a container that is switched off keeps what it never synced; all-reset is the same without that loss",
+        needs_vms="a container that is switched off keeps what it never synced; take all-reset",
     ),
     Fault(
         "all-reset",
         "every node of the cloud's clusters syncs its disk, is switched off, and on again in random order",
         "it comes back by itself where a cluster manages it, by ./halab recover where none does",
-        _all_reset,
+        partial(_all_off, synced=True),
         _all_back,
         heal=_recover,
     ),

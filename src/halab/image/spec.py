@@ -27,7 +27,14 @@ ROOT_SIZE = 8 << 30
 #: Raised when this package changes what it does with the same sources.
 BUILDER = "2"
 
-_ROOT_SOURCES = ("tree.sh", "finish.sh", "masked-units.list", "masked-generators.list", "masked-udev-rules.list", "files")
+_ROOT_SOURCES = (
+    "tree.sh",
+    "finish.sh",
+    "masked-units.list",
+    "masked-generators.list",
+    "masked-udev-rules.list",
+    "files",
+)
 #: What the scripts of single images call.
 _CALLED: Mapping[str, tuple[str, ...]] = {
     "controller": ("start",),

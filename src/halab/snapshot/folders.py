@@ -28,7 +28,16 @@ def pack(pool: Path, files: Path) -> None:
     """Each of the pool's folders as NAME.tar in `files`; the containers are to be frozen. Raises HalabError."""
     files.mkdir(mode=0o700, exist_ok=True)
     _at_once(
-        ["--sparse", "--exclude=./work", "--warning=no-file-ignored", "-cf", files / f"{path.name}.tar", "-C", path, "."]
+        [
+            "--sparse",
+            "--exclude=./work",
+            "--warning=no-file-ignored",
+            "-cf",
+            files / f"{path.name}.tar",
+            "-C",
+            path,
+            ".",
+        ]
         for path in pool.iterdir()
         if path.is_dir()
     )

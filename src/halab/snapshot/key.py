@@ -27,7 +27,16 @@ from halab.snapshot.manifest import FORMAT, Host
 
 _SECRETS = Secrets(bytes(32), datetime(2000, 1, 1, tzinfo=UTC))
 #: What turns the model into resources: a change there may change a VM without a change in the model.
-_RESOURCES = ("machine.py", "lab.py", "bootstrap.py", "stylesheet.py", "cmdline.py", "domain.xsl", "container.xsl", "network.xsl")
+_RESOURCES = (
+    "machine.py",
+    "lab.py",
+    "bootstrap.py",
+    "stylesheet.py",
+    "cmdline.py",
+    "domain.xsl",
+    "container.xsl",
+    "network.xsl",
+)
 
 
 def key(stack: Stack, images: Mapping[str, Image | Tree], host: Host) -> str:

@@ -134,7 +134,9 @@ def _state(site: Site, folder: Path, found: Manifest) -> FenceConfig | None:
     """The engine's state, keys and record of the stack; how fencing is configured by that."""
     workspace = site.workspace
     loaded = state.put_back(workspace, folder, state.Names(found.stack, found.root))
-    saved = {key: value for key, value in found.record.items() if key in ("engine", "fenced", "verified", "built", "nodes")}
+    saved = {
+        key: value for key, value in found.record.items() if key in ("engine", "fenced", "verified", "built", "nodes")
+    }
     workspace.note(hypervisor=site.name, **saved)
     given = state.fencing(loaded)
     return fence_daemon.parse(given)[1] if given else None

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from halab.embedded.engine.lock import held
-from halab.embedded.provider import ProviderError
 from halab.embedded.hypervisor.paths import Paths
+from halab.embedded.provider import ProviderError
 from halab.record import checkpoint, emptied, known_record
 from halab.stacks import claims, objects
 from halab.stacks.claims import EMBEDDED

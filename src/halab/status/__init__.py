@@ -163,7 +163,9 @@ def _service_troubles(service: ServiceLine) -> list[str]:
     return found or [f"{service.service}: at work on {' and '.join(busy)} at once"]
 
 
-def report(topology: Topology, answers: Mapping[str, NodeAnswer], proofs: Mapping[str, float], *, containers: bool = False) -> Report:
+def report(
+    topology: Topology, answers: Mapping[str, NodeAnswer], proofs: Mapping[str, float], *, containers: bool = False
+) -> Report:
     """What the answers mean. `proofs`: node to the seconds of the last proof of its fencing."""
     states, problems = _clusters(topology, answers)
     return Report(

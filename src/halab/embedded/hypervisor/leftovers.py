@@ -45,7 +45,8 @@ def drop_groups() -> None:
     """
     for groups in (_GROUPS, *_GROUPS.glob("*/")):
         for group in groups.glob("machine/lxc-*-halab-*.libvirt-lxc"):
-            if Path("/proc", group.name.split("-")[1]).exists():
+            # of a process that has ended, and that nobody has waited for yet, the link leads nowhere
+            if os.path.exists(f"/proc/{group.name.split('-')[1]}/exe"):
                 continue
             for folder, _folders, _files in os.walk(group, topdown=False):
                 with suppress(OSError):  # what is not empty is not over

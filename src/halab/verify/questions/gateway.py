@@ -11,15 +11,17 @@ from components.variant import Service
 from halab.verify.context import Context, script
 from halab.verify.report import Finding, all_of
 
-_AT_ONCE = 256
-_TIMEOUT = 3.0
+#: Below the 1024 files that a process may usually have open.
+_AT_ONCE = 600
+#: Seconds; a container's answer is this host's own kernel's.
+_TIMEOUT, _OF_CONTAINERS = 3.0, 1.2
 _LOOKUP = 'busybox nslookup -type=a "$name" "$server" || true\n'
 
 
-async def _open(address: IPv4Address, port: int, gate: asyncio.Semaphore) -> bool:
+async def _open(address: IPv4Address, port: int, gate: asyncio.Semaphore, limit: float) -> bool:
     async with gate:
         try:
-            _, writer = await asyncio.wait_for(asyncio.open_connection(str(address), port), _TIMEOUT)
+            _, writer = await asyncio.wait_for(asyncio.open_connection(str(address), port), limit)
         except (TimeoutError, OSError):
             return False
         writer.close()
@@ -41,9 +43,9 @@ async def ports(context: Context) -> list[Finding]:
     """From the outer network exactly the declared ports answer."""
     found: list[Finding] = []
     asked = sorted(set(range(1, 1025)) | await _listening(context) | set(gateway.ports(context.topology)))
-    gate = asyncio.Semaphore(_AT_ONCE)
+    gate, limit = asyncio.Semaphore(_AT_ONCE), _OF_CONTAINERS if context.containers else _TIMEOUT
     for node in context.topology.running(Service.GATEWAY):
-        answers = await asyncio.gather(*(_open(_outside(node), port, gate) for port in asked))
+        answers = await asyncio.gather(*(_open(_outside(node), port, gate, limit) for port in asked))
         seen = {port for port, answered in zip(asked, answers, strict=True) if answered}
         wanted = set(gateway.ports(context.topology))
         problems = [f"port {port} answers and is not declared" for port in sorted(seen - wanted)]

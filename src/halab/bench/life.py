@@ -1,0 +1,65 @@
+"""A cloud's life, command by command, on this host's kind of nodes and on emulated VMs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from halab.bench.builds import fork, token
+from halab.bench.figures import Figure, Result
+from halab.bench.lab import Lab
+
+_UP = ("--no-fence-proof", "--json")
+_WHAT = {
+    "up": "./halab up --fresh, images cached, until it is verified",
+    "up: build": "the same, until its last step",
+    "second up": "./halab up with nothing to do",
+    "preview": "./halab preview of the running cloud",
+    "fork": "./halab fork beside the running original, until a token",
+    "fault": "./halab fault run vip-owner-off, from the kept cloud until it is well again",
+    "down": "./halab down",
+    "up after down": "./halab up of the kept cloud, until a token",
+}
+
+
+def run(lab: Lab, repeat: int, tell: Callable[[str], None], *, emulated: bool) -> list[Result]:
+    """`emulated`: whether the same is done with emulated VMs too, as the baseline."""
+    own = [_once(lab, tell) for _ in range(repeat)]
+    slow = []
+    if emulated:
+        hypervisor = {**lab.described.get("hypervisor", {}), "domain_type": "qemu"}
+        lab.describe(lab.stack, {**lab.described, "hypervisor": hypervisor})
+        slow = [_once(lab, lambda what: tell(f"emulated: {what}")) for _ in range(repeat)]
+    return [
+        Result(
+            name,
+            Figure(what, tuple(took[name] for took in own)),
+            (Figure("the same with emulated VMs", tuple(took[name] for took in slow)),) if slow else (),
+        )
+        for name, what in _WHAT.items()
+        if name in own[0]
+    ]
+
+
+def _once(lab: Lab, tell: Callable[[str], None]) -> dict[str, float]:
+    """Seconds by the names of _WHAT; the stack is down before and after."""
+    tell("a cold up")
+    built = lab.run("up", "--fresh", *_UP).json()
+    parts = built["parts"]
+    took = {"up: build": parts["host"] + parts["hypervisor"] + parts["build"]}
+    took["up"] = took["up: build"] + parts["verification"]
+    try:
+        took["second up"] = lab.run("up", *_UP).seconds
+        took["preview"] = lab.run("preview").seconds
+        tell("a fork")
+        took["fork"], _ = fork(lab, "golden")
+        if not lab.topology.stack.trial:  # whose only controller has nobody to take over
+            tell("a fault")
+            took["fault"] = lab.execute([*lab.group("fault", "run"), "vip-owner-off"]).seconds
+        tell("down, and up again")
+        took["down"] = lab.run("down").seconds
+        took["up after down"] = lab.run("up", *_UP).seconds + token(lab, lab.stack)
+    finally:
+        lab.run("down")
+        if kept := built["golden"]["kept"]:
+            lab.execute([*lab.group("snapshot", "rm"), kept])
+    return took

@@ -1,0 +1,115 @@
+"""A real cloud for a test, in a state folder and a project of its own: the user's stacks stay as they are."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from halab import children
+from halab.embedded.hypervisor import Hypervisor, container, state_folder
+from halab.image import cache_root
+from halab.workspace import Workspace
+from tests.lab.test_resilience import hand_on
+
+ROOT = Path(__file__).parents[2]
+#: Seconds for one command.
+LIMIT = 1500
+
+
+@dataclass(frozen=True)
+class Cloud:
+    stack: str
+    folder: Path
+
+    @property
+    def workspace(self) -> Workspace:
+        return Workspace.standing(self.folder / "p", self.stack, self.folder / "s")
+
+    @property
+    def hypervisor(self) -> Hypervisor:
+        return Hypervisor(self.stack, self.folder / "s")
+
+    @property
+    def environment(self) -> dict[str, str]:
+        folders = {"HALAB_STATE": str(self.folder / "s"), "HALAB_PROJECT": str(self.folder / "p")}
+        return {**os.environ, **folders, "HALAB_STACK": self.stack}
+
+    def run(self, *arguments: str, code: int = 0) -> str:
+        """What a command prints; of one that is to fail, its errors too. All it said is shown if it ends otherwise."""
+        began, command = time.monotonic(), [str(ROOT / "halab"), *arguments]
+        done = children.ask(command, env=self.environment, timeout=LIMIT)
+        if arguments[0] != "ssh":
+            print(f"[lab] {self.stack}: {' '.join(arguments)}: {time.monotonic() - began:.1f} s", flush=True)
+        assert done.returncode == code, f"{done.stderr[-6000:]}\n{done.stdout[-6000:]}"
+        return done.stdout + (done.stderr if code else "")
+
+    def json(self, *arguments: str) -> Any:
+        return json.loads(self.run(*arguments, "--json"))
+
+    def ssh(self, node: str, command: str) -> str:
+        return self.run("ssh", node, "--", command).strip()
+
+    def token(self) -> None:
+        """Returns when keystone has given a token through its VIP."""
+        command = [sys.executable, "-m", "halab.bench.token", self.stack, "120"]
+        subprocess.run(command, env=self.environment | children.modules(), check=True, timeout=LIMIT)
+
+    def containers(self) -> dict[str, int]:
+        """Node to the id of its first process."""
+        prefix = f"container:{self.workspace.topology.prefix}-"
+        found = [process for process in self.hypervisor.processes() if process.role.startswith(prefix)]
+        assert len({process.role for process in found}) == len(found), "a node runs twice"
+        return {process.role.removeprefix(prefix): process.pid for process in found}
+
+    def down(self) -> None:
+        """Take it down, and look for what it had."""
+        workspace, had = self.workspace, [process.pid for process in self.hypervisor.processes()]
+        assert self.json("down")["left"] == []
+        assert not workspace.paths.root.exists()
+        assert not workspace.checkpoint.exists()
+        assert [pid for pid in had if os.path.exists(f"/proc/{pid}/exe")] == []
+        groups = (f"{below}machine/lxc-{pid}-*" for pid in had for below in ("", "*/"))
+        assert [group for pattern in groups for group in Path("/sys/fs/cgroup").glob(pattern)] == []
+
+
+@contextmanager
+def described(stack: str, text: str, domain_type: str = "lxc") -> Iterator[Cloud]:
+    """The stack of that file, not up yet; it is down afterwards."""
+    if os.geteuid() != 0:
+        pytest.skip("the embedded hypervisor needs root")
+    if domain_type == "lxc" and (lacking := container.lacking(cache_root(), Path("/var/tmp"))):
+        pytest.skip(f"no containers here: {lacking}")
+    with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as name:
+        cloud, tree = Cloud(stack, Path(name)), yaml.safe_load(text)
+        project = cloud.folder / "p"
+        (project / "stacks").mkdir(parents=True)
+        shutil.copy(ROOT / "Pulumi.yaml", project)
+        for linked in ("__main__.py", "halab", "components", "src"):
+            (project / linked).symlink_to(ROOT / linked)
+        tree["config"]["halab:stack"]["hypervisor"] = {"uri": "embedded", "domain_type": domain_type}
+        (project / "stacks" / f"Pulumi.{stack}.yaml").write_text(yaml.safe_dump(tree, sort_keys=False))
+        hand_on(state_folder(), cloud.folder / "s")
+        try:
+            yield cloud
+        finally:
+            for left in cloud.folder.glob("s/stacks/[!.]*"):
+                Cloud(left.name, cloud.folder).run("down")
+
+
+def shipped(stack: str) -> str:
+    """The text of a stack file that comes with halab."""
+    example = ROOT / "stacks" / "examples" / f"Pulumi.{stack}.yaml"
+    return (example if example.exists() else ROOT / "stacks" / example.name).read_text()

@@ -1,0 +1,82 @@
+"""Which kind of node a stack gets, and why."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from components.topology import derive
+from components.variant import load
+from halab import engines, nodes
+from halab.embedded.hypervisor import container
+from halab.errors import RefusedError
+from halab.fault.faults import FAULTS
+from halab.host.probe import Probe
+from halab.workspace import Workspace
+
+PROJECT = Path(__file__).parents[2]
+
+
+def stack(state: Path, domain_type: str = "auto", uri: str = "auto") -> Workspace:
+    found = load(PROJECT, "collapsed")
+    hypervisor = replace(found.hypervisor, domain_type=domain_type, uri=uri)
+    return Workspace(PROJECT, derive(replace(found, hypervisor=hypervisor)), state)
+
+
+def host(monkeypatch: pytest.MonkeyPatch, *, kvm: bool = False, lacks: str = "") -> None:
+    monkeypatch.setattr(nodes, "virt_type", lambda state: Probe(kvm, "", "it boots" if kvm else "no /dev/kvm", 0))
+    monkeypatch.setattr(container, "lacking", lambda images, state: lacks)
+    monkeypatch.setattr(container, "emulator", lambda: "libvirt_lxc")
+
+
+@pytest.mark.parametrize(
+    ("kvm", "lacks", "line"),
+    [
+        (True, "", "nodes: VMs on KVM (it boots)"),
+        (False, "", "nodes: containers (no KVM: no /dev/kvm)"),
+        (False, "not root", "nodes: emulated VMs (no KVM: no /dev/kvm; no containers: not root)"),
+    ],
+)
+def test_auto_takes_kvm_else_containers_else_emulation(
+    state: Path, monkeypatch: pytest.MonkeyPatch, kvm: bool, lacks: str, line: str
+) -> None:
+    host(monkeypatch, kvm=kvm, lacks=lacks)
+    assert str(nodes.choose(stack(state))) == line
+
+
+def test_the_pulumi_cli_and_a_system_libvirtd_get_vms_and_refuse_containers(
+    state: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    host(monkeypatch)
+    assert nodes.choose(stack(state), containers=False).domain_type == "qemu"
+    assert nodes.choose(stack(state, uri="system")).domain_type == "qemu"
+    with pytest.raises(RefusedError, match="--engine embedded"):
+        engines.choose("cli", "lxc")
+    with pytest.raises(RefusedError, match="only the embedded hypervisor"):
+        nodes.choose(stack(state, "lxc", "system"))
+
+
+def test_a_stack_of_containers_keeps_them_when_kvm_comes(state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    host(monkeypatch, kvm=True)
+    stack(state).paths.etc.mkdir(parents=True)
+    stack(state).paths.lxc_conf.touch()
+    assert nodes.choose(stack(state)).domain_type == "lxc"
+    with pytest.raises(RefusedError, match="up with containers, which it keeps"):
+        nodes.choose(stack(state, "kvm"))
+
+
+def test_a_stack_of_vms_keeps_them_where_containers_would_run(state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    host(monkeypatch)
+    stack(state).checkpoint.parent.mkdir(parents=True)
+    stack(state).checkpoint.write_text('{"checkpoint": {"latest": {"resources": [{"type": "a:b:Domain"}]}}}')
+    assert nodes.choose(stack(state)).domain_type == "qemu"
+    with pytest.raises(RefusedError, match="up with VMs, which it keeps"):
+        nodes.choose(stack(state, "lxc"))
+
+
+def test_containers_refuse_the_power_cut_and_no_other_fault_of_the_control_plane(state: Path) -> None:
+    topology = stack(state).topology
+    refused = [fault.name for fault in FAULTS if fault.why_not(topology, "lxc") != fault.why_not(topology, "kvm")]
+    assert refused == ["all-off"]
