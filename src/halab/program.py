@@ -16,9 +16,9 @@ from components.variant import StackError, load, stack_file
 from halab.embedded.hypervisor.paths import HypervisorError, state_folder
 from halab.errors import HalabError, RefusedError
 from halab.image import cache, spec
-from halab.keys import Keys
-from halab.record import refuse_newer
-from halab.workspace import Workspace, now
+from halab.stack.keys import Keys
+from halab.stack.record import refuse_newer
+from halab.stack.workspace import Workspace, now
 
 #: Set by ./halab: the libvirt URI and the domain type of the hypervisor it runs the stack on.
 URI, DOMAIN_TYPE = "HALAB_LIBVIRT_URI", "HALAB_DOMAIN_TYPE"
@@ -55,8 +55,8 @@ def take(topology: Topology, described: object, preview: bool) -> Host:
     own = keys(topology, preview)
     if preview or os.environ.get(URI):
         return Host(uri, domain_type, built, own, None)
+    from halab.admission import admission
     from halab.embedded.engine.errors import LockedError
-    from halab.stacks import admission
 
     workspace, until_the_end = _workspace(topology), ExitStack()
     refuse_newer(workspace.state, workspace.stack)
@@ -107,8 +107,8 @@ def hypervisor(topology: Topology, preview: bool) -> tuple[str, str]:
 
 def _chosen(workspace: Workspace, preview: bool) -> str:
     """Only ./halab starts the embedded hypervisor and enters its network; a look at it from outside is possible."""
-    from halab import hypervisors
-    from halab.stacks.claims import on_this_host
+    from halab.stack import hypervisors
+    from halab.stack.claims import on_this_host
 
     stack = workspace.stack
     try:

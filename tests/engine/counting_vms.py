@@ -18,10 +18,10 @@ from halab.embedded.engine.checkpoint import Sealer, Store
 from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.state import Resource
 from halab.embedded.hypervisor import FenceConfig, FenceGroup, Hypervisor
-from halab.embedded.provider import Secret
 from halab.embedded.providers.libvirt.host import define
-from halab.keys import Keys
-from halab.workspace import Workspace, write_text
+from halab.provider import Secret
+from halab.stack.keys import Keys
+from halab.stack.workspace import Workspace, write_text
 
 ROOT = Path(__file__).parents[2]
 STACK = """

@@ -14,15 +14,14 @@ import sys
 from contextlib import suppress
 from pathlib import Path
 
-from halab import hypervisors
-from halab.actions import fork, golden
 from halab.cli.app import run
 from halab.cli.options import workspace
-from halab.display import text
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.embedded.hypervisor.paths import state_folder
-from halab.snapshot import disks, intent, manifest, state
-from halab.workspace import Workspace
+from halab.screen import text
+from halab.snapshot import disks, fork, golden, manifest, state
+from halab.stack import hypervisors, intent
+from halab.stack.workspace import Workspace
 from tests.engine.crash_points import Points
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from halab.embedded.engine import Engine, Event, Planned, Summary
-from halab.embedded.provider import Provider
+from halab.provider import Provider
 from tests.engine.local_command import LocalCommand
 
 PROGRAMS = Path(__file__).with_name("programs")

@@ -9,12 +9,11 @@ import signal
 import subprocess
 import sys
 
-from halab import hypervisors
-from halab.actions import golden
 from halab.cli.options import workspace
-from halab.display import text
 from halab.embedded.hypervisor import Hypervisor
-from halab.snapshot import store
+from halab.screen import text
+from halab.snapshot import golden, store
+from halab.stack import hypervisors
 
 
 def main(name: str, *killed: str) -> None:

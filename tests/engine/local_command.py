@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 
 from halab.embedded.engine import paths
-from halab.embedded.provider import UNKNOWN, Call, Created, Diff, DiffKind, Props, ProviderError
+from halab.provider import UNKNOWN, Call, Created, Diff, DiffKind, Props, ProviderError
 
 
 class LocalCommand:

@@ -11,9 +11,9 @@ import yaml
 from components.topology import Topology, derive
 from components.variant import load
 from halab.embedded.engine import Engine
-from halab.engines.cli import PulumiCli
 from halab.image import cache, spec
-from halab.workspace import Workspace
+from halab.stack.engines.cli import PulumiCli
+from halab.stack.workspace import Workspace
 from tests.engine.notes import NOTES, Note, Notes, NotesFile
 
 ROOT = Path(__file__).parents[2]

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Protocol
 
 from halab.embedded.engine import paths
-from halab.embedded.provider import Call, Created, Diff, Props, ProviderError
+from halab.provider import Call, Created, Diff, Props, ProviderError
 
 #: Names the file of the notes to a provider in a process of its own.
 NOTES = "HALAB_TEST_NOTES"

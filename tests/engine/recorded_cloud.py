@@ -19,9 +19,9 @@ from typing import Any
 from components.topology import derive
 from components.variant import load
 from halab import status
-from halab.actions import dashboard_feed
+from halab.dashboard import feed
+from halab.stack.workspace import write_json
 from halab.status import NodeAnswer
-from halab.workspace import write_json
 from tests.pure.test_status import healthy
 
 ROOT = Path(__file__).parents[2]
@@ -67,7 +67,7 @@ def record(project: Path, variant: str = "collapsed", off: str = "", clients: Ma
     async def run(node: str, script: str) -> str:
         return ""
 
-    seen = asyncio.run(dashboard_feed.seen(topology, run, answers, status.report(topology, answers, proofs)))
+    seen = asyncio.run(feed.seen(topology, run, answers, status.report(topology, answers, proofs)))
     lines = [{"samples": clients or {}}, seen]
     (project / "feed.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
 

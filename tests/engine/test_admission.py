@@ -14,11 +14,11 @@ import pytest
 
 from components.topology import derive
 from components.variant import load
+from halab.admission import admission
 from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers.libvirt.host import define
 from halab.errors import RefusedError
-from halab.stacks import admission
-from halab.workspace import Workspace
+from halab.stack.workspace import Workspace
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 
 ROOT = Path(__file__).parents[2]
@@ -49,8 +49,8 @@ def connection(host: Hypervisor) -> Iterator[libvirt.virConnect]:
 @pytest.fixture
 def mine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Workspace:
     """A stack that was never up, on a host with memory and disk for all."""
-    monkeypatch.setattr("halab.stacks.host.memory", lambda: 1 << 20)
-    monkeypatch.setattr("halab.stacks.host.routes", list)
+    monkeypatch.setattr("halab.host.capacity.memory", lambda: 1 << 20)
+    monkeypatch.setattr("halab.host.capacity.routes", list)
     return Workspace(ROOT, derive(replace(load(ROOT, "collapsed"), name="mine")), tmp_path)
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from halab import cpu
+from halab.stack import cpu
 
 ROOT = Path(__file__).parents[2]
 

@@ -19,8 +19,8 @@ import pytest
 
 from components.variant import Variant
 from halab import children
-from halab.actions.replace import scope
 from halab.embedded.engine.events import Event, ResourceStarted, Summary
+from halab.up.replace import scope
 from tests.engine.cli import build, home
 from tests.engine.noted_stack import Stack
 from tests.engine.notes import Note

@@ -15,10 +15,10 @@ from typing import Any
 
 import pytest
 
-from halab.embedded.provider import UNKNOWN, Call, Created, DiffKind, Props, ProviderError, Secret, unwrap
 from halab.embedded.providers import providers
 from halab.embedded.providers.command import CommandProvider, session
 from halab.embedded.providers.command.ssh import Ssh
+from halab.provider import UNKNOWN, Call, Created, DiffKind, Props, ProviderError, Secret, unwrap
 from tests.engine.ssh_server import CLIENT, HOST, PEM, SSHD, Library, Server, Sshd, until
 from tests.recipe.stand_in import reserved
 

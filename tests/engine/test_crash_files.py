@@ -14,10 +14,11 @@ from rich.console import Console
 
 from components.topology import derive
 from components.variant import load
-from halab.actions import down, image
 from halab.cli import app, options
 from halab.image import cache
-from halab.workspace import Workspace, write_json, write_text
+from halab.stack import image
+from halab.stack.workspace import Workspace, write_json, write_text
+from halab.up import down
 
 ROOT = Path(__file__).parents[2]
 

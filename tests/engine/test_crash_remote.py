@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from halab.embedded.provider import Call, Props
 from halab.embedded.providers.command import CommandProvider, session
+from halab.provider import Call, Props
 from tests.engine.ssh_server import CLIENT, HOST, PEM, SSHD, Sshd, until
 from tests.engine.test_command_provider import REMOTE, running
 

@@ -18,7 +18,8 @@ import pytest
 
 from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.hypervisor.waiting import wait_for
-from halab.snapshot import disks, intent, store
+from halab.snapshot import disks, store
+from halab.stack import intent
 from tests.engine.counting_vms import NODES, ROOT, Counting
 from tests.engine.test_crash_engine import SEED, pytestmark
 

@@ -14,9 +14,9 @@ from typing import Any
 
 import pytest
 
-from halab.keys import Keys
+from halab.stack.keys import Keys
+from halab.stack.workspace import write_json
 from halab.verify.browser import PROGRAM
-from halab.workspace import write_json
 from tests.engine import recorded_cloud as recorded
 from tests.engine.browser import Browser
 from tests.engine.private_libvirt import libvirtd, needs_libvirt

@@ -12,15 +12,15 @@ import pytest
 
 from components.topology import derive
 from components.variant import load
-from halab.actions import down
 from halab.embedded.engine.checkpoint import Sealer, Store
 from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.state import STACK_TYPE, Resource
 from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers.libvirt.host import define as define_domain
-from halab.keys import Keys
-from halab.stacks import objects
-from halab.workspace import Workspace
+from halab.stack import objects
+from halab.stack.keys import Keys
+from halab.stack.workspace import Workspace
+from halab.up import down
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 
 ROOT = Path(__file__).parents[2]

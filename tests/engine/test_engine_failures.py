@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from halab.embedded.engine import Diagnostic, Engine, LockedError, ResourceStarted, StateError, checkpoint, journal
-from halab.embedded.provider import Call, Created, Props, ProviderError
+from halab.provider import Call, Created, Props, ProviderError
 from tests.engine.harness import PASSPHRASE, STACK, Lab, ops
 from tests.engine.local_command import LocalCommand
 

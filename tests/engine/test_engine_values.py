@@ -13,7 +13,7 @@ from halab.embedded.engine.paths import compare, covers, parse, render
 from halab.embedded.engine.references import check_integrity, in_order
 from halab.embedded.engine.state import Resource
 from halab.embedded.engine.values import Ref
-from halab.embedded.provider import UNKNOWN, Archive, Asset, DiffKind, Secret
+from halab.provider import UNKNOWN, Archive, Asset, DiffKind, Secret
 
 SIG = values.SIG
 HELLO = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"

@@ -16,8 +16,8 @@ from components.services import keystone, openstack
 from components.topology import derive
 from components.variant import load
 from halab.embedded.hypervisor import Hypervisor
-from halab.keys import Keys
-from halab.workspace import Workspace
+from halab.stack.keys import Keys
+from halab.stack.workspace import Workspace
 from tests.engine.private_libvirt import needs_libvirt
 
 ROOT = Path(__file__).parents[2]

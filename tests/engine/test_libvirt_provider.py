@@ -14,10 +14,10 @@ from typing import Any
 import pytest
 
 from halab.embedded.hypervisor import Hypervisor
-from halab.embedded.provider import UNKNOWN, Call, Created, DiffKind, Props, ProviderError, Secret
 from halab.embedded.providers import providers
 from halab.embedded.providers.libvirt import LibvirtProvider, upload
 from halab.embedded.providers.libvirt.host import api, define
+from halab.provider import UNKNOWN, Call, Created, DiffKind, Props, ProviderError, Secret
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 
 libvirt = pytest.importorskip("libvirt")

@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 from halab.embedded.engine.values import SIG, SIG_SECRET, from_state, to_state
-from halab.embedded.provider import Secret
+from halab.provider import Secret
 
 CONNECTION = Secret({"host": "10.0.0.1", "privateKey": Secret("key")})
 

@@ -17,13 +17,13 @@ import pytest
 
 from components.topology import derive
 from components.variant import load
-from halab import networks
 from halab.embedded.hypervisor import FenceConfig, FenceGroup, Hypervisor
 from halab.embedded.hypervisor.waiting import wait_for
 from halab.errors import HalabError, RefusedError
 from halab.host.install import exists
-from halab.hypervisors import Choice
-from halab.workspace import Workspace, write_json
+from halab.stack.hypervisors import Choice
+from halab.stack.workspace import Workspace, write_json
+from halab.up import networks
 from tests.engine import inventory
 from tests.engine.crash_world import PROJECT, STACK
 from tests.engine.private_libvirt import needs_libvirt

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from halab.actions.preview import document, show_changes
-from halab.display import diff
 from halab.image import cache, spec
-from halab.impact import change, words
+from halab.up import diff
+from halab.up.impact import change, words
+from halab.up.preview import document, show_changes
 from tests.engine.noted_stack import Stack
 
 

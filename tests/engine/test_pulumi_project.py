@@ -17,9 +17,9 @@ import pytest
 
 from components.topology import derive
 from components.variant import Variant, load
+from halab.admission import admission
 from halab.image.cache import cache_root
-from halab.stacks import admission
-from halab.workspace import Workspace
+from halab.stack.workspace import Workspace
 from tests.engine.cli import build, home
 from tests.engine.noted_stack import ROOT
 from tests.engine.notes import NOTES

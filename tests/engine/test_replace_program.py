@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from components.plan import plan
-from halab.actions.replace import scope
 from halab.embedded.engine import Summary
+from halab.up.replace import scope
 from tests.engine.noted_stack import Stack
 
 NODE = "controller-2"

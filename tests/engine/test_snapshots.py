@@ -22,9 +22,10 @@ import libvirt_qemu  # type: ignore[import-untyped]
 import pytest
 
 from halab.embedded.hypervisor.waiting import wait_for
-from halab.snapshot import disks, intent, store
-from halab.snapshot.intent import Intent, Phase
+from halab.snapshot import disks, store
 from halab.snapshot.live import Live
+from halab.stack import intent
+from halab.stack.intent import Intent, Phase
 from tests.engine.counting_vms import NODES, ROOT, Counting
 from tests.engine.private_libvirt import needs_libvirt
 

@@ -14,14 +14,15 @@ import pytest
 
 from components.topology import derive
 from components.variant import load
+from halab.admission import admission
+from halab.admission.known import Condition
+from halab.admission.machines import running
+from halab.admission.survey import survey
 from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers.libvirt.host import define
-from halab.stacks import admission, budget
-from halab.stacks.claims import EMBEDDED
-from halab.stacks.known import Condition
-from halab.stacks.machines import running
-from halab.stacks.survey import survey
-from halab.workspace import Workspace, now
+from halab.host import budget
+from halab.stack.claims import EMBEDDED
+from halab.stack.workspace import Workspace, now
 from tests.engine.private_libvirt import needs_libvirt
 
 ROOT = Path(__file__).parents[2]
@@ -88,8 +89,8 @@ def test_what_runs_is_told_apart_counted_and_held_against_the_host(
     assert rows["left"].memory > rows["off-1"].memory == 0
     assert rows["left"].disk > 0
 
-    monkeypatch.setattr("halab.stacks.host.memory", lambda: 4096)
-    monkeypatch.setattr("halab.stacks.host.free", lambda folder: 1 << 50)
+    monkeypatch.setattr("halab.host.capacity.memory", lambda: 4096)
+    monkeypatch.setattr("halab.host.capacity.free", lambda folder: 1 << 50)
     (line,) = admission.look(stacks["off-1"], EMBEDDED, emulated=True).shortages
     assert f", stack left {2 * one} MiB" in line
     assert f", stack right {one} MiB" in line

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.embedded.provider import Props, Recovers
+from halab.provider import Props, Recovers
 from tests.engine.private_libvirt import needs_libvirt
 from tests.engine.test_libvirt_provider import DOMAIN, NETWORK, POOL, SEED, VOLUME, Driver, fake, host, pool, qemu
 

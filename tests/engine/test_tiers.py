@@ -10,8 +10,8 @@ from threading import Thread
 
 import pytest
 
-from halab.actions.test import _tiers
 from halab.embedded.hypervisor.waiting import wait_for
+from halab.selftest import _tiers
 
 #: Stands for ./halab: a build of images that does not end by itself.
 HALAB = """#!/bin/sh

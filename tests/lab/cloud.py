@@ -21,7 +21,7 @@ import yaml
 from halab import children
 from halab.embedded.hypervisor import Hypervisor, container, state_folder
 from halab.image import cache_root
-from halab.workspace import Workspace
+from halab.stack.workspace import Workspace
 from tests.lab.test_resilience import hand_on
 
 ROOT = Path(__file__).parents[2]

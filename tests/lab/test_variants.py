@@ -7,7 +7,7 @@ import os
 import pytest
 
 from components.variant import Variant
-from halab.actions.test import CHOICE, variants
+from halab.selftest import CHOICE, variants
 from tests.lab.cloud import LIMIT, described, shipped
 
 

@@ -18,7 +18,7 @@ from components.secrets import NAMED
 from components.steps import StepGraph
 from components.topology import Topology, derive
 from components.variant import Service, Variant, load
-from halab.keys import Keys
+from halab.stack.keys import Keys
 from tests.program.recorder import PROJECT, Recorded, is_secret, record, stack_config
 
 #: pulumi_command warns of a resource of its own, which nobody here uses, whenever it is imported.

@@ -11,17 +11,19 @@ import pytest
 from rich.console import Console
 
 from components.topology import Topology
-from halab.actions import fencing, golden, verify
-from halab.actions.acceptance import Accepted, accept
-from halab.actions.up import UpOptions
-from halab.actions.up_report import Built, Parts
 from halab.embedded.engine.events import Summary
-from halab.fence_proof import targets
-from halab.hypervisors import Choice
+from halab.snapshot import golden
 from halab.snapshot.store import Place
-from halab.timing import RunTimes
+from halab.stack.hypervisors import Choice
+from halab.stack.timing import RunTimes
+from halab.stack.workspace import Workspace
+from halab.up import fencing
+from halab.up.acceptance import Accepted, accept
+from halab.up.fence_proof import targets
+from halab.up.report import Built, Parts
+from halab.up.up import UpOptions
 from halab.verify import Finding, Report
-from halab.workspace import Workspace
+from halab.verify import command as verify
 
 GOLDEN = Place(Path("/state/golden/ab"), "", True)
 DONE = Summary({}, (), (), 1.0)

@@ -13,14 +13,14 @@ import yaml
 
 from components.topology import derive
 from components.variant import Role, Service, load
-from halab import hypervisors
 from halab.cli.app import run
 from halab.embedded.engine import checkpoint
 from halab.embedded.engine.errors import NewerStateError
-from halab.record import STATE_VERSION
 from halab.snapshot import manifest, store
-from halab.stacks.claims import EMBEDDED
-from halab.workspace import Workspace, write_json
+from halab.stack import hypervisors
+from halab.stack.claims import EMBEDDED
+from halab.stack.record import STATE_VERSION
+from halab.stack.workspace import Workspace, write_json
 from tests.pure.conftest import PROJECT
 
 #: Of the stack file that the cloud was made from, what a later release might forbid, and none does that made it.

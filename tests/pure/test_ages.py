@@ -7,10 +7,10 @@ from datetime import UTC, datetime
 
 import pytest
 
+from halab.admission.ages import Aged, choose, older_than, since, told
+from halab.admission.known import Condition, condition
 from halab.errors import RefusedError
-from halab.stacks.ages import Aged, choose, older_than, since, told
-from halab.stacks.known import Condition, condition
-from halab.workspace import Record
+from halab.stack.workspace import Record
 
 
 @pytest.mark.parametrize(

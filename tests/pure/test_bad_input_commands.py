@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from typer.main import get_command
 
-from halab import settings
+from halab.cli import settings
 from halab.cli.app import app, run
 
 ROOT = Path(__file__).parents[2]

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from halab import sound
 from halab.cli.app import run
 from halab.embedded.engine.checkpoint import Sealer, Store
 from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.errors import PassphraseError
-from halab.workspace import Workspace
+from halab.stack import consistency
+from halab.stack.workspace import Workspace
 
 ROOT = Path(__file__).parents[2]
 
@@ -33,7 +33,7 @@ def standing(monkeypatch: pytest.MonkeyPatch) -> Iterator[Workspace]:
 
 def test_the_right_passphrase_opens_it(standing: Workspace, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PULUMI_CONFIG_PASSPHRASE", "right")
-    sound.require(standing, embedded=False)
+    consistency.require(standing, embedded=False)
 
 
 @pytest.mark.parametrize("given", ["wrong", "", None], ids=["another", "empty", "this host's own, which is new"])
@@ -44,7 +44,7 @@ def test_another_one_is_refused_before_anything_is_started(
         monkeypatch.setenv("PULUMI_CONFIG_PASSPHRASE", given)
     before = sorted(standing.state.rglob("*"))
     with pytest.raises(PassphraseError):
-        sound.require(standing, embedded=False)
+        consistency.require(standing, embedded=False)
     assert run(["preview", "--json"]) == 2
     said = capsys.readouterr()
     assert said.out == ""

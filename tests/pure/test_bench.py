@@ -20,13 +20,13 @@ from components.plan import managed, plan
 from components.recipe import Recipe
 from components.topology import Topology, derive
 from components.variant import load, parse
-from halab import crm
-from halab.actions.bench import NAMES
 from halab.bench import builds, cluster, commands, lab, pcs
+from halab.bench.command import NAMES
+from halab.bench.display import screen
 from halab.bench.figures import Figure, Result, interleaved, ratio
 from halab.cli.app import run
-from halab.display.bench import screen
 from halab.errors import HalabError, RefusedError
+from halab.status import crm
 
 ROOT = Path(__file__).parents[2]
 MACHINE = {"cores": 2, "cpu": "x", "memory_mib": 1, "load": 0.5, "qemu": "10.0", "virtualization": "qemu"}

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from components.plan import plan
 from components.topology import Topology, derive
 from components.variant import Variant, load
-from halab.boots import Boots, turns
 from halab.embedded.engine.events import Op, PropertyDiff, ResourceFinished
 from halab.errors import HalabError
+from halab.up.boots import Boots, turns
 from tests.pure.conftest import PROJECT
 
 STEP = "urn:pulumi:x::halab::halab:command:Stage$command:remote:Command::machine.ready@{}"

@@ -7,10 +7,10 @@ import random
 import pytest
 
 from components.topology import Topology
+from halab.admission.machines import root_of, sizes
 from halab.embedded.hypervisor.processes import parse_mountinfo
-from halab.stacks import budget
-from halab.stacks.budget import Use, short_of_disk, short_of_memory
-from halab.stacks.machines import root_of, sizes
+from halab.host import budget
+from halab.host.budget import Use, short_of_disk, short_of_memory
 
 GIB = 1024**3
 

@@ -9,8 +9,8 @@ from ipaddress import IPv4Network
 import pytest
 
 from components.topology import Network, Topology, derive
-from halab.stacks.claims import EMBEDDED, Claim, Taken, candidates, clashes, meet, moved, taken_by
-from halab.stacks.host import parse_routes
+from halab.host.capacity import parse_routes
+from halab.stack.claims import EMBEDDED, Claim, Taken, candidates, clashes, meet, moved, taken_by
 
 SYSTEM = "qemu:///system"
 FAR = "qemu+ssh://root@far.example/system"

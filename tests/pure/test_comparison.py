@@ -16,17 +16,17 @@ from rich.console import Console
 
 from components.topology import Topology, derive
 from components.variant import Variant, load
-from halab.actions import compare as action
-from halab.actions.up_report import Parts, note_times
-from halab.display import comparison as display
-from halab.display import fault as display_fault
 from halab.errors import RefusedError
+from halab.fault import compare as action
 from halab.fault import comparison, figures, result
+from halab.fault import display as display_fault
+from halab.fault import pages as display
 from halab.fault.comparison import Comparison, baseline, compare, mixed, reason
 from halab.fault.figures import Cost, Figures
 from halab.fault.result import Result
-from halab.timing import CpuTime, RunTimes, StepTime
-from halab.workspace import Workspace, write_json
+from halab.stack.timing import CpuTime, RunTimes, StepTime
+from halab.stack.workspace import Workspace, write_json
+from halab.up.report import Parts, note_times
 
 ROOT = Path(__file__).parents[2]
 NAMES = ("collapsed", "keepalived")
@@ -317,7 +317,7 @@ def test_without_a_run_the_screen_says_what_to_do(topologies: dict[str, Topology
 def test_a_result_is_read_as_it_was_written_and_nothing_else_is(tmp_path: Path) -> None:
     from dataclasses import asdict
 
-    from halab.workspace import write_json
+    from halab.stack.workspace import write_json
 
     written = run("collapsed", "vip-owner-off", 12.0)
     folder = result.folder(tmp_path, "collapsed")

@@ -12,19 +12,19 @@ import pytest
 
 from components.topology import Topology, derive
 from components.variant import Role, Variant
-from halab import hypervisors
-from halab.actions import doctor, needs
+from halab.admission import admission, doctor, needs
+from halab.admission.admission import Obstacles
 from halab.cli.app import run
-from halab.display.text import duration
+from halab.host import budget
 from halab.host import doctor as host
 from halab.host.doctor import Check, Verdict
 from halab.host.install import exists
 from halab.host.requirements import Release, Requirement
 from halab.image import cache, spec
-from halab.stacks import admission, budget
-from halab.stacks.admission import Obstacles
-from halab.timing import History
-from halab.workspace import Workspace, write_json
+from halab.screen.text import duration
+from halab.stack import hypervisors
+from halab.stack.timing import History
+from halab.stack.workspace import Workspace, write_json
 from tests.pure.test_scale import example
 
 ROOT = Path(__file__).parents[2]

@@ -7,7 +7,6 @@ from lxml import etree
 
 from components.cmdline import canonical
 from components.stylesheet import stylesheet
-from halab.embedded.provider import Props, ProviderError
 from halab.embedded.providers.libvirt.domain import Domain
 from halab.embedded.providers.libvirt.domain_xml import VolumeRef, command_line, domain_xml, split_command_line
 from halab.embedded.providers.libvirt.network import Network, network_xml
@@ -16,6 +15,7 @@ from halab.embedded.providers.libvirt.seed import seed_files, seed_iso
 from halab.embedded.providers.libvirt.volume import volume_xml
 from halab.embedded.providers.libvirt.xml import render
 from halab.embedded.providers.schema import check
+from halab.provider import Props, ProviderError
 
 
 def same(tree: etree._Element | str, golden: str) -> bool:

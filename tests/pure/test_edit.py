@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
-from halab.stacks.edit import EditError, put
+from halab.admission.edit import EditError, put
 from tests.pure.conftest import PROJECT, STACKS
 
 ODD = """\

@@ -12,16 +12,16 @@ import pytest
 
 from components.topology import Topology, derive
 from components.variant import Service, load
+from halab.dashboard.rehearsal import rehearse
 from halab.errors import HalabError, RefusedError
 from halab.fault import compute_faults, course
 from halab.fault.course import Conductor, Look
 from halab.fault.faults import FAULTS, active_backend, core, find, only
 from halab.fault.figures import MEASURES
 from halab.fault.outage import STEADY
-from halab.fault.power import Vm
 from halab.fault.probe import Loop
-from halab.fault.rehearsal import rehearse
 from halab.fault.scene import Fault, Scene
+from halab.stack.power import Vm
 from tests.pure.test_scale import example
 
 ROOT = Path(__file__).parents[2]

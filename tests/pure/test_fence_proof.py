@@ -13,8 +13,9 @@ import pytest
 from components.cluster import fencing
 from components.topology import Topology, derive
 from components.variant import load
-from halab import crm, fence_proof
 from halab.errors import HalabError
+from halab.status import crm
+from halab.up import fence_proof
 
 RESOURCES = """
 <resource id="vip-galera" resource_agent="ocf:heartbeat:IPaddr2" role="Started" active="true" managed="true">

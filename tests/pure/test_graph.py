@@ -20,8 +20,8 @@ from components.plan import managed
 from components.topology import Topology
 from components.variant import Variant
 from halab.cli.app import run
-from halab.display import gantt
-from halab.display.model import constraints as table
+from halab.screen.model import constraints as table
+from halab.up import gantt
 
 ROOT = Path(__file__).parents[2]
 SVG = "{http://www.w3.org/2000/svg}"

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from halab.host import apt, machine, pins, probe
+from halab.host import apt, capacity, machine, pins, probe
+from halab.host.budget import RESERVE
 from halab.host.doctor import Verdict, how_to_get, judge_memory
 from halab.host.pulumi_cli import PulumiCliError, checksum_of, cli_release, plugin_release
 from halab.host.requirements import (
@@ -22,8 +23,6 @@ from halab.host.requirements import (
     release_of,
     wanted,
 )
-from halab.stacks import host
-from halab.stacks.budget import RESERVE
 
 ONE_LINE = """
 # deb http://commented.example/debian bookworm main
@@ -265,4 +264,4 @@ def test_the_limit_of_the_control_group_counts_where_there_is_one(
     monkeypatch.setattr(machine, "_CGROUP_LIMITS", (str(tmp_path / "absent"), str(file)))
     assert machine.memory_limit() == (None if expected is None else (expected, str(file)))
     total = machine.meminfo("MemTotal")
-    assert host.memory() == min(total, expected or total)
+    assert capacity.memory() == min(total, expected or total)

@@ -20,8 +20,8 @@ from components.services import compute, console, evacuator, messaging, provider
 from components.topology import Topology
 from components.variant import CONFIG_KEY, Service, StackError, parse
 from halab.errors import HalabError
+from halab.host import budget
 from halab.image import spec
-from halab.stacks import budget
 from halab.verify.questions import instances
 from tests.pure.apis import Apis
 from tests.pure.test_scale import example

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from components.topology import Topology
-from halab.keys import Keys, KeysError
+from halab.stack.keys import Keys, KeysError
 
 
 def test_before_the_first_up_there_are_none_and_ephemeral_ones_leave_no_trace(state: Path) -> None:

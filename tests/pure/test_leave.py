@@ -12,13 +12,14 @@ from rich.console import Console
 
 from components.topology import derive
 from components.variant import Variant, load
-from halab import children, leave
-from halab.actions import cloud, replace
-from halab.actions import leave as action
-from halab.actions.up import refuse_too_many
+from halab import children
 from halab.errors import HalabError, RefusedError
-from halab.impact import Change
-from halab.workspace import Workspace
+from halab.stack import cloud
+from halab.stack.workspace import Workspace
+from halab.up import leave, replace
+from halab.up import leaving as action
+from halab.up.impact import Change
+from halab.up.up import refuse_too_many
 from tests.recipe.test_cib import sized
 
 ROOT = Path(__file__).parents[2]

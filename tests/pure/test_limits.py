@@ -10,7 +10,7 @@ import yaml
 
 from components.topology import Topology, derive
 from components.variant import CONFIG_KEY, StackError, load, parse
-from halab.limits import limits
+from halab.status.limits import limits
 from halab.verify.questions import QUESTIONS, design
 
 PROJECT = Path(__file__).resolve().parents[2]

@@ -14,13 +14,12 @@ import pytest
 
 from components.topology import derive
 from components.variant import load
-from halab import hypervisors
-from halab.actions import cloud, logs
-from halab.actions.console import log_file, plain
 from halab.cli.app import run
-from halab.keys import Keys
-from halab.remote import Outcome, RemoteError
-from halab.workspace import Workspace
+from halab.stack import cloud, hypervisors, logs
+from halab.stack.console import log_file, plain
+from halab.stack.keys import Keys
+from halab.stack.remote import Outcome, RemoteError
+from halab.stack.workspace import Workspace
 
 ROOT = Path(__file__).parents[2]
 

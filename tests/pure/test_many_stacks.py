@@ -17,16 +17,17 @@ import yaml
 
 from components.topology import derive
 from components.variant import Variant, load
-from halab import hypervisors
-from halab.actions import doctor, down
+from halab.admission import admission, doctor, survey
+from halab.admission.machines import Running
 from halab.cli.app import run
 from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import Lock
 from halab.errors import RefusedError
-from halab.stacks import admission, budget, host, survey
-from halab.stacks.claims import EMBEDDED, Taken
-from halab.stacks.machines import Running
-from halab.workspace import Workspace, write_json
+from halab.host import budget, capacity
+from halab.stack import hypervisors
+from halab.stack.claims import EMBEDDED, Taken
+from halab.stack.workspace import Workspace, write_json
+from halab.up import down
 from tests.pure.conftest import PROJECT
 
 
@@ -43,11 +44,11 @@ def project(tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch) -> Pat
     monkeypatch.delenv("HALAB_STACK", raising=False)
     monkeypatch.setattr(hypervisors, "SOCKETS", ())
     monkeypatch.setattr(hypervisors, "choose", lambda workspace, **_: hypervisors.Choice(True, "test:///", "a test"))
-    monkeypatch.setattr(host, "routes", list)
-    monkeypatch.setattr(host, "free", lambda folder: 1 << 50)
+    monkeypatch.setattr(capacity, "routes", list)
+    monkeypatch.setattr(capacity, "free", lambda folder: 1 << 50)
     for module in ("admission", "survey"):
         monkeypatch.setattr(f"halab.stacks.{module}.running", list)
-    monkeypatch.setattr("halab.actions.new.running", list)
+    monkeypatch.setattr("halab.admission.new.running", list)
     return tmp_path
 
 
@@ -129,7 +130,7 @@ def test_networks_that_a_route_meets_are_others_written_into_the_file(
     project: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     office = IPv4Network("10.0.0.0/8")
-    monkeypatch.setattr(host, "routes", lambda: [Taken(office, "the route to 10.0.0.0/8 (wg0)", "wg0")])
+    monkeypatch.setattr(capacity, "routes", lambda: [Taken(office, "the route to 10.0.0.0/8 (wg0)", "wg0")])
     assert run(["new", "mine"]) == 0
     networks = description(project, "mine")["networks"]
     assert set(networks) == {"cloud"}
@@ -267,7 +268,7 @@ def test_its_vms_are_no_one_else_s(project: Path, monkeypatch: pytest.MonkeyPatc
     state_of(cloud, "pulumi:pulumi:Stack", "libvirt")
     vms = [Running(index, node.domain, 1024, 0, 1 << 20, None) for index, node in enumerate(cloud.topology.nodes)]
     monkeypatch.setattr(admission, "running", lambda: vms)
-    monkeypatch.setattr(host, "memory", lambda: 8192)
+    monkeypatch.setattr(capacity, "memory", lambda: 8192)
     assert admission.look(cloud, EMBEDDED, emulated=False).shortages == ()
     (line,) = admission.look(other, EMBEDDED, emulated=False).shortages
     assert f"stack collapsed {len(vms) * (1024 + budget.QEMU_OVERHEAD)} MiB" in line
@@ -283,8 +284,8 @@ def test_a_stack_that_pulumi_destroyed_takes_nothing_and_says_what_is_left(
     project: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     mine = stand(project, "mine", 0.1)
-    monkeypatch.setattr(host, "free", lambda folder: 1 << 30)
-    monkeypatch.setattr(host, "memory", lambda: 1 << 20)
+    monkeypatch.setattr(capacity, "free", lambda folder: 1 << 30)
+    monkeypatch.setattr(capacity, "memory", lambda: 1 << 20)
     other = Workspace.load(project, "keepalived")
     assert "stack mine (to grow)" in "".join(admission.look(other, EMBEDDED, emulated=False).shortages)
     state_of(mine)
@@ -429,7 +430,7 @@ def test_a_stack_that_another_command_is_changing_is_not_taken_down(
 def test_an_up_without_room_is_one_line_with_the_shortfall_and_makes_nothing(
     project: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(host, "memory", lambda: 8192)
+    monkeypatch.setattr(capacity, "memory", lambda: 8192)
     assert run(["up"]) == 2
     said = capsys.readouterr().err
     assert said.count("\n") == 1
@@ -445,7 +446,7 @@ def test_overcommit_goes_on_and_says_what_is_short(
     def reached(*arguments: object) -> None:
         raise RefusedError("reached the doctor")
 
-    monkeypatch.setattr(host, "memory", lambda: 8192)
+    monkeypatch.setattr(capacity, "memory", lambda: 8192)
     monkeypatch.setattr(doctor, "require", reached)
     assert run(["up", "--overcommit"]) == 2
     said = capsys.readouterr()
@@ -457,12 +458,12 @@ def test_disk_is_short_where_images_and_what_nodes_write_exceed_what_is_free(
     project: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     workspace = Workspace.load(project, "collapsed")
-    monkeypatch.setattr(host, "memory", lambda: 1 << 20)
+    monkeypatch.setattr(capacity, "memory", lambda: 1 << 20)
     images = len({node.image for node in workspace.topology.nodes})
     need = sum(map(budget.allowance, workspace.topology.nodes)) + 2 * images * admission._UNBUILT
-    monkeypatch.setattr(host, "free", lambda folder: need)
+    monkeypatch.setattr(capacity, "free", lambda folder: need)
     assert admission.look(workspace, EMBEDDED, emulated=True) == admission.Obstacles()
-    monkeypatch.setattr(host, "free", lambda folder: need - 1)
+    monkeypatch.setattr(capacity, "free", lambda folder: need - 1)
     (line,) = admission.look(workspace, EMBEDDED, emulated=True).shortages
     assert line.startswith("disk: 1 GiB short")
 
@@ -473,7 +474,7 @@ def test_of_two_that_come_up_at_once_the_second_sees_what_the_first_will_take(
     assert run(["new", "mine"]) == 0
     first, second = (Workspace.load(project, name) for name in ("collapsed", "mine"))
     need = budget.memory(first.topology, emulated=True)
-    monkeypatch.setattr(host, "memory", lambda: 2 * need + budget.RESERVE - 1)
+    monkeypatch.setattr(capacity, "memory", lambda: 2 * need + budget.RESERVE - 1)
     admission.refuse(second, EMBEDDED, emulated=True, overcommit=False)
     with admission.admitted(first, EMBEDDED, "embedded", emulated=True, overcommit=False):
         with pytest.raises(RefusedError, match=rf"mine: memory: 1 MiB short: .*stack collapsed {need} MiB"):
@@ -486,7 +487,7 @@ def test_of_two_that_come_up_at_once_the_second_sees_what_the_first_will_take(
     admission.refuse(second, EMBEDDED, emulated=True, overcommit=False)
     record = first.record()
     assert record is not None
-    assert (record.hypervisor, record.owner) == (EMBEDDED, host.user())
+    assert (record.hypervisor, record.owner) == (EMBEDDED, capacity.user())
     assert Workspace.standing(project, "collapsed").topology == first.topology
 
 
@@ -496,7 +497,7 @@ def test_what_was_let_in_is_not_asked_again_while_it_runs_but_growth_is(
     mine = stand(project, "mine", 0)
     one = Running(1, mine.topology.nodes[0].domain, 3072, 768, 1, mine.paths.root)
     monkeypatch.setattr(admission, "running", lambda: [one])
-    monkeypatch.setattr(host, "memory", lambda: 4096)
+    monkeypatch.setattr(capacity, "memory", lambda: 4096)
     assert admission.look(mine, EMBEDDED, emulated=True) == admission.Obstacles()
     monkeypatch.setattr(admission, "running", lambda: [replace(one, domain="")])
     assert admission.look(mine, EMBEDDED, emulated=True).shortages
@@ -508,7 +509,7 @@ def test_what_was_let_in_is_not_asked_again_while_it_runs_but_growth_is(
 
 def test_vms_of_nobody_we_know_take_memory_too(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "running", lambda: [Running(1, "windows", 4096, 0, 1, None)])
-    monkeypatch.setattr(host, "memory", lambda: 8192)
+    monkeypatch.setattr(capacity, "memory", lambda: 8192)
     (line,) = admission.look(Workspace.load(project, "collapsed"), EMBEDDED, emulated=False).shortages
     assert f"other VMs {4096 + budget.QEMU_OVERHEAD} MiB" in line
 
@@ -516,7 +517,7 @@ def test_vms_of_nobody_we_know_take_memory_too(project: Path, monkeypatch: pytes
 def test_a_preview_warns_of_what_an_up_would_be_refused_for(
     project: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(host, "memory", lambda: 8192)
+    monkeypatch.setattr(capacity, "memory", lambda: 8192)
     assert run(["preview", "--model", "--json"]) == 0
     (warning,) = json.loads(capsys.readouterr().out)["warnings"]
     assert "MiB short" in warning
@@ -525,9 +526,9 @@ def test_a_preview_warns_of_what_an_up_would_be_refused_for(
 def test_who_asked_is_who_called_sudo(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     monkeypatch.setenv("SUDO_USER", "ada")
-    assert host.user() == "ada"
+    assert capacity.user() == "ada"
     monkeypatch.delenv("SUDO_USER")
-    assert host.user() == "root"
+    assert capacity.user() == "root"
 
 
 # Git

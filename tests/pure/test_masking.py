@@ -11,7 +11,7 @@ import pytest
 from components.recipe import Recipe
 from components.secrets import KEYS, Secrets
 from components.steps import Step, StepGraph
-from halab.masking import Mask
+from halab.stack.masking import Mask
 
 SECRETS = Secrets(b"s" * 32, datetime(2026, 1, 1, tzinfo=UTC))
 RECIPE = Recipe(Path("x.sh"))

@@ -9,12 +9,12 @@ import pytest
 
 from components.topology import derive
 from components.variant import load
-from halab import engines, nodes
 from halab.embedded.hypervisor import container
 from halab.errors import RefusedError
 from halab.fault.faults import FAULTS
 from halab.host.probe import Probe
-from halab.workspace import Workspace
+from halab.stack import engines, nodes
+from halab.stack.workspace import Workspace
 
 PROJECT = Path(__file__).parents[2]
 

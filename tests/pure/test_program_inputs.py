@@ -10,9 +10,10 @@ import pytest
 
 from components.topology import Topology
 from components.variant import Hypervisor, StackError
-from halab import hypervisors, program
+from halab import program
 from halab.errors import RefusedError
 from halab.image.cache import FILES
+from halab.stack import hypervisors
 from tests.pure.conftest import PROJECT
 
 

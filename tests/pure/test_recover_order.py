@@ -8,7 +8,7 @@ from pathlib import Path
 from components.topology import Topology, derive
 from components.variant import load
 from halab.errors import HalabError
-from halab.recover import Database, Decision, What, carry_out
+from halab.fault.recover import Database, Decision, What, carry_out
 
 PROJECT = Path(__file__).resolve().parents[2]
 

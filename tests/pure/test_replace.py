@@ -9,10 +9,10 @@ import pytest
 
 from components.topology import Topology, derive
 from components.variant import load
-from halab import impact
-from halab.actions.replace import refusals, scope, working
+from halab.stack.workspace import Workspace
 from halab.status import Member, NodeLine, Report, ServiceLine
-from halab.workspace import Workspace
+from halab.up import impact
+from halab.up.replace import refusals, scope, working
 
 ROOT = Path(__file__).parents[2]
 NAMES = ("controller-1", "controller-2", "controller-3")

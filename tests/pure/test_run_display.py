@@ -9,9 +9,6 @@ from rich.console import Console
 
 from components.topology import derive
 from components.variant import load
-from halab.actions.up_report import Built, tell
-from halab.display.progress import Progress, work
-from halab.display.run import RunDisplay
 from halab.embedded.engine.events import (
     Event,
     Failure,
@@ -21,8 +18,11 @@ from halab.embedded.engine.events import (
     ResourceStarted,
     Summary,
 )
-from halab.timing import History
-from halab.workspace import Workspace
+from halab.stack.timing import History
+from halab.stack.workspace import Workspace
+from halab.up.display import RunDisplay
+from halab.up.progress import Progress, work
+from halab.up.report import Built, tell
 
 ROOT = Path(__file__).parents[2]
 BASE = "urn:pulumi:collapsed::halab::"

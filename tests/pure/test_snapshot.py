@@ -19,21 +19,22 @@ import yaml
 from components.images import Image, ImageFile
 from components.topology import derive
 from components.variant import CONFIG_KEY, Stack, load, parse
-from halab.actions.fork import document
 from halab.embedded.engine import state as engine_state
 from halab.embedded.engine.checkpoint import Loaded
 from halab.embedded.engine.references import check_integrity
 from halab.embedded.engine.state import Resource
 from halab.embedded.engine.values import Ref
-from halab.embedded.provider import Secret
 from halab.errors import HalabError, RefusedError
-from halab.snapshot import disks, host, intent, manifest, ram, save, state, store
-from halab.snapshot.intent import Intent, Phase
+from halab.provider import Secret
+from halab.snapshot import disks, host, manifest, ram, save, state, store
+from halab.snapshot.fork import document
 from halab.snapshot.key import key
 from halab.snapshot.manifest import DamagedError, Guest, Host, Manifest
 from halab.snapshot.state import Names
 from halab.snapshot.store import Place
-from halab.workspace import Workspace
+from halab.stack import intent
+from halab.stack.intent import Intent, Phase
+from halab.stack.workspace import Workspace
 
 ROOT = Path(__file__).parents[2]
 HERE = Host("embedded", "qemu", "10.0.2", "")

@@ -12,9 +12,9 @@ import pytest
 from components.topology import derive
 from components.variant import load
 from halab import children
-from halab.fault.power import Power
 from halab.fault.result import versions
-from halab.workspace import Workspace
+from halab.stack.power import Power
+from halab.stack.workspace import Workspace
 
 ROOT = Path(__file__).parents[2]
 SOURCE = ROOT / "src" / "halab"

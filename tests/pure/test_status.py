@@ -15,8 +15,8 @@ from components.cluster import fencing
 from components.topology import Topology, derive
 from components.variant import Membership, Service, load
 from halab import status
-from halab.display.status import screen
 from halab.status import NodeAnswer
+from halab.status.display import screen
 
 ROOT = Path(__file__).parents[2]
 HEALTHY_GALERA = "\n".join(

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from halab.stacks import admission, tags
-from halab.workspace import Workspace
+from halab.admission import admission, tags
+from halab.stack.workspace import Workspace
 from tests.pure.conftest import PROJECT
 
 

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from halab.display.times import times
-from halab.timing import CpuTime, History, RunTimes, StepTime, dependencies, spent
+from halab.stack.timing import CpuTime, History, RunTimes, StepTime, dependencies, spent
+from halab.up.times import times
 
 PREFIX = "urn:pulumi:s::halab::halab:lab:Lab$command:remote:Command::"
 

@@ -17,19 +17,19 @@ import pytest
 from rich.console import Console
 
 from components.variant import Service
-from halab import hypervisors
-from halab.actions import cloud, fault
-from halab.actions.experiment import Experiment
+from halab.admission import admission
 from halab.cli.app import run
 from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import Lock
 from halab.errors import HalabError
+from halab.fault import command as fault
+from halab.fault.experiment import Experiment
 from halab.fault.scene import Fault
-from halab.keys import Keys
-from halab.remote import Remote, RemoteError
-from halab.stacks import admission
-from halab.stacks.claims import EMBEDDED
-from halab.workspace import Workspace
+from halab.stack import cloud, hypervisors
+from halab.stack.claims import EMBEDDED
+from halab.stack.keys import Keys
+from halab.stack.remote import Remote, RemoteError
+from halab.stack.workspace import Workspace
 from tests.pure.conftest import PROJECT
 
 COMMAND = ["fault", "run", "vip-owner-off", "--no-restore", "--stack", "mine"]
@@ -125,8 +125,8 @@ def test_a_watched_command_may_change_what_the_cloud_consists_of(
             await remote.dial(nodes[-1].name, limit=0.01)
         raise HalabError("seen")
 
-    monkeypatch.setattr("halab.actions.status.ask", ask)
-    monkeypatch.setattr("halab.actions.cloud.domains", lambda workspace, uri: {})
+    monkeypatch.setattr("halab.status.command.ask", ask)
+    monkeypatch.setattr("halab.stack.cloud.domains", lambda workspace, uri: {})
 
     async def look() -> None:
         async with cloud.remote(mine) as remote:

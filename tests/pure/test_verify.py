@@ -17,10 +17,10 @@ from components.cluster.fencing import targets
 from components.secrets import Secrets
 from components.topology import Topology, derive
 from components.variant import load
-from halab import crm
-from halab.actions.verify import line
 from halab.errors import RefusedError
+from halab.status import crm
 from halab.verify import Context, Finding, Report, questions, run
+from halab.verify.command import line
 from halab.verify.context import Question
 from halab.verify.questions.cluster import absent, fencing, misplaced
 from halab.verify.questions.guide import checklists

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from components.secrets import Secrets
-from halab.actions.witness import Witness
 from halab.errors import HalabError
-from halab.fault.power import Vm
+from halab.fault.witness import Witness
+from halab.stack.power import Vm
 from halab.verify.context import Context, Response
 from halab.verify.questions.instances import User
 from tests.pure.test_scale import example

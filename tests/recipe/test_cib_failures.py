@@ -14,7 +14,7 @@ from components.cluster import cib
 from components.plan import managed
 from components.topology import Cluster, Topology, derive
 from components.variant import Service, load
-from halab.fence_proof import IDLE
+from halab.up.fence_proof import IDLE
 from tests.recipe.simulator import Simulation
 from tests.recipe.test_cib import PROJECT, SIMULATE, needs_pacemaker
 

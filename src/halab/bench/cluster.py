@@ -13,11 +13,11 @@ from components.plan import managed, plan
 from components.recipe import File, Recipe
 from components.steps import Step, StepGraph
 from components.topology import Cluster
-from halab import crm
 from halab.bench import pcs
 from halab.bench.figures import Figure, Result
 from halab.bench.lab import Lab, Run
 from halab.errors import HalabError
+from halab.status import crm
 
 DESCRIPTION = Path(__file__).with_name("cluster.yaml")
 _RECIPE = Recipe(Path(__file__).with_name("pcs.sh"))

@@ -17,11 +17,11 @@ import yaml
 from components.topology import Topology, derive
 from components.variant import CONFIG_KEY, parse
 from halab import children
+from halab.admission import machines
 from halab.errors import HalabError, RefusedError
+from halab.host.budget import QEMU_OVERHEAD
 from halab.host.machine import meminfo
-from halab.stacks import machines
-from halab.stacks.budget import QEMU_OVERHEAD
-from halab.workspace import write_text
+from halab.stack.workspace import write_text
 
 #: This very halab.
 CHECKOUT = Path(__file__).resolve().parents[3]

@@ -12,11 +12,10 @@ import sys
 import time
 from pathlib import Path
 
-from halab import hypervisors
-from halab.actions import cloud
+from halab.stack import cloud, hypervisors
+from halab.stack.workspace import Workspace
 from halab.verify.context import Context
 from halab.verify.questions.apis import get_token
-from halab.workspace import Workspace
 
 
 def main(stack: str, limit: float) -> str:

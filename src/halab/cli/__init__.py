@@ -1,4 +1,4 @@
-"""The command line: one file per command, each a thin layer over halab.actions."""
+"""The command line: one file per command, each a thin layer over the room of its subject."""
 
 from __future__ import annotations
 

@@ -9,7 +9,6 @@ import sys
 import typer
 
 from components.variant import StackError
-from halab import settings
 from halab.cli import (
     bench,
     compare,
@@ -29,6 +28,7 @@ from halab.cli import (
     prune,
     recover,
     replace,
+    settings,
     snapshot,
     ssh,
     status,
@@ -144,7 +144,7 @@ def _expected(error: Exception) -> bool:
         & {
             "halab.embedded.engine.errors.EngineError",
             "halab.embedded.hypervisor.paths.HypervisorError",
-            "halab.embedded.provider.ProviderError",
+            "halab.provider.ProviderError",
             "halab.host.install.InstallError",
             "halab.host.pulumi_cli.PulumiCliError",
         }

@@ -58,6 +58,6 @@ def bench(
     as_json: options.Json = False,
 ) -> int:
     found = options.workspace(stack)
-    from halab.actions.bench import run
+    from halab.bench.command import run
 
     return run(found, tuple(what or ()), repeat, baseline, as_json=as_json)

@@ -43,7 +43,7 @@ def compare(
     as_json: options.Json = False,
 ) -> int:
     from components.variant import Variant
-    from halab.actions.compare import run
+    from halab.fault.compare import run
 
     chosen = stack or list(Variant)
     found = {name: options.workspace(name) for name in dict.fromkeys([*Variant, *chosen] if write else chosen)}

@@ -35,6 +35,6 @@ def console(
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
     found = options.standing(stack)
-    from halab.actions.console import run
+    from halab.stack.console import run
 
     return run(found, node, log=log, lines=lines, force=force)

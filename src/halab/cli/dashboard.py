@@ -34,7 +34,7 @@ def dashboard(
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
     found = options.standing(stack)
-    from halab.actions.dashboard import run
+    from halab.dashboard.command import run
 
     return run(found, port)
 
@@ -42,6 +42,6 @@ def dashboard(
 def feed(stack: options.Stack = options.DEFAULT_STACK) -> int:
     """What a dashboard shows, as lines of JSON on stdout."""
     found = options.standing(stack)
-    from halab.actions.dashboard_feed import run
+    from halab.dashboard.feed import run
 
     return run(found)

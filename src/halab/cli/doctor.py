@@ -47,10 +47,10 @@ def doctor(
     try:
         found = options.workspace(stack)
     except StackError as error:
-        from halab.display.mistakes import show
+        from halab.cli.mistakes import show
 
         show(stack, error, as_json=as_json)
         return REFUSED
-    from halab.actions.doctor import run
+    from halab.admission.doctor import run
 
     return run(found, install=install, yes=yes, as_json=as_json)

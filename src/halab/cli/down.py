@@ -33,6 +33,6 @@ def down(
     as_json: options.Json = False,
 ) -> int:
     found = options.standing(stack)
-    from halab.actions.down import run
+    from halab.up.down import run
 
     return run(found, verbose=verbose, as_json=as_json)

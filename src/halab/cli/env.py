@@ -44,6 +44,6 @@ def env(
     if command and format_:
         raise typer.BadParameter("prints a document, and runs no COMMAND", param_hint="--format")
     found = options.standing(stack)
-    from halab.actions.env import run
+    from halab.stack.env import run
 
     return run(found, format_, tuple(command or ()))

@@ -28,7 +28,7 @@ app = typer.Typer(
 def list_(stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = False) -> int:
     """The faults: what each does, what is to come of it, and its goals for this stack."""
     found = options.workspace(stack)
-    from halab.actions.fault import show
+    from halab.fault.command import show
 
     return show(found, as_json=as_json)
 
@@ -52,7 +52,7 @@ def run(
 
     Several follow one another on the same cloud, until the first after which it is not well."""
     found = options.standing(stack)
-    from halab.actions.fault import FaultOptions, run
+    from halab.fault.command import FaultOptions, run
 
     return run(found, names, FaultOptions(snapshot if restore else "", seed, limit, as_json, confirmed))
 
@@ -69,6 +69,6 @@ def watch(
     as_json: options.Json = False,
 ) -> int:
     """What clients notice of any command: of a replacement, an up after an edit, one of your own."""
-    from halab.actions.fault import FaultOptions, watch
+    from halab.fault.command import FaultOptions, watch
 
     return watch(options.standing(stack), command, FaultOptions(limit=limit, json=as_json))

@@ -41,6 +41,6 @@ def fork(
     ] = False,
     as_json: options.Json = False,
 ) -> int:
-    from halab.actions.fork import run
+    from halab.snapshot.fork import run
 
     return run(options.project(), origin, name, snapshot, overcommit=overcommit, as_json=as_json)

@@ -45,6 +45,6 @@ def graph(
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
     found = options.workspace(stack)
-    from halab.actions.graph import run
+    from halab.up.graph import run
 
     return run(found, "constraints" if constraints else kind, format_)

@@ -30,7 +30,7 @@ def build(
 ) -> int:
     """Build what is missing, with a progress bar."""
     found = options.workspace(stack)
-    from halab.actions.image import build as run
+    from halab.stack.image import build as run
 
     return run(found, tuple(names or ()), rebuild=rebuild, disks=disks)
 
@@ -39,6 +39,6 @@ def build(
 def list_(stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = False) -> int:
     """The images the stack uses: key, path, size, whether built."""
     found = options.workspace(stack)
-    from halab.actions.image import show
+    from halab.stack.image import show
 
     return show(found, as_json=as_json)

@@ -28,6 +28,6 @@ def register(app: typer.Typer) -> None:
 
 
 def list_(as_json: options.Json = False) -> int:
-    from halab.actions.listing import run
+    from halab.admission.listing import run
 
     return run(options.project(), as_json=as_json)

@@ -33,6 +33,6 @@ def logs(
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
     found = options.standing(stack)
-    from halab.actions.logs import run
+    from halab.stack.logs import run
 
     return run(found, node, bundle, lines)

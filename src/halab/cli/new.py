@@ -39,6 +39,6 @@ def new(
         list[str] | None, typer.Option("--set", metavar="KEY=VALUE", help="Another value for a key; may be repeated.")
     ] = None,
 ) -> int:
-    from halab.actions.new import run
+    from halab.admission.new import run
 
     return run(options.project(), name, variant, tuple(settings or ()))

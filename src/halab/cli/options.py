@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 if TYPE_CHECKING:
-    from halab.workspace import Workspace
+    from halab.stack.workspace import Workspace
 
 DEFAULT_STACK = "collapsed"
 Stack = Annotated[
@@ -59,8 +59,8 @@ def workspace(stack: str) -> Workspace:
 
     To be called before an action is imported: bad input is answered without loading what only running needs.
     """
-    from halab.record import refuse_newer
-    from halab.workspace import Workspace
+    from halab.stack.record import refuse_newer
+    from halab.stack.workspace import Workspace
 
     with _placed():
         found = Workspace.load(project(), stack)
@@ -85,8 +85,8 @@ def standing(stack: str) -> Workspace:
 
     Raises StackError for one that is unknown, RefusedError for one that is a newer halab's.
     """
-    from halab.record import refuse_newer
-    from halab.workspace import Workspace
+    from halab.stack.record import refuse_newer
+    from halab.stack.workspace import Workspace
 
     with _placed():
         found = Workspace.standing(project(), stack)

@@ -38,6 +38,6 @@ def preview(
     as_json: options.Json = False,
 ) -> int:
     found = options.workspace(stack)
-    from halab.actions.preview import run
+    from halab.up.preview import run
 
     return run(found, model_only=model, as_json=as_json)

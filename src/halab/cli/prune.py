@@ -38,6 +38,6 @@ def prune(
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Without asking.")] = False,
     as_json: options.Json = False,
 ) -> int:
-    from halab.actions.prune import run
+    from halab.up.prune import run
 
     return run(options.project(), older_than, files=files, yes=yes, as_json=as_json)

@@ -42,6 +42,6 @@ def recover(
     as_json: options.Json = False,
 ) -> int:
     found = options.standing(stack)
-    from halab.actions.recover import run
+    from halab.fault.recover.command import run
 
     return run(found, trust=trust, dry_run=dry_run, as_json=as_json)

@@ -41,7 +41,7 @@ def replace(
     as_json: options.Json = False,
 ) -> int:
     found = options.workspace(stack)
-    from halab.actions import replace as action
+    from halab.up import replace as action
 
     if len(node) > 1:
         return action.each(found, node, engine=engine, yes=yes, verify=verify, as_json=as_json)

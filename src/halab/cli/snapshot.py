@@ -44,7 +44,7 @@ def save(
 ) -> int:
     """Save the cloud of a stack; it goes on running."""
     found = options.standing(stack)
-    from halab.actions import snapshot
+    from halab.snapshot import command as snapshot
 
     return snapshot.save(found, name, as_it_is=as_it_is, as_json=as_json)
 
@@ -62,7 +62,7 @@ def restore(
 ) -> int:
     """Bring a cloud back. What runs of the stack is lost; a damaged snapshot is refused before that."""
     found = options.workspace(stack)
-    from halab.actions import snapshot
+    from halab.snapshot import command as snapshot
 
     return snapshot.restore(found, name, overcommit=overcommit, as_json=as_json)
 
@@ -70,8 +70,8 @@ def restore(
 @app.command("list")
 def listing(as_json: options.Json = False) -> int:
     """All snapshots of this host and what they take."""
-    from halab.actions import snapshot
     from halab.embedded.hypervisor.paths import state_folder
+    from halab.snapshot import command as snapshot
 
     return snapshot.listing(state_folder(), as_json=as_json)
 
@@ -80,7 +80,7 @@ def listing(as_json: options.Json = False) -> int:
 def show(name: Name, stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = False) -> int:
     """What is in a snapshot; every file is compared with its checksum."""
     found = options.workspace(stack)
-    from halab.actions import snapshot
+    from halab.snapshot import command as snapshot
 
     return snapshot.show(found, name, as_json=as_json)
 
@@ -89,7 +89,7 @@ def show(name: Name, stack: options.Stack = options.DEFAULT_STACK, as_json: opti
 def remove(name: Name, stack: options.Stack = options.DEFAULT_STACK) -> int:
     """Remove a snapshot. A cloud that was brought back from it runs on."""
     found = options.workspace(stack)
-    from halab.actions import snapshot
+    from halab.snapshot import command as snapshot
 
     return snapshot.remove(found, name)
 
@@ -101,7 +101,7 @@ def prune(
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Remove what is shown.")] = False,
 ) -> int:
     """Show golden clouds nobody needed lately, and what dead saves left; with --yes, remove them."""
-    from halab.actions import snapshot
     from halab.embedded.hypervisor.paths import state_folder
+    from halab.snapshot import command as snapshot
 
     return snapshot.prune(state_folder(), older_than, yes=yes, named=named)

@@ -37,6 +37,6 @@ def ssh(
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
     found = options.standing(stack)
-    from halab.actions.ssh import run
+    from halab.stack.ssh import run
 
     return run(found, node, tuple(command or ()))

@@ -29,6 +29,6 @@ def register(app: typer.Typer) -> None:
 
 def status(stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = False) -> int:
     found = options.standing(stack)
-    from halab.actions.status import run
+    from halab.status.command import run
 
     return run(found, as_json=as_json)

@@ -47,6 +47,6 @@ def run_tests(
     tier: Annotated[list[str] | None, typer.Option(metavar="TIER", help="Only this tier.")] = None,
 ) -> int:
     found = options.workspace(options.DEFAULT_STACK)
-    from halab.actions.test import run
+    from halab.selftest import run
 
     return run(found, fast=fast, install=install, only=tuple(tier or ()), all_variants=all_variants)

@@ -89,7 +89,7 @@ def up(
     as_json: options.Json = False,
 ) -> int:
     found = options.workspace(stack)
-    from halab.actions.up import UpOptions, run
+    from halab.up.up import UpOptions, run
 
     return run(
         found,

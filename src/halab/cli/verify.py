@@ -53,6 +53,6 @@ def verify(
     as_json: options.Json = False,
 ) -> int:
     found = options.standing(stack)
-    from halab.actions.verify import run
+    from halab.verify.command import run
 
     return run(found, only=only or (), junit=junit, tempest=tests or ("." if tempest else None), as_json=as_json)

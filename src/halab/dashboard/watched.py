@@ -30,7 +30,7 @@ class Watched:
         self._up, self._why = True, ""
 
     def take(self, line: Mapping[str, Any], now: float) -> None:
-        """One line of the feed (halab.actions.dashboard_feed)."""
+        """One line of the feed (halab.dashboard.feed)."""
         with self._lock:
             self._up, self._why = True, ""
             if "report" in line:

@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 
 from halab.errors import HalabError
 from halab.fault.outage import STEADY, Sample, steady, streak
-from halab.fault.power import Vm
 from halab.fault.probe import Loop
 from halab.fault.scene import Fault, Scene
+from halab.stack.power import Vm
 
 #: Seconds for each probe to have an answer before the fault; for all to have nothing else, to which a host short of
 #: processor comes late; and for how long, which the fault's answers are compared with.

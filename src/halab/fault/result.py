@@ -15,7 +15,7 @@ from halab.fault.course import Course
 from halab.fault.outage import ProbeSummary
 from halab.host.machine import cpu_model, meminfo
 from halab.image import spec
-from halab.workspace import Workspace, write_json
+from halab.stack.workspace import Workspace, write_json
 
 #: Raised when the meaning of a key changes.
 VERSION = 1

@@ -18,7 +18,7 @@ Heal: TypeAlias = "Callable[[Scene, tuple[str, ...]], Coroutine[Any, Any, str]]"
 
 
 class Switch(Protocol):
-    """What halab.fault.power.Power does, blocking."""
+    """What halab.stack.power.Power does, blocking."""
 
     def off(self, node: str) -> None: ...
     def on(self, node: str) -> None: ...

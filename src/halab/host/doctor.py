@@ -13,6 +13,8 @@ from pathlib import Path
 
 from halab import children
 from halab.host import pins, pulumi_cli
+from halab.host.budget import RESERVE
+from halab.host.capacity import existing
 from halab.host.install import exists, find, install, plan, qemu_version
 from halab.host.machine import meminfo, memory_limit
 from halab.host.probe import virt_type
@@ -26,8 +28,6 @@ from halab.host.requirements import (
     release_of,
     wanted,
 )
-from halab.stacks.budget import RESERVE
-from halab.stacks.host import existing
 
 INSTALL = "./halab doctor --install"
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import time
 
-from halab.actions import status
 from halab.errors import HalabError
 from halab.snapshot.site import Site
+from halab.status import command as status
 
 _LIMIT = 600.0
 

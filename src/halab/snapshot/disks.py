@@ -14,7 +14,7 @@ from pathlib import Path
 
 from halab import children
 from halab.errors import HalabError
-from halab.stacks.host import existing
+from halab.host.capacity import existing
 
 #: Between a disk's name and the id of the save that froze it.
 MARK = "~"

@@ -7,9 +7,9 @@ import time
 from collections.abc import Collection
 
 from components.topology import Cluster, Topology
-from halab import crm
 from halab.errors import HalabError
-from halab.remote import Remote, RemoteError
+from halab.stack.remote import Remote, RemoteError
+from halab.status import crm
 
 #: Seconds for one answer of a node that runs.
 ANSWER_LIMIT = 45.0

@@ -15,7 +15,7 @@ from typing import Any, BinaryIO
 
 from halab.embedded.providers.libvirt.upload import data_sections
 from halab.errors import HalabError, NewerError
-from halab.workspace import write_text
+from halab.stack.workspace import write_text
 
 #: The newest format: that of containers, with an archive of each node's files where VMs, in 2, have RAM and disks.
 FORMAT, VM_FORMAT = 3, 2

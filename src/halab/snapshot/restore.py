@@ -13,18 +13,18 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
-from halab.actions import fence_daemon
 from halab.embedded.engine.lock import locked
 from halab.embedded.hypervisor import FenceConfig
 from halab.errors import RefusedError
 from halab.image import cache
-from halab.snapshot import cold, disks, folders, guests, host, intent, state, store
-from halab.snapshot.intent import Intent, Phase
+from halab.snapshot import cold, disks, folders, guests, host, state, store
 from halab.snapshot.live import Live, pool_folder
 from halab.snapshot.manifest import DamagedError, Manifest
 from halab.snapshot.site import Say, Site, Step
 from halab.snapshot.store import Place
-from halab.workspace import Workspace
+from halab.stack import fence_daemon, intent
+from halab.stack.intent import Intent, Phase
+from halab.stack.workspace import Workspace
 
 
 def restore(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> None:

@@ -17,20 +17,20 @@ from pathlib import Path
 
 from lxml import etree
 
-from halab import sound
+from halab.admission.known import occupied
 from halab.embedded.engine.lock import locked
 from halab.errors import HalabError, RefusedError, again
+from halab.host.capacity import free
 from halab.image import cache
-from halab.snapshot import disks, folders, guests, host, intent, manifest, ram, state, store
-from halab.snapshot.intent import Intent, Phase
+from halab.snapshot import disks, folders, guests, host, manifest, ram, state, store
 from halab.snapshot.live import Live, pool_folder
 from halab.snapshot.live import disks as disks_of
 from halab.snapshot.manifest import Guest, Manifest
 from halab.snapshot.site import Say, Site, Step
 from halab.snapshot.store import Place
-from halab.stacks.host import free
-from halab.stacks.known import occupied
-from halab.workspace import now as taken
+from halab.stack import consistency, intent
+from halab.stack.intent import Intent, Phase
+from halab.stack.workspace import now as taken
 
 _MIB = 1024**2
 #: Room for what brings the cloud back should the disk be full by then: an overlay of each of its disks, and the rest.
@@ -70,7 +70,7 @@ def _draft(site: Site, place: Place, live: Live, as_it_is: bool) -> Manifest:
     record = workspace.record()
     if record is None or not workspace.checkpoint.exists():
         raise RefusedError(f"{workspace.stack}: not up; ./halab up --stack {workspace.stack}")
-    if sound.unfinished(workspace):
+    if consistency.unfinished(workspace):
         raise RefusedError(f"{workspace.stack}: an up was cut short; ./halab up --stack {workspace.stack} goes on")
     states = live.states()
     off = [f"{node} is {word}" for node, word in states.items() if word != "running"]

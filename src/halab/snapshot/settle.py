@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 
 from halab.embedded.engine.lock import locked
-from halab.snapshot import intent
 from halab.snapshot.restore import again
 from halab.snapshot.save import bring_back
 from halab.snapshot.site import Say, Site, Step
+from halab.stack import intent
 
 
 def settle(site: Site, step: Step, say: Say) -> bool:

@@ -7,16 +7,15 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from urllib.parse import urlsplit
 
-from halab import hypervisors, nodes
-from halab.actions import cloud
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.embedded.hypervisor.waiting import wait_for
 from halab.embedded.providers.libvirt.host import api
 from halab.errors import HalabError, RefusedError, again
-from halab.remote import Remote
 from halab.snapshot.live import Live
 from halab.snapshot.manifest import Manifest
-from halab.workspace import Workspace
+from halab.stack import cloud, hypervisors, nodes
+from halab.stack.remote import Remote
+from halab.stack.workspace import Workspace
 
 #: Around something that takes time: its name goes in, and whoever watches is shown it and how long it took.
 Step = Callable[[str], AbstractContextManager[None]]

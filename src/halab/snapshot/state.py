@@ -15,9 +15,9 @@ from halab.embedded.engine import checkpoint, values
 from halab.embedded.engine.checkpoint import Loaded, Sealer, Store
 from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.state import STACK_TYPE, Resource, parse_ref, qualified_type, urn_name, urn_type
-from halab.embedded.provider import Secret, unwrap
 from halab.errors import HalabError, again
-from halab.workspace import DESCRIPTION, Workspace, write_text
+from halab.provider import Secret, unwrap
+from halab.stack.workspace import DESCRIPTION, Workspace, write_text
 
 STATE, PASSPHRASE, SEED = "state.json", "passphrase", "keys/seed.json"
 _LAB, _FENCING = "halab:lab:Lab", "fencing"

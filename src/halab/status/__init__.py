@@ -11,8 +11,8 @@ from pathlib import Path
 from components.cluster import fencing
 from components.topology import Node, Topology
 from components.variant import ALONE, Membership, Service
-from halab import crm
-from halab.limits import Limit, limits
+from halab.status import crm
+from halab.status.limits import Limit, limits
 
 _SCRIPT = Path(__file__).with_name("gather.sh")
 #: Units by which a service is judged where nothing better tells: no clustering of its own, no proxy in front.

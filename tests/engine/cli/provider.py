@@ -18,9 +18,9 @@ from google.rpc import status_pb2  # type: ignore[import-untyped]
 from pulumi.runtime.proto import engine_pb2, engine_pb2_grpc, plugin_pb2, provider_pb2, provider_pb2_grpc
 
 from halab.embedded.engine import values
-from halab.embedded.provider import Call, Props, Provider, ProviderError
 from halab.embedded.providers import providers
 from halab.host import pins
+from halab.provider import Call, Props, Provider, ProviderError
 from tests.engine.cli.serving import serve, server
 from tests.engine.notes import NOTES, Notes, NotesFile
 

@@ -9,7 +9,7 @@ from halab.embedded.engine import paths, values
 from halab.embedded.engine.errors import StepError
 from halab.embedded.engine.events import MASK, Change
 from halab.embedded.engine.state import Resource
-from halab.embedded.provider import DiffKind, Props, unwrap
+from halab.provider import DiffKind, Props, unwrap
 
 _TO_REPLACE = {
     DiffKind.ADD: DiffKind.ADD_REPLACE,

@@ -19,7 +19,7 @@ from halab.embedded.engine.providers import Providers
 from halab.embedded.engine.run import Caller
 from halab.embedded.engine.state import Resource
 from halab.embedded.engine.targets import Targets
-from halab.embedded.provider import UNKNOWN, Props, ProviderError
+from halab.provider import UNKNOWN, Props, ProviderError
 
 
 class Deployment(Operations):

@@ -25,7 +25,7 @@ from halab.embedded.engine.providers import Providers
 from halab.embedded.engine.run import Caller
 from halab.embedded.engine.sweep import Destroy, Refresh
 from halab.embedded.engine.targets import Targets
-from halab.embedded.provider import Provider
+from halab.provider import Provider
 
 
 def _ignore(_: Event) -> None:

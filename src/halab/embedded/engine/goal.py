@@ -10,7 +10,7 @@ from typing import Any
 from halab.embedded.engine import state, values
 from halab.embedded.engine.errors import UnsupportedError
 from halab.embedded.engine.state import Resource
-from halab.embedded.provider import Props
+from halab.provider import Props
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,7 +17,7 @@ from halab.embedded.engine.planner import Decision, Planner
 from halab.embedded.engine.providers import Providers
 from halab.embedded.engine.run import Caller, Run
 from halab.embedded.engine.state import Resource
-from halab.embedded.provider import UNKNOWN, Call, Created, Props, ProviderError
+from halab.provider import UNKNOWN, Call, Created, Props, ProviderError
 
 
 @dataclass(frozen=True, slots=True)

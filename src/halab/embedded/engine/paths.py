@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from halab.embedded.provider import DiffKind, Secret
+from halab.provider import DiffKind, Secret
 
 Path = tuple[str | int, ...]
 

@@ -20,7 +20,7 @@ from halab.embedded.engine.journal import Entry, Journal
 from halab.embedded.engine.providers import Providers, config_of
 from halab.embedded.engine.state import Resource
 from halab.embedded.engine.targets import Targets
-from halab.embedded.provider import UNKNOWN, Diff, DiffKind, Props, Provider
+from halab.provider import UNKNOWN, Diff, DiffKind, Props, Provider
 
 
 @dataclass(frozen=True, slots=True)

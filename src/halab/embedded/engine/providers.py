@@ -9,7 +9,7 @@ from pathlib import Path
 from halab.embedded.engine import state, values
 from halab.embedded.engine.errors import StepError, UnsupportedError
 from halab.embedded.engine.state import Resource
-from halab.embedded.provider import Props, Provider
+from halab.provider import Props, Provider
 
 
 def config_of(inputs: Props) -> Props:

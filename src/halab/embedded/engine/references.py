@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from halab.embedded.engine.errors import StateError
 from halab.embedded.engine.state import STACK_TYPE, Resource, is_provider, parse_ref
-from halab.embedded.provider import UNKNOWN
+from halab.provider import UNKNOWN
 
 
 def check_integrity(resources: Iterable[Resource]) -> None:

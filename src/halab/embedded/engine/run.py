@@ -32,7 +32,7 @@ from halab.embedded.engine.events import (
 from halab.embedded.engine.journal import Entry, Journal
 from halab.embedded.engine.providers import Providers
 from halab.embedded.engine.state import Resource
-from halab.embedded.provider import Call, ProviderError, Recovers
+from halab.provider import Call, ProviderError, Recovers
 
 T = TypeVar("T")
 

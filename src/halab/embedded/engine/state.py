@@ -10,7 +10,7 @@ from typing import Any
 
 from halab.embedded.engine import values
 from halab.embedded.engine.errors import StateError
-from halab.embedded.provider import Props
+from halab.provider import Props
 
 STACK_TYPE = "pulumi:pulumi:Stack"
 PROVIDER_PREFIX = "pulumi:providers:"

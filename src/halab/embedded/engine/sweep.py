@@ -13,7 +13,7 @@ from halab.embedded.engine.journal import Entry, marked
 from halab.embedded.engine.order import run_reversed
 from halab.embedded.engine.run import Run
 from halab.embedded.engine.state import Resource
-from halab.embedded.provider import Call, Props
+from halab.provider import Call, Props
 
 
 class Refresh(Run):

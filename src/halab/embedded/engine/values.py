@@ -17,7 +17,7 @@ from google.protobuf import struct_pb2  # type: ignore[import-untyped]
 
 from halab.embedded.engine.errors import UnsupportedError
 from halab.embedded.engine.events import MASK
-from halab.embedded.provider import UNKNOWN, Archive, Asset, Props, Secret
+from halab.provider import UNKNOWN, Archive, Asset, Props, Secret
 
 SIG = "4dabf18193072939515e22adb298388d"
 SIG_SECRET = "1b47061264138c4ac30d75fd1eb44270"

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from halab.embedded.provider import Provider
 from halab.embedded.providers.command import CommandProvider
 from halab.embedded.providers.libvirt import LibvirtProvider
+from halab.provider import Provider
 
 
 def providers(

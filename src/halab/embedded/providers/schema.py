@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from halab.embedded.provider import UNKNOWN, DiffKind, Props, ProviderError, unwrap
+from halab.provider import UNKNOWN, DiffKind, Props, ProviderError, unwrap
 
 DEFAULTS = "__defaults"
 

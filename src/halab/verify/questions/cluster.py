@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from components.cluster.fencing import targets
 from components.topology import Cluster, Topology
 from components.variant import ALONE
-from halab import crm
+from halab.status import crm
 from halab.verify.context import Context
 from halab.verify.report import Finding, all_of
 

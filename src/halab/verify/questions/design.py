@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from halab.limits import limits
+from halab.status.limits import limits
 from halab.verify.context import Context
 from halab.verify.report import Finding
 

@@ -11,8 +11,8 @@ from typing import Any
 
 import asyncssh
 
-from halab.embedded.provider import Call, ProviderError
 from halab.embedded.providers.command.endpoint import HANDSHAKE, Endpoint, Patience, options, tcp
+from halab.provider import Call, ProviderError
 
 SESSIONS = 8  # below sshd's MaxSessions of 10
 RETRY_FIRST, RETRY_REFUSED, RETRY_ANSWERED = 0.1, 1.0, 5.0

@@ -12,7 +12,7 @@ from typing import Any
 
 import asyncssh
 
-from halab.embedded.provider import ProviderError
+from halab.provider import ProviderError
 
 HANDSHAKE = 120.0  # an emulated guest under load takes its time; a redial would only make it slower
 KEX = ("curve25519-sha256", "curve25519-sha256@libssh.org", "ecdh-sha2-nistp256")

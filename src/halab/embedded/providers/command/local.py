@@ -11,8 +11,8 @@ import time
 from collections.abc import Mapping, Sequence
 
 from halab import children
-from halab.embedded.provider import Call, ProviderError
 from halab.embedded.providers.command.output import Capture, Ended
+from halab.provider import Call, ProviderError
 
 SHELL = ("/bin/sh", "-c")
 GRACE = 5.0

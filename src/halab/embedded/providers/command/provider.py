@@ -8,13 +8,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from halab.embedded.provider import UNKNOWN, Call, Created, Diff, DiffKind, Props, ProviderError, Secret
 from halab.embedded.providers import schema
 from halab.embedded.providers.command import local
 from halab.embedded.providers.command.endpoint import Endpoint, Patience
 from halab.embedded.providers.command.output import Capture, Ended
 from halab.embedded.providers.command.ssh import Ssh
 from halab.embedded.providers.schema import Field
+from halab.provider import UNKNOWN, Call, Created, Diff, DiffKind, Props, ProviderError, Secret
 
 LOCAL, REMOTE = "command:local:Command", "command:remote:Command"
 

@@ -15,11 +15,11 @@ from typing import Any, TypeVar
 
 import asyncssh
 
-from halab.embedded.provider import Call, ProviderError
 from halab.embedded.providers.command.connections import Attempt, Connections, words
 from halab.embedded.providers.command.endpoint import Endpoint, Patience
 from halab.embedded.providers.command.output import Capture
 from halab.embedded.providers.command.session import ENDING, alone, end, start
+from halab.provider import Call, ProviderError
 
 IDLE = 60.0
 CLOSING = 60.0

@@ -7,7 +7,6 @@ from typing import Any, ClassVar
 
 from lxml import etree
 
-from halab.embedded.provider import Call, Created, Props, ProviderError
 from halab.embedded.providers.libvirt.domain_live import live, machines, paused
 from halab.embedded.providers.libvirt.domain_xml import VolumeRef, command_line, domain_xml, seed_disk
 from halab.embedded.providers.libvirt.host import Host, api, define, find, gone, said
@@ -16,6 +15,7 @@ from halab.embedded.providers.libvirt.seed import key_of
 from halab.embedded.providers.libvirt.volume import format_of
 from halab.embedded.providers.libvirt.xml import render
 from halab.embedded.providers.schema import Field, Fields, stated
+from halab.provider import Call, Created, Props, ProviderError
 
 
 def _same_mac(old: str, new: str) -> bool:

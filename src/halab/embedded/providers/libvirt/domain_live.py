@@ -6,9 +6,9 @@ from typing import Any
 
 from lxml import etree
 
-from halab.embedded.provider import Props
 from halab.embedded.providers.libvirt.domain_xml import SEED_SERIAL, command_line, split_command_line
 from halab.embedded.providers.libvirt.host import Host, api, find
+from halab.provider import Props
 
 
 def live(host: Host, domain: Any, known: Props) -> Props:

@@ -12,8 +12,8 @@ from typing import Any
 
 from lxml import etree
 
-from halab.embedded.provider import Props, ProviderError
 from halab.embedded.providers.libvirt.xml import node
+from halab.provider import Props, ProviderError
 
 RNG_DEVICE = "/dev/urandom"
 SEED_SERIAL = "cloudinit"  # marks the seed's cdrom, so that it is not read back as one of the domain's disks

@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from halab.embedded.provider import Call, ProviderError
+from halab.provider import Call, ProviderError
 
 REFRESH_LIMIT = 120.0
 

@@ -6,10 +6,10 @@ from typing import Any
 
 from lxml import etree
 
-from halab.embedded.provider import Props
 from halab.embedded.providers.libvirt.host import Host, find
 from halab.embedded.providers.libvirt.pool import target_path
 from halab.embedded.providers.libvirt.xml import node, render
+from halab.provider import Props
 
 
 def left_id(host: Host, type_: str, inputs: Props) -> str | None:

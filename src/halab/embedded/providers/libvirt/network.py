@@ -8,11 +8,11 @@ from typing import Any, ClassVar
 
 from lxml import etree
 
-from halab.embedded.provider import Call, Created, Props, ProviderError
 from halab.embedded.providers.libvirt.host import Host, api, find, gone
 from halab.embedded.providers.libvirt.pool import XSLT
 from halab.embedded.providers.libvirt.xml import node, render
 from halab.embedded.providers.schema import Field, Fields, stated
+from halab.provider import Call, Created, Props, ProviderError
 
 MODES = ("none", "nat", "route", "open", "bridge")
 

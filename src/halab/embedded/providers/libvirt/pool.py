@@ -7,10 +7,10 @@ from typing import Any, ClassVar
 
 from lxml import etree
 
-from halab.embedded.provider import Call, Created, Props, ProviderError
 from halab.embedded.providers.libvirt.host import Host, api, find
 from halab.embedded.providers.libvirt.xml import node, render
 from halab.embedded.providers.schema import Field, Fields, stated
+from halab.provider import Call, Created, Props, ProviderError
 
 XSLT = Field(dict, fields={"xslt": Field(str)})
 

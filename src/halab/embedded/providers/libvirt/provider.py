@@ -6,7 +6,6 @@ import os
 import secrets
 from collections.abc import Mapping
 
-from halab.embedded.provider import UNKNOWN, Call, Created, Diff, Props, ProviderError
 from halab.embedded.providers import schema
 from halab.embedded.providers.libvirt.domain import Domain
 from halab.embedded.providers.libvirt.host import Host, alive, api, said
@@ -16,6 +15,7 @@ from halab.embedded.providers.libvirt.pool import Pool
 from halab.embedded.providers.libvirt.resource import Kind
 from halab.embedded.providers.libvirt.seed import CloudInitDisk
 from halab.embedded.providers.libvirt.volume import Volume
+from halab.provider import UNKNOWN, Call, Created, Diff, Props, ProviderError
 
 KINDS: Mapping[str, Kind] = {
     "libvirt:index/pool:Pool": Pool(),

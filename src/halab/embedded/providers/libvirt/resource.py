@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import ClassVar, Protocol
 
-from halab.embedded.provider import Call, Created, Props
 from halab.embedded.providers.libvirt.host import Host
 from halab.embedded.providers.schema import Fields
+from halab.provider import Call, Created, Props
 
 
 class Kind(Protocol):

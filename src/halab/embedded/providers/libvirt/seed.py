@@ -10,12 +10,12 @@ from typing import Any, ClassVar
 import pycdlib
 from pycdlib.pycdlibexception import PyCdlibException
 
-from halab.embedded.provider import Call, Created, Props, ProviderError
 from halab.embedded.providers.libvirt.host import Host, api, find
 from halab.embedded.providers.libvirt.upload import upload
 from halab.embedded.providers.libvirt.volume import delete_volume, new_volume, present, volume_xml
 from halab.embedded.providers.libvirt.xml import render
 from halab.embedded.providers.schema import Field, Fields, stated
+from halab.provider import Call, Created, Props, ProviderError
 
 # Input, name in the guest, ISO 9660 name as mkisofs shortens it (pulumi-libvirt reads a seed by these).
 FILES = (

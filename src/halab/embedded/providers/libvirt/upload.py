@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
-from halab.embedded.provider import Call, ProviderError
 from halab.embedded.providers.libvirt.host import Host, api
+from halab.provider import Call, ProviderError
 
 SYSTEM_SOCKET = "/var/run/libvirt/libvirt-sock"
 CHUNK = 32 << 20

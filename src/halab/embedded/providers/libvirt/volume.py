@@ -10,12 +10,12 @@ from urllib.parse import unquote, urlsplit
 
 from lxml import etree
 
-from halab.embedded.provider import Call, Created, Props, ProviderError
 from halab.embedded.providers.libvirt.host import Host, api, find, gone
 from halab.embedded.providers.libvirt.pool import XSLT
 from halab.embedded.providers.libvirt.upload import daemon_view, upload
 from halab.embedded.providers.libvirt.xml import node, render
 from halab.embedded.providers.schema import Field, Fields, stated
+from halab.provider import Call, Created, Props, ProviderError
 
 _QCOW2 = b"QFI\xfb"
 _FOLDER = "dir"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from lxml import etree
 
-from halab.embedded.provider import Props, ProviderError
+from halab.provider import Props, ProviderError
 
 _PARSER = etree.XMLParser(resolve_entities=False, no_network=True)
 

@@ -1,1 +1,0 @@
-"""What the commands do, one module each: `run(...)` returns the exit code."""

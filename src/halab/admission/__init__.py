@@ -1,0 +1,1 @@
+"""Whether another stack fits on this host: doctor, list, new."""

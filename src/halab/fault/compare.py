@@ -1,0 +1,151 @@
+"""Compare the architectures by what the same faults do to them."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+from rich.console import Console
+
+from halab import children
+from halab.errors import DONE, FAILED, RefusedError
+from halab.fault import comparison, figures, result
+from halab.fault import pages as display
+from halab.fault.comparison import Comparison
+from halab.fault.faults import FAULTS, find
+from halab.fault.figures import Figures
+from halab.fault.result import Result
+from halab.screen import text
+from halab.stack import nodes
+from halab.stack.timing import whole
+from halab.stack.workspace import Workspace
+
+
+def run(
+    workspaces: Sequence[Workspace],
+    faults: Sequence[str],
+    *,
+    carry_out: bool,
+    written: Sequence[Workspace],
+    as_json: bool,
+) -> int:
+    """`faults`: those to carry out, all if none; `written`: the stacks that the documents show, none to write nothing.
+    Raises RefusedError, before anything is carried out, for a fault that there is not or a damaged comparison.json.
+    """
+    console = text.console(error=as_json)
+    for name in faults:
+        try:
+            find(name)
+        except KeyError:
+            raise RefusedError(f"--fault {name}: see ./halab fault list") from None
+    docs = workspaces[0].project / "docs"
+    kept = _kept(docs / "comparison.json")
+    problems = _all(workspaces, faults, console) if carry_out else []
+    found = _found(workspaces, kept)
+    if written:
+        _write(docs, found, kept, written, console)
+    if as_json:
+        print(json.dumps({**asdict(found), "problems": problems}, indent=1))
+    else:
+        console.print(display.screen(found))
+    for problem in problems:
+        console.print(problem, style="bold red")
+    return FAILED if problems else DONE
+
+
+def _kept(file: Path) -> Figures:
+    """What earlier comparisons kept; nothing where there is no such file."""
+    try:
+        return figures.read(file.read_text())
+    except FileNotFoundError:
+        return Figures()
+    except OSError as error:
+        raise RefusedError(f"{file}: {error.strerror}") from None
+    except ValueError as error:
+        raise RefusedError(f"{file}: {error}") from None
+
+
+def _found(workspaces: Sequence[Workspace], kept: Figures) -> Comparison:
+    times: dict[str, Mapping[str, Any]] = {}
+    for workspace in workspaces:
+        if found := _whole_up(workspace):
+            times[workspace.stack] = found
+    results = result.read_all(workspaces[0].state, [workspace.stack for workspace in workspaces])
+    return _beside(workspaces, results, times, kept)
+
+
+def _beside(
+    workspaces: Sequence[Workspace], results: Sequence[Result], times: Mapping[str, Mapping[str, Any]], kept: Figures
+) -> Comparison:
+    return comparison.compare(
+        {workspace.stack: workspace.topology for workspace in workspaces},
+        results,
+        {workspace.stack: len(workspace.plan.steps) for workspace in workspaces},
+        times,
+        kept,
+    )
+
+
+def _whole_up(workspace: Workspace) -> Mapping[str, Any] | None:
+    """Of the last up that did all steps without a failure; one that does not say when has the day of its file."""
+    # a build was of all steps that there were then
+    for path, steps in ((workspace.build, ()), (workspace.times, workspace.plan.by_name)):
+        try:
+            found: dict[str, Any] = json.loads(path.read_text())
+            written = datetime.fromtimestamp(path.stat().st_mtime, UTC)
+            if whole(found, steps):
+                return {"began": f"{written:%Y-%m-%d}", **found}
+        except (OSError, ValueError, KeyError, TypeError):
+            continue
+    return None
+
+
+def _write(folder: Path, found: Comparison, kept: Figures, written: Sequence[Workspace], console: Console) -> None:
+    """Of stacks that `found` is not about: what was kept. Raises RefusedError without a run: nothing is to tell."""
+    if not found.series:
+        raise RefusedError("--write: no fault was carried out on these stacks yet; add --run")
+    keep = comparison.to_keep(found, kept)
+    shown = _beside(written, [], {}, keep)
+    for name, content in (
+        ("comparison.json", figures.write(keep)),
+        ("comparison.md", display.markdown(shown)),
+        ("comparison.html", display.page(shown)),
+        ("comparison.svg", display.chart(shown) + "\n"),
+    ):
+        (folder / name).write_text(content)
+        console.print(f"written: {folder / name}")
+
+
+def _all(workspaces: Sequence[Workspace], faults: Sequence[str], console: Console) -> list[str]:
+    """One stack after the other: up (from its golden cloud, if there is one), every fault, down. What failed."""
+    problems: list[str] = []
+    for workspace in workspaces:
+        if workspace.record() is not None:
+            raise RefusedError(f"{workspace.stack} is up: ./halab down --stack {workspace.stack} first")
+    for workspace in workspaces:
+        if not _halab(workspace, console, "up", "--yes"):
+            problems.append(f"{workspace.stack}: did not come up; ./halab logs --stack {workspace.stack}")
+        else:
+            problems += [
+                f"{workspace.stack}: {fault.name} failed"
+                for fault in FAULTS
+                if (not faults or fault.name in faults)
+                and not fault.why_not(workspace.topology, nodes.expected(workspace))
+                and not _halab(workspace, console, "fault", "run", fault.name)
+            ]
+        if not _halab(workspace, console, "down"):
+            problems.append(f"{workspace.stack}: down left something")
+    return problems
+
+
+def _halab(workspace: Workspace, console: Console, *arguments: str) -> bool:
+    """A command of its own, since one that has entered a stack's network does not leave it again."""
+    line = [*arguments, "--stack", workspace.stack]
+    console.print(f"./halab {' '.join(line)}", style="bold")
+    command = [str(workspace.project / "halab"), *line]
+    return children.run(command, stdout=sys.stderr).returncode == 0

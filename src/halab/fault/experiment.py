@@ -1,0 +1,275 @@
+"""Faults on one cloud: the clients that ask it, each blow, and what is so afterwards."""
+
+from __future__ import annotations
+
+import asyncio
+import random
+import secrets
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from rich.console import Console
+
+from components.variant import Service
+from halab import children, status
+from halab.errors import HalabError
+from halab.fault import clients, course, faults, result, witness
+from halab.fault.course import Conductor, Course, Look
+from halab.fault.outage import ProbeSummary, summary
+from halab.fault.probe import Loop, Probe, Row
+from halab.fault.result import Result
+from halab.fault.scene import Fault, Scene
+from halab.fault.witness import Witness
+from halab.stack import cloud, hypervisors
+from halab.stack.keys import Keys
+from halab.stack.nodes import EMULATED
+from halab.stack.power import Power
+from halab.stack.remote import Remote
+from halab.stack.workspace import Workspace, now
+from halab.status import command as status_action
+from halab.verify.context import Context, script
+from halab.verify.report import Finding
+
+#: The longest that a service's own monitor waits between two looks (components/services/*.py), seconds.
+_MONITOR = 45.0
+#: Seconds of calm before a fault, and between two looks at the cloud, where nodes run at the host's speed.
+_CALM, _LOOKS = 5.0, 1.5
+#: How often a recovery is tried, and seconds between two tries: emulated nodes boot for minutes.
+_RECOVERIES, _RECOVERY_PAUSE = 20, 20.0
+#: Seconds for one script on a database member.
+_SQL_LIMIT = 120.0
+_USER = "halab_fault"
+_MAKE = """mysql <<SQL
+DROP DATABASE IF EXISTS $user;
+CREATE DATABASE $user;
+CREATE TABLE $user.probe (n BIGINT PRIMARY KEY) ENGINE=InnoDB;
+CREATE OR REPLACE USER '$user'@'%' IDENTIFIED BY '$password' REQUIRE SSL;
+GRANT ALL ON $user.* TO '$user'@'%';
+SQL
+"""
+_READ = 'mysql -N -B -e "SET SESSION wsrep_sync_wait=1; SELECT n FROM $user.probe"\n'
+_DROP = "mysql -e \"DROP USER IF EXISTS '$user'@'%'; DROP DATABASE IF EXISTS $user\"\n"
+_CLEAN_UP = "{ crm_resource --cleanup && crm_resource --wait --timeout=60s; } >/dev/null 2>&1\n"
+#: What every problem of a status report has that is the record of a failed action.
+_RECORD = " failed on "
+
+
+class Experiment:
+    """From this process, which is where the cloud's addresses are. `seed`: of what is left to chance; `key`: of the
+    golden cloud; `limit`: seconds after each fault until all must be well again."""
+
+    def __init__(self, workspace: Workspace, uri: str, seed: int, key: str, limit: float, console: Console) -> None:
+        self._workspace, self._seed, self._until = workspace, seed, limit
+        self._console, self._key, self._uri, self._power = console, key, uri, Power(workspace.topology, uri)
+        self._accelerator = hypervisors.domain_type(workspace)
+        self._limit = clients.PROBE_LIMIT[self._accelerator]
+        self._keys: Keys = cloud.keys(workspace)
+        self._password = secrets.token_hex(16)
+
+    async def carry_out(self, faults: Sequence[Fault], keep: Callable[[Result], None]) -> bool:
+        """One after the other, while the same instance is asked; `keep` has each result as soon as there is one.
+
+        False after the first that the cloud did not go through well: the others are left out.
+        """
+        async with cloud.remote(self._workspace) as remote:
+            if self._workspace.topology.running(Service.COMPUTE):
+                self._console.print("before the fault: an instance boots (in emulated VMs: for a quarter of an hour)")
+            async with witness.present(self._context(remote), self._power.vms) as instance:
+                if instance:
+                    self._console.print(f"before the fault: the instance answers on {instance.host}")
+                for fault in faults:
+                    found = await self._one(remote, fault, instance)
+                    keep(found)
+                    if not found.ok:
+                        break
+                if instance:
+                    self._console.print("after the fault: the instance and its network go")
+        return found.ok
+
+    async def _one(self, remote: Remote, fault: Fault, instance: Witness | None) -> Result:
+        began = now()
+        await self._sql(remote, script(_MAKE, user=_USER, password=self._password))
+        try:
+            row, probes = await asyncio.to_thread(self._probes)
+            if instance:
+                probes["instance"] = instance.probe(self._limit)
+            with Loop(probes) as loop:
+                done, summaries = await self._watched(remote, fault, loop)
+            seen = await instance.findings(done.fenced) if instance else []
+            lost = await self._lost(remote, row.acknowledged)
+        finally:
+            with suppress(HalabError):
+                await self._sql(remote, script(_DROP, user=_USER))
+        checks = await self._checks(remote, seen)
+        with suppress(HalabError):
+            await self._forget(remote)
+        failed = [str(check["check"]) for check in checks if not check["ok"]]
+        problems = [
+            done.problem,
+            *done.breaches,
+            f"{lost} confirmed writes are gone" if lost else "",
+            f"fails after the fault: {'; '.join(failed)}" if failed else "",
+        ]
+        told = "; ".join(problem for problem in problems if problem)
+        topology = self._workspace.topology
+        return result.from_course(
+            done,
+            summaries,
+            fault=fault.name,
+            stack=self._workspace.stack,
+            variant=str(topology.stack.variant),
+            began=began,
+            seed=self._seed,
+            ok=not told,
+            problem=told,
+            goals=dict(fault.goals(topology)),
+            acknowledged=len(row.acknowledged),
+            lost=lost,
+            checks=checks,
+            probe_limit=self._limit,
+            accelerator=self._accelerator,
+            host=result.host(),
+            versions=result.versions(self._workspace),
+            key=self._key[:12],
+        )
+
+    async def _sql(self, remote: Remote, text: str) -> str:
+        """A script on a database member that answers. Raises HalabError where none does."""
+        problem = HalabError("no database member")
+        for node in self._workspace.topology.running(Service.GALERA):
+            try:
+                done = await remote.execute(node.name, text, limit=_SQL_LIMIT)
+            except HalabError as error:
+                problem = error
+                continue
+            if done.status == 0:
+                return done.stdout
+            problem = HalabError(f"{node.name}: {(done.stderr.strip() or 'no output').splitlines()[-1]}")
+        raise problem
+
+    async def _lost(self, remote: Remote, acknowledged: Sequence[int]) -> int:
+        """How many confirmed rows are gone: all of them where no member can tell."""
+        try:
+            rows = {int(n) for n in (await self._sql(remote, script(_READ, user=_USER))).split()}
+        except HalabError as error:
+            self._console.print(f"no database member tells its rows: {error}", style="bold red")
+            rows = set()
+        return len(set(acknowledged) - rows)
+
+    def _probes(self) -> tuple[Row, dict[str, Probe]]:
+        """Logs in once: raises HalabError where that is not possible."""
+        topology, ca = self._workspace.topology, self._keys.ca
+        api = clients.api(topology, ca, self._limit)
+        row = Row(*clients.entrance(topology, Service.GALERA), _USER, self._password, ca, self._limit)
+        try:
+            token = clients.log_in(api, self._keys)
+        except (OSError, ValueError) as error:
+            address, _ = clients.entrance(topology, Service.KEYSTONE)
+            raise HalabError(f"no token through {address} before the fault: {error}; see ./halab status") from None
+        return row, {"ping": clients.ping(topology), "api": api, "token": token, "database": row}
+
+    async def _watched(self, remote: Remote, fault: Fault, loop: Loop) -> tuple[Course, Mapping[str, ProbeSummary]]:
+        """The fault between a calm and a calm, and what each probe saw of it."""
+        timers = self._workspace.topology.stack.timers
+        calm, looks = (course.CALM, None) if self._accelerator == EMULATED else (_CALM, _LOOKS)
+        conductor = Conductor(
+            fault,
+            loop,
+            lambda: self._look(remote),
+            self._power.vms,
+            settle=course.settle(timers.token / 1000, _MONITOR),
+            limit=self._until,
+            calm=calm,
+            looks=looks,
+            tell=lambda at, what: self._console.print(f"{at:7.1f} s  {what}"),
+        )
+        self._console.print(f"{fault.name}: {fault.does}; seed {self._seed}")
+        scene = await self._scene(remote, conductor)
+        await conductor.calm()
+        done = await conductor.carry_out(scene)
+        samples = loop.samples(conductor.zero)
+        return done, {name: summary(found, -calm, done.ended) for name, found in samples.items()}
+
+    async def _scene(self, remote: Remote, conductor: Conductor) -> Scene:
+        """Raises HalabError for a cloud that is not well."""
+        topology = self._workspace.topology
+        answers, report = await self._report(remote)
+        if not report.well:
+            raise HalabError(
+                f"{self._workspace.stack} is not well before the fault: {_trouble(report)}; ./halab status"
+            )
+        owners = {vip.name: vip.owner for vip in report.vips}
+        stats = answers[owners[topology.vip(Service.GALERA).name]].said.get("haproxy", "")
+        writer = faults.active_backend(stats, Service.GALERA)
+        if not writer:
+            raise HalabError(f"HAProxy names no active database backend; it says: {stats[:200]!r}")
+        return Scene(
+            topology=topology,
+            power=self._power,
+            run=remote.run,
+            strike=conductor.strike,
+            owners=owners,
+            writer=writer,
+            recover=self._recover,
+            chance=random.Random(self._seed),
+        )
+
+    async def _report(self, remote: Remote) -> tuple[Mapping[str, status.NodeAnswer], status.Report]:
+        vms = await asyncio.to_thread(cloud.domains, self._workspace, self._uri)
+        return await status_action.ask(self._workspace, remote, vms)
+
+    async def _look(self, remote: Remote) -> Look:
+        """A record of a failed action is no failure: it is what is left of one, and expires."""
+        self._renew(remote)
+        _, report = await self._report(remote)
+        twice = [f"VIP {vip.name} is held by {vip.owner} at once" for vip in report.vips if "," in vip.owner]
+        works = replace(report, problems=tuple(one for one in report.problems if _RECORD not in one))
+        return Look("" if works.well else _trouble(works), "; ".join(twice))
+
+    def _renew(self, remote: Remote) -> None:
+        """The stack as it stands: a command that is watched may change what it consists of."""
+        self._workspace = self._workspace.as_it_stands()
+        remote.meet({node.name: str(node.ip) for node in self._workspace.topology.nodes})
+
+    async def _forget(self, remote: Remote) -> None:
+        """Without a resource's name all records of failed actions, some of which never expire. What had failed is
+        looked at again: the next fault needs to find it running."""
+        for cluster in self._workspace.topology.clusters:
+            await remote.run(cluster.members[0].name, _CLEAN_UP)
+
+    async def _recover(self) -> None:
+        """Again and again, as a person would, until the nodes that boot answer. Raises HalabError at the limit."""
+        command = [str(self._workspace.project / "halab"), "recover", "--stack", self._workspace.stack]
+        for _ in range(_RECOVERIES):
+            tried = await asyncio.create_subprocess_exec(
+                *command,
+                stdin=asyncio.subprocess.DEVNULL,
+                stdout=sys.stderr,
+                stderr=sys.stderr,
+                env=children.environment(),
+            )
+            if await tried.wait() == 0:
+                return
+            await asyncio.sleep(_RECOVERY_PAUSE)
+        raise HalabError(f"{self._workspace.stack}: ./halab recover failed {_RECOVERIES} times; it said why above")
+
+    def _context(self, remote: Remote) -> Context:
+        keys = self._keys
+        return Context(topology=self._workspace.topology, run=remote.run, secrets=keys.secrets, ca=keys.ca)
+
+    async def _checks(self, remote: Remote, found: Sequence[Finding]) -> tuple[Mapping[str, object], ...]:
+        """`found`, and what is too dear to ask every half second: a quorum queue through each RabbitMQ, Galera on each
+        node."""
+        from halab import verify
+        from halab.verify.questions import database, messaging
+
+        report = await verify.run(self._context(remote), (database.component, messaging.quorum_queue))
+        return tuple({"check": f.check, "ok": f.ok, "evidence": f.evidence} for f in (*found, *report.findings))
+
+
+def _trouble(report: status.Report) -> str:
+    """One line of what a report shows in red."""
+    found = report.troubles
+    return "; ".join(found[:4]) + (f" and {len(found) - 4} more" if len(found) > 4 else "")

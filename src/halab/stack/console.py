@@ -1,0 +1,69 @@
+"""A node's serial console, live or as its log."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import sys
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from components.topology import Node
+from halab.errors import DONE, RefusedError
+from halab.stack import cloud, hypervisors, ssh
+from halab.stack.workspace import Workspace
+
+#: Where a libvirtd that is not our own has its console logs.
+SYSTEM_LOGS = Path("/var/log/libvirt/qemu")
+_CONTROL = re.compile(
+    r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[()][0-9A-B]|[=>78cDEHM])|[\x00-\x08\x0b-\x1f\x7f]"
+)
+
+
+def run(workspace: Workspace, name: str | None, *, log: bool, lines: int, force: bool) -> int:
+    """Becomes virsh, unless `log`."""
+    node = ssh.node(workspace, name)
+    if log:
+        print(plain("\n".join(_read(workspace, node).splitlines()[-lines:])))
+        return DONE
+    if not (sys.stdin.isatty() and sys.stdout.isatty()):
+        raise RefusedError(f"{node.name}: a console needs a terminal; its log is in ./halab console {node.name} --log")
+    if shutil.which("virsh") is None:
+        raise RefusedError("virsh is not installed; run ./halab doctor")
+    uri = cloud.enter(workspace)
+    state = cloud.domains(workspace, uri)[node.name]
+    if state != "running":
+        raise RefusedError(f"{node.name}: its VM is {state}; ./halab up starts it; --log shows its last words")
+    print(f"{node.name}: Enter for a root shell; Ctrl-] leaves the console", file=sys.stderr)
+    os.execvp("virsh", ["virsh", "--quiet", "-c", uri, "console", node.domain, *(["--force"] if force else [])])
+
+
+def log_file(workspace: Workspace, node: Node) -> Path | None:
+    """What the node's serial console has said since it was made; None where that is on another host."""
+    record = workspace.record()
+    at = record.hypervisor if record else ""
+    if at in ("", hypervisors.EMBEDDED):
+        folder = workspace.paths.log / "qemu"
+    elif urlsplit(at).hostname:
+        return None
+    else:
+        folder = SYSTEM_LOGS
+    return folder / f"{node.domain}-console.log"
+
+
+def _read(workspace: Workspace, node: Node) -> str:
+    path = log_file(workspace, node)
+    if path is None:
+        raise RefusedError(f"{node.name}: its console log is on the hypervisor's host, in {SYSTEM_LOGS}")
+    try:
+        return path.read_text(errors="replace")
+    except PermissionError:
+        raise RefusedError(f"{node.name}: {path}: only root may read it; ./halab console {node.name} is live") from None
+    except OSError as error:
+        raise RefusedError(f"{node.name}: {path}: {error.strerror}; a console log begins with the first up") from None
+
+
+def plain(text: str) -> str:
+    """Without what would move a terminal's cursor or change its colours."""
+    return _CONTROL.sub("", text)

@@ -1,0 +1,237 @@
+"""The Pulumi CLI as a runner; what it did is read from its event log."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Literal
+
+import yaml
+
+from halab import children
+from halab.embedded.engine.events import (
+    Diagnostic,
+    Event,
+    Failure,
+    ResourceFinished,
+    ResourceLog,
+    ResourceStarted,
+    Severity,
+    Summary,
+)
+from halab.embedded.engine.lock import locked
+from halab.embedded.engine.state import STACK_TYPE
+from halab.errors import HalabError
+from halab.host import pulumi_cli
+from halab.labels import name_of, type_of
+from halab.stack.engines import PARALLEL, OnEvent, former
+from halab.stack.engines.embedded import Embedded
+from halab.stack.workspace import Workspace, write_json, write_text
+
+_FAILED = "resOpFailedEvent"
+_SEVERITIES: Mapping[str, Severity] = {"debug": "debug", "warning": "warning", "error": "error"}
+#: Of the caller's environment: a state that only the CLI could read, and an SSH agent that may be dead.
+_UNWANTED = ("PULUMI_DIY_BACKEND_GZIP", "PULUMI_DIY_BACKEND_ZSTD", "SSH_AUTH_SOCK")
+
+
+def _limits(target: Sequence[str], replace: Sequence[str]) -> list[str]:
+    chosen = (("--target", one) for one in target), (("--replace", one) for one in replace)
+    return [word for flags in chosen for flag, one in flags for word in (flag, _pattern(one))]
+
+
+def _pattern(name: str) -> str:
+    return name if name.startswith("urn:") else f"**::{name}"
+
+
+def _quiet() -> dict[str, str]:
+    return {
+        **{name: value for name, value in children.environment().items() if name not in _UNWANTED},
+        **children.modules(),
+        "PULUMI_SKIP_UPDATE_CHECK": "true",
+        "PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION": "true",
+        "PULUMI_ERROR_OUTPUT_STRING": "true",
+    }
+
+
+class PulumiCli:
+    """The Pulumi CLI, with the state where the embedded engine has it too."""
+
+    name: Literal["cli", "embedded"] = "cli"
+
+    def __init__(self, workspace: Workspace, environment: Mapping[str, str], parallel: int = PARALLEL) -> None:
+        self._workspace, self._parallel = workspace, parallel
+        state = workspace.engine_state
+        state.mkdir(parents=True, exist_ok=True, mode=0o700)
+        self._env = {
+            **_quiet(),
+            **environment,
+            "PULUMI_BACKEND_URL": f"file://{state}",
+            "PULUMI_CONFIG_PASSPHRASE": workspace.passphrase(),
+            "PULUMI_PYTHON_CMD": sys.executable,
+            "PULUMI_DEBUG_COMMANDS": "true",
+        }
+
+    def preview(self, on_event: OnEvent, target: Sequence[str] = (), replace: Sequence[str] = ()) -> Summary:
+        self._select()
+        return self._run(on_event, ["preview", "--diff", *_limits(target, replace)])
+
+    def up(self, on_event: OnEvent, target: Sequence[str] = (), replace: Sequence[str] = ()) -> Summary:
+        self._select()
+        # With --continue-on-error Pulumi waits for ever once the delete of what is to be replaced has failed.
+        return self._run(on_event, ["up", "--yes", "--skip-preview", *_limits(target, replace)])
+
+    def refresh(self, on_event: OnEvent) -> Summary:
+        self._select()
+        return self._run(on_event, ["refresh", "--yes", "--skip-preview"])
+
+    def destroy(self, on_event: OnEvent) -> Summary:
+        self._select(self._workspace.description)
+        return self._run(on_event, ["destroy", "--yes", "--skip-preview", "--continue-on-error"])
+
+    def outputs(self) -> Mapping[str, Any]:
+        return dict(json.loads(self._ask("stack", "output", "--json")))
+
+    def resources(self) -> list[Mapping[str, Any]]:
+        return list(json.loads(self._ask("stack", "export"))["deployment"].get("resources") or [])
+
+    def cancel(self) -> None:
+        """Ctrl-C reaches the CLI by the terminal, a SIGTERM by `children`; it does what is meant here by itself."""
+
+    @property
+    def _config(self) -> Path:
+        """The stack file with the salt that the CLI adds to it: the file in the checkout stays as it is."""
+        return self._workspace.paths.root / f"Pulumi.{self._workspace.stack}.yaml"
+
+    def _select(self, made_from: Path | None = None) -> None:
+        """The stack exists in the backend, and its configuration is today's stack file with the state's salt.
+
+        `made_from`: the file in its place, where there is one: what is taken down needs no file that is right today.
+
+        `pulumi stack init` would write the salt into the checkout's stack file; an empty state of our own does not.
+        Raises LockedError while somebody else changes the stack.
+        """
+        file = self._workspace.checkpoint
+        if not file.exists():
+            Embedded(self._workspace, "", {}).clear()
+        # This also clears the lock of a CLI that was killed.
+        with locked(file, lambda line: None):
+            whole = json.loads(file.read_text())
+            state = whole["checkpoint"]["latest"]
+            if former.mend(state.get("resources") or []):
+                write_json(file, whole)
+        described = made_from if made_from and made_from.exists() else self._workspace.file
+        document = yaml.safe_load(described.read_text())
+        document["encryptionsalt"] = state["secrets_providers"]["state"]["salt"]
+        write_text(self._config, yaml.safe_dump(document, sort_keys=False))
+
+    def _common(self) -> list[str]:
+        return ["--stack", self._workspace.stack, "--non-interactive"]
+
+    def _ask(self, *arguments: str) -> str:
+        command = [str(pulumi_cli.cli()), *arguments, *self._common()]
+        done = children.ask(command, cwd=self._workspace.project, env=self._env)
+        if done.returncode:
+            last = (done.stderr.strip() or "no output").splitlines()[-1]
+            raise HalabError(f"pulumi {' '.join(arguments[:2])} failed ({done.returncode}): {last}")
+        return done.stdout
+
+    def _run(self, on_event: OnEvent, arguments: list[str]) -> Summary:
+        """The command; `on_event` gets what it does while it does it, a log of its own what it says."""
+        log = self._workspace.paths.root / "pulumi.events"
+        log.unlink(missing_ok=True)
+        log.touch(mode=0o600)
+        settings = ["--parallel", str(self._parallel), "--config-file", str(self._config), "--event-log", str(log)]
+        command = [str(pulumi_cli.cli()), *arguments, *settings, *self._common()]
+        said = self._workspace.new_log("pulumi")
+        raw: list[Mapping[str, Any]] = []
+        try:
+            with said.open("w") as out:
+                begun = children.start(
+                    command,
+                    cwd=self._workspace.project,
+                    env=self._env,
+                    stdin=subprocess.DEVNULL,
+                    stdout=out,
+                    stderr=out,
+                    text=True,
+                )
+                with children.attended(begun):
+                    for event in events(_kept(_follow(log, begun), raw)):
+                        on_event(event)
+        finally:
+            # it holds what providers say at their most talkative
+            log.unlink()
+        return summary(raw, f"pulumi {arguments[0]}", begun.returncode, said)
+
+
+def _follow(log: Path, writer: subprocess.Popen[str]) -> Iterator[Mapping[str, Any]]:
+    """What a running command adds to its event log, with the time of now, until the command has ended."""
+    with log.open() as lines:
+        rest = ""
+        while True:
+            ended = writer.poll() is not None
+            *whole, rest = (rest + lines.read()).split("\n")
+            for line in whole:
+                yield {**json.loads(line), "timestamp": time.time()}
+            if ended:
+                return
+            time.sleep(0.1)
+
+
+def _kept(raw: Iterable[Mapping[str, Any]], into: list[Mapping[str, Any]]) -> Iterator[Mapping[str, Any]]:
+    for one in raw:
+        into.append(one)
+        yield one
+
+
+def events(raw: Iterable[Mapping[str, Any]]) -> Iterator[Event]:
+    """The CLI's event log (apitype.EngineEvent) as the embedded engine's events."""
+    begun: dict[str, float] = {}
+    said: dict[str, str] = {}
+    for one in raw:
+        at = float(one.get("timestamp") or 0)
+        if found := one.get("resourcePreEvent"):
+            meta = found["metadata"]
+            # this one only says that the next two belong together
+            if meta["op"] != "replace":
+                begun[meta["urn"]] = at
+                yield ResourceStarted(meta["op"], meta["urn"], meta["type"], meta["urn"].rpartition("::")[2], at)
+        elif (found := one.get("resOutputsEvent")) or (found := one.get(_FAILED)):
+            meta = found["metadata"]
+            if meta["op"] != "replace":
+                error = said.get(meta["urn"], "failed") if _FAILED in one else ""
+                yield ResourceFinished(meta["op"], meta["urn"], not error, error, at - begun.pop(meta["urn"], at))
+        elif (found := one.get("diagnosticEvent")) and not found.get("ephemeral"):
+            urn, text = found.get("urn") or "", (found.get("message") or "").strip()
+            if found.get("severity") == "error":
+                said[urn] = text
+            severity = _SEVERITIES.get(found.get("severity") or "", "info")
+            if urn:
+                yield ResourceLog(urn, severity, text)
+            elif severity != "info":
+                yield Diagnostic(severity, text)
+
+
+def summary(raw: Iterable[Mapping[str, Any]], command: str, code: int, log: Path) -> Summary:
+    """The same log as the embedded engine's summary; `code` is the command's exit code, `log` has what it said."""
+    counts: dict[str, int] = {}
+    steps: list[tuple[Any, str, Mapping[str, Any]]] = []
+    failures: list[Failure] = []
+    seconds = 0.0
+    for one in raw:
+        if found := one.get("resourcePreEvent"):
+            steps.append((found["metadata"]["op"], found["metadata"]["urn"], {}))
+        elif found := one.get("summaryEvent"):
+            counts = dict(found.get("resourceChanges") or {})
+            seconds = float(found.get("durationSeconds") or 0)
+        elif (found := one.get("diagnosticEvent")) and found.get("severity") == "error":
+            failures.append(Failure(found.get("urn") or "", (found.get("message") or "").strip()))
+    # what a resource's failure leads to is no failure of its own
+    failures = [one for one in failures if name_of(one.urn) and type_of(one.urn) != STACK_TYPE] or failures
+    if code and not failures:
+        failures.append(Failure("", f"{command} ended with exit code {code}; what it said: {log}"))
+    return Summary(counts, tuple(steps), tuple(failures) if code else (), seconds)

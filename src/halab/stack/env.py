@@ -1,0 +1,82 @@
+"""OpenStack's clients on this host, as admin of a cloud."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import signal
+import sys
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import NoReturn
+
+from components import clients
+from components.services import keystone
+from components.variant.problems import shown
+from halab.embedded.hypervisor.hypervisor import Hypervisor
+from halab.errors import DONE, RefusedError
+from halab.stack import cloud, hypervisors
+from halab.stack.workspace import Workspace, write_text
+
+_ROOT = Path(__file__).resolve().parents[3]
+_PROXIES = {"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"}
+
+
+def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> int:
+    """Prints a document of components/clients.py, or lines for a shell; or becomes the command.
+
+    Raises RefusedError for a stack that is not up, and for a program that is not there.
+    """
+    hypervisor = hypervisors.running(workspace)
+    own = cloud.keys(workspace)
+    documents = clients.documents(workspace.topology, str(own.ca), own.secrets.value(keystone.ADMIN))
+    if document:
+        print(documents[document], end="")
+        return DONE
+    # Among the keys, which go with the stack.
+    file = own.folder / clients.CLOUDS
+    write_text(file, documents[clients.CLOUDS])
+    settings = _settings(workspace, file, os.environ)
+    if command:
+        _become(command, _cleared(os.environ) | settings, hypervisor)
+    again = shlex.join([str(_ROOT / "halab"), "env", "--stack", workspace.stack, "--", "openstack"])
+    exports = (f"export {name}={shlex.quote(value)}" for name, value in settings.items())
+    print(clients.FORGET, *exports, f'openstack() {{ {again} "$@"; }}', sep="\n")
+    if hypervisor:
+        print(
+            f"{workspace.stack} is in a network of its own, which only openstack reaches from this shell; "
+            f"for all other programs: ./halab env --stack {workspace.stack} -- bash",
+            file=sys.stderr,
+        )
+    return DONE
+
+
+def _become(command: Sequence[str], environment: Mapping[str, str], hypervisor: Hypervisor | None) -> NoReturn:
+    """Run the program in this one's place, where the cloud's addresses are."""
+    program = shutil.which(command[0], path=environment["PATH"])
+    if program is None:
+        raise RefusedError(f"COMMAND: {shown(command[0])}: no such program on this host (--stack names a stack)")
+    if hypervisor:
+        hypervisor.enter()
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and so would the program
+    os.execve(program, list(command), environment)
+
+
+def _settings(workspace: Workspace, file: Path, environ: Mapping[str, str]) -> dict[str, str]:
+    """Variables that lead clients to the cloud, past this host's proxies."""
+    found = {"OS_CLOUD": workspace.stack, "OS_CLIENT_CONFIG_FILE": str(file)}
+    if environ.keys() & _PROXIES:
+        past = (environ.get("no_proxy") or environ.get("NO_PROXY") or "").split(",")
+        direct = ",".join(dict.fromkeys([*filter(None, past), str(workspace.topology.cloud.cidr)]))
+        found |= {"no_proxy": direct, "NO_PROXY": direct}
+    return found
+
+
+def _cleared(environ: Mapping[str, str]) -> dict[str, str]:
+    """What ./halab was called with, without other clouds; programs that this host lacks are found in halab's own."""
+    found = {name: value for name, value in environ.items() if not name.startswith("OS_")}
+    found.pop("PYTHONSAFEPATH", None)
+    modules = found.pop("PYTHONPATH", "").removeprefix(f"{_ROOT}:{_ROOT / 'src'}").removeprefix(":")
+    programs = f"{found.get('PATH', os.defpath)}:{Path(sys.executable).parent}"
+    return {**found, **({"PYTHONPATH": modules} if modules else {}), "PATH": programs}

@@ -1,0 +1,124 @@
+"""The images that a stack's nodes run on."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from pathlib import Path
+
+from rich.console import Console
+from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
+
+from halab import image as images
+from halab.admission.known import occupied
+from halab.errors import DONE, HalabError, RefusedError
+from halab.image import cache, spec
+from halab.screen import text
+from halab.screen.model import table
+from halab.stack import hypervisors, nodes
+from halab.stack.workspace import Workspace
+
+
+def needed(workspace: Workspace) -> tuple[str, ...]:
+    return tuple(sorted({node.image for node in workspace.topology.nodes}))
+
+
+def ensure(workspace: Workspace, console: Console, *, containers: bool = False) -> None:
+    """Build those of the stack's images that are missing. Those of containers stay for as long as the stack does."""
+    layers = {name: spec.top(name, containers=containers) for name in needed(workspace)}
+    missing = [name for name, layer in layers.items() if cache.built(layer) is None]
+    for name in missing:
+        if not containers and (folder := cache.image_directory(name)).exists():
+            console.print(f"image {name} is damaged: {cache.damage(folder)}")
+    if missing:
+        console.print(f"building {text.counted(len(missing), 'image')}, once for this host: {', '.join(missing)}")
+    folders = _build(list(layers.values()), console)
+    for folder in folders if containers else ():
+        cache.pin(folder / "root", workspace.paths.root)
+
+
+def build(workspace: Workspace, names: tuple[str, ...], *, rebuild: bool, disks: bool = False) -> int:
+    """`disks`: what VMs boot, also where the stack would have containers."""
+    known = images.NAMES
+    for name in names:
+        if name not in known:
+            raise RefusedError(f"NAME: {name!r}: there are {', '.join(known)}")
+    # `pulumi up` makes VMs wherever a system libvirtd is.
+    disks = disks or any(Path(socket).exists() for socket in hypervisors.SOCKETS)
+    containers = not disks and nodes.choose(workspace).domain_type == nodes.CONTAINERS
+    names = names or needed(workspace)
+    built = _build([spec.top(name, containers=containers) for name in names], text.console(), fresh=rebuild)
+    for name, path in zip(names, built, strict=True):
+        print(f"{name}: {path}")
+    return DONE
+
+
+def tree(name: str, console: Console) -> Path:
+    """A Debian tree with the packages of images/NAME.list, made where it is missing."""
+    return _build([spec.installed(name)], console)[0] / "root"
+
+
+def _build(layers: Sequence[spec.Layer], console: Console, *, fresh: bool = False) -> list[Path]:
+    try:
+        with _Bars(console) as bars:
+            return images.build(layers, bars.show, fresh=fresh)
+    except images.ImageBuildError as error:
+        raise HalabError(str(error)) from None
+
+
+def show(workspace: Workspace, *, as_json: bool) -> int:
+    rows = []
+    containers = nodes.expected(workspace) == nodes.CONTAINERS
+    for name in needed(workspace):
+        layer = spec.top(name, containers=containers)
+        found = cache.built(layer)
+        rows.append(
+            {
+                "image": name,
+                "key": layer.key()[:12],
+                "built": found is not None,
+                "bytes": occupied(found) if found else 0,
+                "path": str(found or (cache.layer_directory(layer) if containers else cache.image_directory(name))),
+            }
+        )
+    if as_json:
+        print(json.dumps(rows, indent=1))
+        return DONE
+    made = table("image", "key", "built", "MiB", "path", right=("MiB",))
+    for row in rows:
+        size = f"{row['bytes'] // 1_048_576}" if row["built"] else ""  # type: ignore[operator]
+        made.add_row(str(row["image"]), str(row["key"]), "yes" if row["built"] else "no", size, str(row["path"]))
+    text.console().print(made)
+    return DONE
+
+
+class _Bars:
+    """A bar per layer on a terminal; elsewhere a line when a layer begins and when it is built."""
+
+    def __init__(self, console: Console) -> None:
+        self._console = console
+        self._bars = Progress(
+            TextColumn("{task.description:<24}"),
+            BarColumn(),
+            TimeElapsedColumn(),
+            TextColumn("{task.fields[words]}", markup=False),
+            console=console,
+            disable=not console.is_terminal,
+        )
+        self._tasks: dict[str, TaskID] = {}
+
+    def __enter__(self) -> _Bars:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if self._tasks:
+            self._bars.stop()
+
+    def show(self, progress: images.Progress) -> None:
+        if self._console.is_terminal:
+            if progress.layer not in self._tasks:
+                self._bars.start()
+                self._tasks[progress.layer] = self._bars.add_task(progress.layer, total=1.0, words="")
+            self._bars.update(self._tasks[progress.layer], completed=progress.done, words=progress.text)
+        elif progress.done in (0.0, 1.0):
+            self._console.print(f"image {progress.layer}: {progress.text}")

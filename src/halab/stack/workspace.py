@@ -1,0 +1,201 @@
+"""One stack on this host: what it is, and where its state, history and logs are."""
+
+from __future__ import annotations
+
+import json
+import os
+import secrets
+import tempfile
+import time
+from contextlib import suppress
+from dataclasses import asdict, dataclass, replace
+from functools import cached_property
+from pathlib import Path
+
+from components.steps import StepGraph
+from components.topology import Topology, derive
+from components.variant import StackError, load, stack_file, standing
+from halab.embedded.hypervisor.paths import Paths, state_folder
+from halab.errors import RefusedError
+from halab.stack.record import FILE, checkpoint, emptied, known_record
+from halab.stack.record import Record as Record
+from halab.stack.record import now as now
+
+DESCRIPTION = "stack.yaml"
+
+
+@dataclass(frozen=True)
+class Workspace:
+    """`state` is the folder of all stacks ($HALAB_STATE); nothing in it is made before it is needed."""
+
+    project: Path
+    topology: Topology
+    state: Path
+
+    @classmethod
+    def load(cls, project: Path, stack: str) -> Workspace:
+        """Raises StackError with every problem of the stack's file."""
+        return cls(project, derive(load(project, stack)), state_folder())
+
+    @classmethod
+    def standing(cls, project: Path, stack: str, state: Path | None = None) -> Workspace:
+        """The stack as it was last brought up, else by its file.
+
+        A cloud that is there can be asked and taken down whatever today's rules say of what it was made from.
+        Raises StackError when there is neither cloud nor file.
+        """
+        folder = state or state_folder()
+        if found := standing(stack, Paths.of(stack, folder).root / DESCRIPTION):
+            return cls(project, derive(found), folder)
+        try:
+            return cls(project, derive(load(project, stack)), folder)
+        except StackError:
+            there = known_record(folder, stack) or checkpoint(folder, stack).exists()
+            if not there or not (found := standing(stack, stack_file(project, stack))):
+                raise
+            return cls(project, derive(found), folder)
+
+    def as_it_stands(self) -> Workspace:
+        """The same stack after something else may have changed what it consists of."""
+        return Workspace.standing(self.project, self.stack, self.state)
+
+    @property
+    def stack(self) -> str:
+        return self.topology.stack.name
+
+    @property
+    def description(self) -> Path:
+        """The stack file as it was at the last up: what is there, whatever becomes of the file."""
+        return self.paths.root / DESCRIPTION
+
+    @property
+    def file(self) -> Path:
+        """The stack file, else what is kept of it."""
+        own = stack_file(self.project, self.stack)
+        return own if own.exists() else self.description
+
+    @property
+    def up_lock(self) -> Path:
+        """Held by the up that builds the stack."""
+        return self.paths.root.parent / f".{self.stack}.up.lock"
+
+    @property
+    def fault_lock(self) -> Path:
+        """Held by the fault that the stack goes through: only what that begins itself changes the stack meanwhile."""
+        return self.paths.root.parent / f".{self.stack}.fault.lock"
+
+    @cached_property
+    def plan(self) -> StepGraph:
+        from components.plan import plan
+
+        return plan(self.topology)
+
+    @property
+    def paths(self) -> Paths:
+        return Paths.of(self.stack, self.state)
+
+    @property
+    def engine_state(self) -> Path:
+        """The folder of Pulumi's checkpoints, in the layout of its file backend; shared by all stacks."""
+        return self.state / "pulumi"
+
+    @property
+    def checkpoint(self) -> Path:
+        return checkpoint(self.state, self.stack)
+
+    @property
+    def made(self) -> bool:
+        """Whether its state has anything: before the first up and after `pulumi destroy` there may be an empty one."""
+        return self.checkpoint.exists() and not emptied(self.checkpoint)
+
+    @property
+    def logs(self) -> Path:
+        """Logs of runs; they stay after `down`."""
+        return self.state / "log" / self.stack
+
+    @property
+    def history(self) -> Path:
+        """How long each step took, run by run; it stays after `down`."""
+        return self.state / "history" / f"{self.stack}.json"
+
+    @property
+    def times(self) -> Path:
+        """What the last up that did anything took, step by step; it stays after `down`."""
+        return self.state / "history" / f"{self.stack}.times.json"
+
+    @property
+    def build(self) -> Path:
+        """What the last up that did every step took, when, and on which machine; it stays after `down`."""
+        return self.state / "history" / f"{self.stack}.build.json"
+
+    @property
+    def record_file(self) -> Path:
+        return self.paths.root / FILE
+
+    def record(self) -> Record | None:
+        """None when the stack was never brought up, or is down. One that is lost or damaged is what the state tells."""
+        return known_record(self.state, self.stack)
+
+    def note(self, **changes: object) -> Record:
+        """Change the record on disk."""
+        record = replace(self.record() or Record(), **changes)  # type: ignore[arg-type]
+        write_json(self.record_file, asdict(record))
+        return record
+
+    def hand_over(self) -> None:
+        """From now on someone may use the cloud."""
+        self.note(used=(self.record() or Record()).used or now())
+
+    def new_log(self, command: str) -> Path:
+        """An empty file for one run's log; the last twenty are kept."""
+        self.logs.mkdir(parents=True, exist_ok=True, mode=0o700)
+        for old in sorted(self.logs.glob("*.log"), key=lambda path: path.stat().st_mtime)[:-19]:
+            old.unlink(missing_ok=True)
+        path = self.logs / f"{command}-{time.strftime('%Y%m%dT%H%M%S')}.log"
+        path.touch(mode=0o600)
+        return path
+
+    def passphrase(self, *, keep: bool = True) -> str:
+        """What encrypts secrets in the state: $PULUMI_CONFIG_PASSPHRASE, its _FILE, or this host's own, made once.
+
+        Without `keep` one that is made is not written. Raises RefusedError when the named file cannot be read.
+        """
+        given = os.environ.get("PULUMI_CONFIG_PASSPHRASE")
+        if given is not None:
+            return given
+        named = os.environ.get("PULUMI_CONFIG_PASSPHRASE_FILE")
+        path = Path(named) if named else self.state / "passphrase"
+        if not named and not path.exists():
+            made = secrets.token_hex(24)
+            if not keep:
+                return made
+            write_text(path, made + "\n", anew=False)
+        try:
+            return path.read_text().strip()
+        except OSError as error:
+            raise RefusedError(f"PULUMI_CONFIG_PASSPHRASE_FILE: {path}: {error.strerror}") from None
+
+
+def write_text(path: Path, text: str, *, anew: bool = True) -> None:
+    """Replace a file at once, mode 0600, on disk when it returns. Not `anew`: one that is there already stays."""
+    path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+    fd, temporary = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
+    try:
+        with os.fdopen(fd, "w") as out:
+            out.write(text)
+            out.flush()
+            os.fsync(out.fileno())
+        if anew:
+            os.replace(temporary, path)
+        else:
+            with suppress(FileExistsError):
+                os.link(temporary, path)
+    except OSError as error:
+        error.filename = error.filename or str(path)
+        raise
+    finally:
+        Path(temporary).unlink(missing_ok=True)
+
+
+def write_json(path: Path, value: object) -> None:
+    write_text(path, json.dumps(value, indent=1) + "\n")

@@ -1,1 +1,0 @@
-"""Many stacks on one host: which there are, what each takes, and whether another fits beside them."""

@@ -1,0 +1,70 @@
+"""Look at the cloud: libvirt's word for each VM, and each node's own, all at once."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Mapping
+from dataclasses import asdict
+
+from halab import status
+from halab.errors import DONE, FAILED
+from halab.screen import text
+from halab.stack import cloud, nodes
+from halab.stack.remote import Remote, RemoteError
+from halab.stack.workspace import Workspace
+from halab.status import NodeAnswer
+from halab.status.display import screen
+
+#: Seconds within which a node that runs answers, also under emulation on a busy host, and those for each that is asked
+#: at the same time.
+_LIMIT, _EACH = 15.0, 5.0
+
+
+def run(workspace: Workspace, *, as_json: bool) -> int:
+    report, kind = look(workspace), nodes.foreseen(workspace)
+    if as_json:
+        print(json.dumps({**asdict(report), "domain_type": kind.domain_type, "well": report.well}, indent=1))
+    else:
+        text.console().print(f"{kind}\n")
+        text.console().print(screen(report))
+    return DONE if report.well else FAILED
+
+
+def look(workspace: Workspace) -> status.Report:
+    """Enters the stack's network. Raises RefusedError for a stack that is not up."""
+    return look_again(workspace, cloud.enter(workspace))
+
+
+def look_again(workspace: Workspace, uri: str) -> status.Report:
+    """`look` in a process that has entered already; `uri`: where the stack's libvirtd answers."""
+    return asyncio.run(_look(workspace, cloud.domains(workspace, uri)))
+
+
+async def _look(workspace: Workspace, vms: Mapping[str, str]) -> status.Report:
+    async with cloud.remote(workspace) as remote:
+        _, report = await ask(workspace, remote, vms)
+        return report
+
+
+async def ask(
+    workspace: Workspace, remote: Remote, vms: Mapping[str, str]
+) -> tuple[Mapping[str, NodeAnswer], status.Report]:
+    """Every node at once; what they said, and what it means. `vms`: node to libvirt's word for its VM."""
+    limit = _LIMIT + _EACH * len(vms)
+    asked = [_one(workspace, remote, name, vm, limit) for name, vm in vms.items()]
+    answers = dict(zip(vms, await asyncio.gather(*asked), strict=True))
+    record = workspace.record()
+    proofs = record.fenced if record else {}
+    return answers, status.report(workspace.topology, answers, proofs, containers=nodes.contained(workspace))
+
+
+async def _one(workspace: Workspace, remote: Remote, name: str, vm: str, limit: float) -> NodeAnswer:
+    if vm != "running":
+        return NodeAnswer(vm, problem=f"VM is {vm}")
+    try:
+        script = status.script(workspace.topology, workspace.topology.node(name))
+        done = await remote.execute(name, script, limit=limit)
+    except RemoteError as error:
+        return NodeAnswer(vm, problem=str(error).partition(": ")[2])
+    return NodeAnswer(vm, status.sections(done.stdout))

@@ -1,0 +1,258 @@
+"""Bring a stack up: host, images, hypervisor, program, acceptance, and what took how long."""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from rich.console import Console
+from rich.text import Text
+
+from components.variant.problems import did_you_mean, shown
+from halab.admission import admission, doctor
+from halab.embedded.engine.events import Event
+from halab.embedded.hypervisor import Fence, Hypervisor
+from halab.errors import DONE, FAILED, RefusedError
+from halab.screen import text
+from halab.snapshot import golden
+from halab.stack import cloud, consistency, cpu, engines, hypervisors, image, nodes
+from halab.stack.engines.embedded import Embedded
+from halab.stack.power import Power
+from halab.stack.timing import CpuTime, History, RunTimes, dependencies, spent
+from halab.stack.workspace import Record, Workspace, now, write_json
+from halab.up import impact, leaving, networks
+from halab.up.acceptance import Accepted, accept
+from halab.up.boots import Boots, turns
+from halab.up.display import RunDisplay
+from halab.up.interrupt import interruptible
+from halab.up.progress import Progress, work
+from halab.up.report import Built, Parts, document, note_times, tell, what_next
+from halab.up.times import times
+
+
+@dataclass(frozen=True, slots=True)
+class UpOptions:
+    engine: engines.Asked = "auto"
+    until: tuple[str, ...] = ()
+    verify: bool = True
+    fence_proof: bool = True
+    doctor: bool = True
+    install: bool = True
+    refresh: bool = False
+    every_step: bool = False
+    verbose: bool = False
+    json: bool = False
+    parallel: int = engines.PARALLEL
+    overcommit: bool = False
+    at_once: bool = False
+    golden: bool = True
+    fresh: bool = False
+    replace: tuple[str, ...] = ()
+    only: tuple[str, ...] = ()
+
+
+def run(workspace: Workspace, options: UpOptions) -> int:
+    parts = Parts()
+    console = text.console(error=options.json)
+    targets = options.only or _targets(workspace, options.until)
+    containers = options.engine != "cli"
+    engines.choose(options.engine, workspace.topology.stack.hypervisor.domain_type)
+    hypervisor = hypervisors.choose(workspace, containers=containers)
+    consistency.require(workspace, embedded=hypervisor.embedded)
+    with parts.timed("host"):
+        for line in _room(workspace, hypervisor, options):
+            console.print(Text.assemble(("note: ", "yellow"), line))
+        if options.doctor:
+            doctor.require(workspace, hypervisor, options.install, console)
+        # the check has found out whether KVM works
+        kind = nodes.choose(workspace, containers=containers)
+        checked, hypervisor = hypervisor, hypervisors.choose(workspace, containers=kind.domain_type == nodes.CONTAINERS)
+        if options.doctor and hypervisor.embedded != checked.embedded:
+            doctor.require(workspace, hypervisor, options.install, console)
+    domain_type = kind.domain_type
+    engine = engines.choose(options.engine, domain_type)
+    console.print(f"{engine}\n{hypervisor}\n{kind}")
+    emulated = domain_type == nodes.EMULATED
+    with admission.admitted(workspace, hypervisor.name, engine.name, emulated, overcommit=options.overcommit):
+        workspace.note(nodes=kind.why)
+        return _bring_up(workspace, options, engine, hypervisor, domain_type, targets, parts, console)
+
+
+def _room(workspace: Workspace, hypervisor: hypervisors.Choice, options: UpOptions) -> list[str]:
+    """What is let pass of what stands against it. Raises RefusedError for the rest, before anything is made."""
+    emulated = admission.emulates(workspace)
+    return admission.refuse(workspace, hypervisor.name, emulated, overcommit=options.overcommit)
+
+
+def _bring_up(
+    workspace: Workspace,
+    options: UpOptions,
+    engine: engines.Engine,
+    hypervisor: hypervisors.Choice,
+    domain_type: str,
+    targets: tuple[str, ...],
+    parts: Parts,
+    console: Console,
+) -> int:
+    with parts.timed("images"):
+        image.ensure(workspace, console, containers=domain_type == nodes.CONTAINERS)
+    with parts.timed("hypervisor"):
+        _start(workspace, hypervisor, domain_type)
+        hypervisor = hypervisors.choose(workspace)
+    source = golden.settle(workspace, hypervisor, console)
+    for line in networks.mend(workspace, hypervisor):
+        console.print(Text(f"{line}: it is again as it was made", style="yellow"))
+    if not (workspace.checkpoint.exists() or options.fresh or options.until):
+        with parts.timed("golden cloud"):
+            source = golden.bring_back(workspace, hypervisor, domain_type, console)
+    with parts.timed("build"):
+        runner = engines.runner(workspace, engine, hypervisor, domain_type, options.parallel)
+        refresh = _refresh_needed(workspace, hypervisor, options)
+        built = _build(workspace, runner, hypervisor.uri, domain_type, options, targets, refresh, console)
+    ok = built.summary.ok
+    if ok and not options.until:
+        workspace.note(built=now())
+    tell(workspace, built, console)
+    found = Accepted(ok)
+    if ok and not options.until:
+        found = accept(workspace, options, hypervisor, built, source, parts, console)
+        if found.ok:
+            workspace.hand_over()
+    ok = found.ok
+    if built.times is not None:
+        if not options.only:
+            note_times(workspace, built.times, domain_type, parts, ok=ok)
+        console.print()
+        console.print(times(built.times, every_step=options.every_step))
+        console.print(f"parts: {parts}")
+    console.print()
+    console.print(
+        Text.assemble(
+            (f"{workspace.stack} is {'up' if ok else 'not well'}", "bold green" if ok else "bold red"),
+            f" after {text.duration(parts.total)}",
+        )
+    )
+    if options.json:
+        told = {"from": source and source.name, "kept": found.kept and found.kept.name}
+        print(json.dumps({**document(workspace, runner, built, found, parts), "golden": told}, indent=1))
+    elif ok and built.times is not None:
+        what_next(workspace, runner, console)
+    return DONE if ok else FAILED
+
+
+def _targets(workspace: Workspace, until: tuple[str, ...]) -> tuple[str, ...]:
+    """What the engine is limited to: the steps of `until`, all before them, and every VM. Raises RefusedError."""
+    if not until:
+        return ()
+    plan = workspace.plan
+    for name in until:
+        if name not in plan.by_name:
+            near = did_you_mean(name, plan.by_name)
+            raise RefusedError(f"--until: {shown(name)}: no such step; {near}see ./halab graph --kind steps")
+    needed = {*until, *(before for name in until for before in plan.ancestors(name))}
+    stages = {plan.by_name[name].stage for name in needed}
+    return (*sorted(needed | stages), "bootstrap", "fencing", workspace.stack, "urn:pulumi:**libvirt:**")
+
+
+def _start(workspace: Workspace, hypervisor: hypervisors.Choice, domain_type: str) -> None:
+    """The hypervisor and a fencing daemon it had run, and this process is where the VMs can be reached.
+
+    Before any thread is started.
+    """
+    if hypervisor.embedded:
+        kvm, containers = domain_type == nodes.KVM, domain_type == nodes.CONTAINERS
+        embedded = Hypervisor(workspace.stack, workspace.state, kvm, containers=containers)
+        embedded.start()
+        embedded.enter()
+        return
+    fence = Fence(workspace.paths, hypervisor.uri)
+    there = Path("/sys/class/net", fence.bridge() or "").exists()
+    if fence.config_file.exists() and there and not fence.held and not fence.listening():
+        fence.start(())
+
+
+def _refresh_needed(workspace: Workspace, hypervisor: hypervisors.Choice, options: UpOptions) -> bool:
+    """Whether what is there must be looked at, because what the state says of it may not be so."""
+    return options.refresh or consistency.differs(workspace, hypervisor.uri, cloud.domains(workspace, hypervisor.uri))
+
+
+def _build(
+    workspace: Workspace,
+    runner: engines.Runner,
+    uri: str,
+    domain_type: str,
+    options: UpOptions,
+    targets: tuple[str, ...],
+    refresh: bool,
+    console: Console,
+) -> Built:
+    """Refresh where asked, preview, and run what the preview found to do."""
+    history = History.read(workspace.history)
+    if refresh:
+        console.print("looking at what is really there")
+        refreshed = runner.refresh(lambda event: None)
+        if not refreshed.ok:
+            return Built(refreshed, None, None)
+    # The embedded engine's, whichever runs: it takes a second or two, and both keep the same state.
+    planner = Embedded(workspace, uri, engines.environment(uri, domain_type))
+    planned = planner.preview(lambda event: None, targets, options.replace)
+    # What an earlier run began and nobody wants any more shows in no preview: up takes it back.
+    if planned.ok and not planned.changed and not consistency.unfinished(workspace):
+        return Built(planned, None, None)
+    touched = impact.change(planned.steps) if planned.ok else impact.Change()
+    if not options.replace:
+        for line in impact.words(workspace.topology, touched):
+            console.print(line)
+    if not options.at_once:
+        if not options.replace:
+            refuse_too_many(workspace, touched)
+        leaving.ahead(workspace, touched, console)
+    domains = [node.domain for node in workspace.topology.nodes]
+    cores = len(os.sched_getaffinity(0))
+    vms, own = cpu.of_domains(uri, domains), cpu.own()
+    progress = Progress(time.time(), work(planned.steps), history)
+    before = workspace.record() or Record()
+    workspace.note(built="", verified="")
+    log = workspace.new_log("up")
+    display = RunDisplay(f"up {workspace.stack}", progress, console, log, verbose=options.verbose)
+    order = turns(workspace.plan, planned.steps) if domain_type == nodes.EMULATED else []
+    boots = Boots(Power(workspace.topology, uri), order, cores + 1)
+
+    def feed(event: Event) -> None:
+        boots.feed(event)
+        display.feed(event)
+
+    with display, boots, interruptible(runner, console):
+        summary = runner.up(feed, targets, options.replace)
+    used, own = cpu.of_domains(uri, domains), cpu.own() - own
+    found = RunTimes(
+        tuple(progress.finished),
+        cores,
+        dependencies(runner.resources()),
+        CpuTime(spent(vms, used), own) if vms is not None and used is not None else None,
+    )
+    if found.steps:
+        if not options.only:
+            write_json(workspace.times, found.as_json())
+        learned = history.learn(found)
+        write_json(workspace.history, {"seconds": learned.seconds, "together": learned.together})
+    elif summary.ok:
+        workspace.note(built=before.built, verified=before.verified)
+    return Built(summary, found if found.steps else None, log)
+
+
+def refuse_too_many(workspace: Workspace, touched: impact.Change) -> None:
+    """Raises RefusedError where more nodes would go at once than a quorum or a service survives."""
+    problems = impact.too_many(workspace.topology, touched)
+    if not problems:
+        return
+    ways = []
+    if each := impact.one_by_one(workspace.topology, touched):
+        ways.append(f"one after the other, while the cloud works on: {each}")
+    if touched.removed:
+        ways.append("take fewer nodes out of the stack file at a time")
+    ways.append(f"all the same, with the loss of what they hold: ./halab up --at-once --stack {workspace.stack}")
+    raise RefusedError("\n".join(["up: nothing was changed:", *problems, *ways]))
