@@ -1,4 +1,4 @@
-# What every node boots with. components/seed.py merges it with the role's file and the node's own values, as trees:
+# What every node boots with. components/seed.py merges it with the login text and the node's own values, as trees:
 # mappings key by key, lists one after the other, the later scalar wins.
 preserve_hostname: false
 manage_etc_hosts: false

@@ -18,7 +18,8 @@ from components.secrets import Secrets
 from components.topology import Network, Node, Topology, digest
 from components.variant import Service
 
-_FOLDER = Path(__file__).resolve().parent.parent / "cloud-init"
+#: In this package where pip has installed it, beside it in a checkout.
+_FOLDER = next(found for above in Path(__file__).resolve().parents if (found := above / "cloud-init").is_dir())
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +106,8 @@ def _own(topology: Topology, node: Node, secrets: Secrets) -> dict[str, Any]:
 
 def seed(topology: Topology, node: Node, secrets: Secrets) -> Seed:
     """The seed of one node. Its instance-id is a hash of the rest: a changed seed is another instance."""
-    trees: Iterable[Any] = (_tree("base"), _tree(node.role), _own(topology, node, secrets))
+    motd = {"write_files": [{"path": "/etc/motd", "content": _tree("motd")[node.role] + "\n"}]}
+    trees: Iterable[Any] = (_tree("base"), motd, _own(topology, node, secrets))
     user_data = "#cloud-config\n" + _dump(reduce(merge, trees))
     networks = {network.key: network for network in topology.networks}
     interfaces: dict[str, Any] = {}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import stat
 from collections.abc import Iterator, Mapping
@@ -28,7 +29,9 @@ _FILE = re.compile(rf"(?:.*/)?(?:Pulumi\.)?({STACK_NAME.pattern})\.ya?ml")
 
 
 def stack_file(project: Path, name: str) -> Path:
-    return project / "stacks" / f"Pulumi.{name}.yaml"
+    """The user's own; else, in the project of an installed halab, the one that comes with it. It need not exist."""
+    own, shipped = (project / folder / f"Pulumi.{name}.yaml" for folder in ("stacks", "shipped"))
+    return shipped if os.path.exists(shipped) and not os.path.lexists(own) else own
 
 
 def load(project: Path, name: str) -> Stack:

@@ -18,10 +18,11 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
+from halab.project import MODULES
+
 NOT_FOUND = 127
 """The exit code of a program that is not installed, as shells have it."""
 
-_ROOT = Path(__file__).resolve().parents[2]
 #: What changes a program's words, its modules or its files. gettext heeds LANGUAGE even beside C.UTF-8.
 _CALLERS = re.compile(
     r"LANG|LANGUAGE|LC_.*|PYTHON.*|GIT_(DIR|WORK_TREE|INDEX_FILE)|BASH_ENV|ENV|CDPATH|POSIXLY_CORRECT"
@@ -62,7 +63,7 @@ def apart(what: str) -> list[str]:
 
 def modules() -> dict[str, str]:
     """More for a Python that needs halab's modules."""
-    found = {"PYTHONPATH": os.pathsep.join(map(str, (_ROOT, _ROOT / "src"))), "PYTHONSAFEPATH": "1"}
+    found = {"PYTHONPATH": os.pathsep.join(map(str, MODULES)), "PYTHONSAFEPATH": "1"}
     return {**found, "PYTHONPYCACHEPREFIX": sys.pycache_prefix} if sys.pycache_prefix else found
 
 

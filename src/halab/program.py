@@ -8,7 +8,6 @@ import shutil
 from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
-from pathlib import Path
 
 from components.images import Image, ImageFile, Tree
 from components.topology import Topology
@@ -16,12 +15,12 @@ from components.variant import StackError, load, stack_file
 from halab.embedded.hypervisor.paths import HypervisorError, state_folder
 from halab.errors import HalabError, RefusedError
 from halab.image import cache, spec
+from halab.project import ROOT
+from halab.stack.hypervisors import DOMAIN_TYPE, URI
 from halab.stack.keys import Keys
 from halab.stack.record import refuse_newer
 from halab.stack.workspace import Workspace, now
 
-#: Set by ./halab: the libvirt URI and the domain type of the hypervisor it runs the stack on.
-URI, DOMAIN_TYPE = "HALAB_LIBVIRT_URI", "HALAB_DOMAIN_TYPE"
 #: What ends the program with a line for the user, and the exit code for which Pulumi adds none of its own.
 REFUSALS, REPORTED = (StackError, HalabError), 32
 
@@ -72,7 +71,7 @@ def take(topology: Topology, described: object, preview: bool) -> Host:
 def _read_whole(stack: str) -> None:
     """Pulumi hands over the stack's description alone: what stands beside it in the file, and is read by nobody, is
     found only there. Raises StackError."""
-    project = Path(__file__).resolve().parents[2]
+    project = ROOT
     if stack_file(project, stack).exists():
         load(project, stack)
 
@@ -130,7 +129,7 @@ def _chosen(workspace: Workspace, preview: bool) -> str:
 
 
 def _workspace(topology: Topology) -> Workspace:
-    return Workspace(Path(__file__).resolve().parents[2], topology, state_folder())
+    return Workspace(ROOT, topology, state_folder())
 
 
 def _probed(preview: bool) -> str:

@@ -18,6 +18,7 @@ from halab import children
 from halab.admission import doctor as actions
 from halab.errors import DONE, FAILED, RefusedError
 from halab.host import doctor
+from halab.project import INSTALLED
 from halab.screen import text
 from halab.screen.text import duration
 from halab.stack.workspace import Workspace
@@ -46,6 +47,8 @@ class Tier:
 
 def run(workspace: Workspace, *, fast: bool, install: bool, only: Sequence[str], all_variants: bool = False) -> int:
     """`all_variants`: nothing but every architecture's up, fault and down."""
+    if INSTALLED:
+        raise RefusedError("test: the package has no tests; run ./halab test in a checkout")
     for name in only:
         if name not in TIERS:
             raise RefusedError(f"--tier {name}: there are {', '.join(TIERS)}")

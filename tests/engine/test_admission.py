@@ -50,7 +50,7 @@ def connection(host: Hypervisor) -> Iterator[libvirt.virConnect]:
 def mine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Workspace:
     """A stack that was never up, on a host with memory and disk for all."""
     monkeypatch.setattr("halab.host.capacity.memory", lambda: 1 << 20)
-    monkeypatch.setattr("halab.host.capacity.routes", list)
+    monkeypatch.setattr("halab.admission.routes.routes", list)
     return Workspace(ROOT, derive(replace(load(ROOT, "collapsed"), name="mine")), tmp_path)
 
 

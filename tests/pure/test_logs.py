@@ -15,7 +15,7 @@ import pytest
 from components.topology import derive
 from components.variant import load
 from halab.cli.app import run
-from halab.stack import cloud, hypervisors, logs
+from halab.stack import cloud, logs
 from halab.stack.console import log_file, plain
 from halab.stack.keys import Keys
 from halab.stack.remote import Outcome, RemoteError
@@ -54,7 +54,7 @@ def workspace(state: Path, monkeypatch: pytest.MonkeyPatch) -> Workspace:
     folder.mkdir(parents=True)
     for node in found.topology.nodes:
         (folder / f"{node.domain}-console.log").write_text(f"\x1b[1mlast words of {node.name}\x1b[0m\r\n")
-    monkeypatch.setattr(hypervisors, "reach", lambda _: None)
+    monkeypatch.setattr(cloud, "reach", lambda _: None)
     monkeypatch.setattr(cloud, "remote", lambda _: Nodes(own.secrets.value("KEYSTONE_DB")))
     return found
 
@@ -133,7 +133,7 @@ _ATTACH = """
 import sys
 from halab import hypervisors
 from halab.cli.app import run
-hypervisors.reach = lambda _: None
+cloud.reach = lambda _: None
 sys.exit(run(["console", "controller-1", "--force"]))
 """
 

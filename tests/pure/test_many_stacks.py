@@ -17,7 +17,7 @@ import yaml
 
 from components.topology import derive
 from components.variant import Variant, load
-from halab.admission import admission, doctor, survey
+from halab.admission import admission, doctor, routes, survey
 from halab.admission.machines import Running
 from halab.cli.app import run
 from halab.embedded.engine.errors import LockedError
@@ -44,10 +44,10 @@ def project(tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch) -> Pat
     monkeypatch.delenv("HALAB_STACK", raising=False)
     monkeypatch.setattr(hypervisors, "SOCKETS", ())
     monkeypatch.setattr(hypervisors, "choose", lambda workspace, **_: hypervisors.Choice(True, "test:///", "a test"))
-    monkeypatch.setattr(capacity, "routes", list)
+    monkeypatch.setattr(routes, "routes", list)
     monkeypatch.setattr(capacity, "free", lambda folder: 1 << 50)
     for module in ("admission", "survey"):
-        monkeypatch.setattr(f"halab.stacks.{module}.running", list)
+        monkeypatch.setattr(f"halab.admission.{module}.running", list)
     monkeypatch.setattr("halab.admission.new.running", list)
     return tmp_path
 
@@ -130,7 +130,7 @@ def test_networks_that_a_route_meets_are_others_written_into_the_file(
     project: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     office = IPv4Network("10.0.0.0/8")
-    monkeypatch.setattr(capacity, "routes", lambda: [Taken(office, "the route to 10.0.0.0/8 (wg0)", "wg0")])
+    monkeypatch.setattr(routes, "routes", lambda: [Taken(office, "the route to 10.0.0.0/8 (wg0)", "wg0")])
     assert run(["new", "mine"]) == 0
     networks = description(project, "mine")["networks"]
     assert set(networks) == {"cloud"}

@@ -44,7 +44,7 @@ def mine(tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch) -> Worksp
     monkeypatch.setenv("HALAB_PROJECT", str(tmp_path))
     monkeypatch.setenv("HALAB_STATE", str(state))
     monkeypatch.setattr(hypervisors, "SOCKETS", ())
-    monkeypatch.setattr(hypervisors, "reach", lambda workspace: None)
+    monkeypatch.setattr(cloud, "reach", lambda workspace: None)
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     monkeypatch.setattr(sys, "argv", ["halab", *COMMAND])
     workspace = Workspace.load(tmp_path, "mine")

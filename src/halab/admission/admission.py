@@ -13,14 +13,15 @@ import yaml
 
 from components.topology import Topology
 from components.variant import CONFIG_KEY
-from halab.admission import tags
-from halab.admission.known import Known, known, occupied
+from halab.admission import routes, tags
+from halab.admission.known import Known, known
 from halab.admission.machines import Running, running
 from halab.embedded.engine.lock import Lock, held_above
 from halab.embedded.hypervisor.paths import INSIDE_POOL
 from halab.errors import RefusedError
 from halab.host import budget, capacity
 from halab.host.budget import Use
+from halab.host.capacity import occupied
 from halab.image import cache
 from halab.provider import ProviderError
 from halab.stack import claims, nodes, objects
@@ -227,7 +228,7 @@ def _of_whom(workspace: Workspace, at: str) -> str:
 def in_use(at: str) -> list[Taken]:
     """What libvirt's networks at a URI and, if it is on this host, the host's routes occupy."""
     networks = objects.networks(at)
-    here = _not({one.bridge for one in networks}, capacity.routes()) if claims.on_this_host(at) else []
+    here = _not({one.bridge for one in networks}, routes.routes()) if claims.on_this_host(at) else []
     return [*networks, *here]
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -148,19 +147,3 @@ def _marked(file: Path) -> bool:
             if Path("/proc", str(json.loads(mark.read_text())["pid"])).exists():
                 return True
     return False
-
-
-def occupied(folder: Path) -> int:
-    """Bytes that the files below a folder take of the disk; 0 for one that cannot be read."""
-    total = 0
-    seen: set[tuple[int, int]] = set()
-    for where, _folders, files in os.walk(folder):
-        for name in files:
-            try:
-                status = os.lstat(os.path.join(where, name))
-            except OSError:
-                continue
-            if (key := (status.st_dev, status.st_ino)) not in seen:
-                seen.add(key)
-                total += status.st_blocks * 512
-    return total

@@ -10,12 +10,12 @@ import yaml
 
 from components.topology import Topology, derive
 from components.variant import CONFIG_KEY, Variant, parse, stack_file
-from halab.admission import admission, edit
+from halab.admission import admission, edit, routes
 from halab.admission.known import known
 from halab.admission.machines import running
 from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE, RefusedError
-from halab.host import budget, capacity
+from halab.host import budget
 from halab.provider import ProviderError
 from halab.screen import text
 from halab.stack import claims, hypervisors
@@ -64,6 +64,7 @@ def run(project: Path, name: str, variant: Variant, settings: Sequence[str]) -> 
     topology = _topology(name, written, source)
     if left := claims.clashes(Claim.of(topology, hypervisors.SYSTEM), (), taken):
         raise RefusedError("\n".join(f"{name}: {line}; no other is free" for line in left))
+    path.parent.resolve().mkdir(exist_ok=True)
     with path.open("x") as file:
         file.write(written)
     _tell(topology, source, variant, reasons)
@@ -109,7 +110,7 @@ def _in_use() -> list[Taken]:
             return admission.in_use(hypervisors.SYSTEM)
     except ProviderError:
         pass  # it went away meanwhile: up looks again
-    return capacity.routes()
+    return routes.routes()
 
 
 def _tell(topology: Topology, source: str, variant: Variant, reasons: Sequence[str]) -> None:
@@ -121,5 +122,5 @@ def _tell(topology: Topology, source: str, variant: Variant, reasons: Sequence[s
         console.print(f"  {network.key:<6} {network.cidr}")
     for line in reasons:
         console.print(f"  written into it: another network, since {line.removeprefix('networks.')}")
-    console.print("  git ignores it; its keys and passwords are made at its first up")
+    console.print("  its keys and passwords are made at its first up")
     console.print(f"  next: ./halab preview --stack {name} · ./halab up --stack {name}")

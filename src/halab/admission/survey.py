@@ -11,10 +11,11 @@ from pathlib import Path
 from components.variant import Variant
 from halab.admission import ages
 from halab.admission.admission import pool_folder
-from halab.admission.known import Condition, Known, condition, known, occupied
+from halab.admission.known import Condition, Known, condition, known
 from halab.admission.machines import running
 from halab.embedded.hypervisor.paths import Paths
 from halab.host import budget
+from halab.host.capacity import occupied
 from halab.provider import ProviderError
 from halab.stack import claims, hypervisors, objects
 from halab.stack.claims import EMBEDDED
@@ -101,7 +102,7 @@ def _row(one: Known, there: Mapping[str, Mapping[str, Sequence[str]] | None], no
         promised=sum(machine.memory + machine.translations + budget.QEMU_OVERHEAD for machine in machines),
         disk=disk,
         hypervisor=at,
-        file=str(one.file) if one.file else "",
+        file=str(one.file.parent.resolve() / one.file.name) if one.file else "",
         state=str(one.state),
     )
 

@@ -9,8 +9,9 @@ from typing import Any, Literal
 
 from components.variant import CARRIES, Service
 from halab.bench.figures import Figure, Result
-from halab.bench.lab import CHECKOUT, Lab
+from halab.bench.lab import Lab
 from halab.errors import RefusedError
+from halab.project import own
 
 Baseline = Literal["serial", "computed", "core", "emulated", "none"]
 Tell = Callable[[str], None]
@@ -178,7 +179,7 @@ def fork(lab: Lab, snapshot: str) -> tuple[float, dict[str, Any]]:
     file.unlink(missing_ok=True)
     try:
         made = lab.execute(
-            [str(CHECKOUT / "halab"), "fork", lab.stack, copy, "--snapshot", snapshot, "--overcommit", "--json"]
+            [str(own() / "halab"), "fork", lab.stack, copy, "--snapshot", snapshot, "--overcommit", "--json"]
         )
         return made.seconds + token(lab, copy), made.json()
     finally:

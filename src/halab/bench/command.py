@@ -15,8 +15,9 @@ from halab.bench import builds, cluster, commands, life
 from halab.bench.display import screen
 from halab.bench.figures import Result
 from halab.bench.host import describe
-from halab.bench.lab import CHECKOUT, Lab, described
+from halab.bench.lab import Lab, described
 from halab.errors import DONE, RefusedError
+from halab.project import own
 from halab.screen import text
 from halab.stack import nodes
 from halab.stack.workspace import Workspace, now, write_json
@@ -66,7 +67,7 @@ def _take(
 
     simple: dict[str, Callable[..., list[Result]]] = {"preview": commands.preview, "graph": commands.graph}
     if part[0] in simple:
-        return simple[part[0]](CHECKOUT / "halab", workspace.project, workspace.stack, repeat, tell)
+        return simple[part[0]](own() / "halab", workspace.project, workspace.stack, repeat, tell)
     if part == ("cluster",):
         lab = _lab(workspace, cluster.DESCRIPTION, f"{PREFIX}cluster")
         with lab.session():

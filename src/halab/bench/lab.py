@@ -21,10 +21,9 @@ from halab.admission import machines
 from halab.errors import HalabError, RefusedError
 from halab.host.budget import QEMU_OVERHEAD
 from halab.host.machine import meminfo
+from halab.project import own
 from halab.stack.workspace import write_text
 
-#: This very halab.
-CHECKOUT = Path(__file__).resolve().parents[3]
 #: Which variables of the caller mean a user's stack, and must not reach the bench's commands.
 _NOT_OURS = ("HALAB_STACK", "HALAB_PROJECT")
 
@@ -63,7 +62,7 @@ class Lab:
         for name in ("cache", "probe.json"):
             if (shared / name).exists() and not (self.state / name).exists():
                 (self.state / name).symlink_to(shared / name)
-        for path in CHECKOUT.iterdir():
+        for path in own().iterdir():
             if path.name not in ("stacks", ".git"):
                 link = self.project / path.name
                 link.unlink(missing_ok=True)
@@ -109,11 +108,11 @@ class Lab:
 
     def command(self, name: str, *arguments: str, stack: str | None = None) -> list[str]:
         """./halab NAME --stack … ARGUMENTS; `--` and what follows stay last."""
-        return [str(CHECKOUT / "halab"), name, "--stack", stack or self.stack, *arguments]
+        return [str(own() / "halab"), name, "--stack", stack or self.stack, *arguments]
 
     def group(self, *names: str) -> list[str]:
         """./halab NAMES… --stack …"""
-        return [str(CHECKOUT / "halab"), *names, "--stack", self.stack]
+        return [str(own() / "halab"), *names, "--stack", self.stack]
 
     def run(self, name: str, *arguments: str, stack: str | None = None, stdin: str | None = None) -> Run:
         """Raises HalabError with the command's last line where it fails; all it says is in `log`."""
@@ -126,7 +125,7 @@ class Lab:
             log.flush()
             began = time.monotonic()
             done = children.run(
-                command, input=stdin, stdout=subprocess.PIPE, stderr=log, env=self.environment(), cwd=CHECKOUT
+                command, input=stdin, stdout=subprocess.PIPE, stderr=log, env=self.environment(), cwd=own()
             )
             seconds = time.monotonic() - began
             log.write(f"{done.stdout}\n-- exit {done.returncode} after {seconds:.1f} s\n")

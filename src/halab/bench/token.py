@@ -12,7 +12,7 @@ import sys
 import time
 from pathlib import Path
 
-from halab.stack import cloud, hypervisors
+from halab.stack import cloud
 from halab.stack.workspace import Workspace
 from halab.verify.context import Context
 from halab.verify.questions.apis import get_token
@@ -21,7 +21,7 @@ from halab.verify.questions.apis import get_token
 def main(stack: str, limit: float) -> str:
     """Why there was none, or ""."""
     workspace = Workspace.load(Path(os.environ["HALAB_PROJECT"]), stack)
-    hypervisors.reach(workspace)
+    cloud.reach(workspace)
     own = cloud.keys(workspace)
 
     async def nowhere(node: str, script: str) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import os
 import sys
+from typing import Annotated
 
 import typer
 
@@ -38,12 +39,13 @@ from halab.cli import (
 )
 from halab.cli import list as list_
 from halab.errors import DONE, FAILED, REFUSED, HalabError
+from halab.project import VERSION
 
 app = typer.Typer(
     name="halab",
-    help="Highly available OpenStack test clouds as libvirt VMs, one stack per architecture.\n\n"
+    help="Highly available OpenStack test clouds on libvirt, one stack per architecture.\n\n"
     "First time here: [bold]./halab up[/bold] builds the default stack, collapsed, and verifies it; "
-    "[bold]./halab down[/bold] leaves nothing of it.",
+    "[bold]./halab down[/bold] takes it down.",
     epilog="Exit codes: 0 done, 1 failed, 2 bad input or a missing requirement.",
     no_args_is_help=True,
     rich_markup_mode="rich",
@@ -79,6 +81,19 @@ app.add_typer(snapshot.app, name="snapshot")
 app.add_typer(fault.app, name="fault")
 app.add_typer(image.app, name="image")
 app.add_typer(fence_daemon.app, name="fence-daemon", hidden=True)
+
+
+def _version(asked: bool) -> None:
+    if asked:
+        print(f"halab {VERSION}")
+        raise typer.Exit
+
+
+@app.callback()
+def _options(
+    version: Annotated[bool, typer.Option("--version", callback=_version, help="Print halab's version.")] = False,
+) -> None:
+    pass
 
 
 #: What typer makes of a KeyboardInterrupt.

@@ -6,6 +6,7 @@ from typing import Annotated
 
 import typer
 
+from halab import project
 from halab.cli import options
 
 HELP = options.prose(
@@ -43,4 +44,4 @@ def fork(
 ) -> int:
     from halab.snapshot.fork import run
 
-    return run(options.project(), origin, name, snapshot, overcommit=overcommit, as_json=as_json)
+    return run(project.current(), origin, name, snapshot, overcommit=overcommit, as_json=as_json)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import typer
 
+from halab import project
 from halab.cli import options
 
 HELP = options.prose(
@@ -30,4 +31,4 @@ def register(app: typer.Typer) -> None:
 def list_(as_json: options.Json = False) -> int:
     from halab.admission.listing import run
 
-    return run(options.project(), as_json=as_json)
+    return run(project.current(), as_json=as_json)

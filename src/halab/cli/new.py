@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 
 from components.variant import Variant
+from halab import project
 from halab.cli import options
 
 HELP = options.prose(
@@ -41,4 +42,4 @@ def new(
 ) -> int:
     from halab.admission.new import run
 
-    return run(options.project(), name, variant, tuple(settings or ()))
+    return run(project.current(), name, variant, tuple(settings or ()))

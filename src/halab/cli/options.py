@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from halab import project
+
 if TYPE_CHECKING:
     from halab.stack.workspace import Workspace
 
@@ -47,12 +49,6 @@ def output(teaches: str) -> Any:
     return typer.Option(metavar="FILE", help=teaches, callback=_writable)
 
 
-def project() -> Path:
-    """The checkout: the folder of Pulumi.yaml that this file belongs to, or $HALAB_PROJECT."""
-    chosen = os.environ.get("HALAB_PROJECT")
-    return Path(chosen).absolute() if chosen else Path(__file__).resolve().parents[3]
-
-
 def workspace(stack: str) -> Workspace:
     """Raises StackError for a stack that cannot be used, RefusedError for a folder of state that it cannot be in, or
     for a stack that is a newer halab's.
@@ -63,7 +59,7 @@ def workspace(stack: str) -> Workspace:
     from halab.stack.workspace import Workspace
 
     with _placed():
-        found = Workspace.load(project(), stack)
+        found = Workspace.load(project.current(), stack)
         refuse_newer(found.state, found.paths.stack)
         return found
 
@@ -89,7 +85,7 @@ def standing(stack: str) -> Workspace:
     from halab.stack.workspace import Workspace
 
     with _placed():
-        found = Workspace.standing(project(), stack)
+        found = Workspace.standing(project.current(), stack)
         refuse_newer(found.state, stack)
         return found
 

@@ -6,6 +6,7 @@ from typing import Annotated
 
 import typer
 
+from halab import project
 from halab.cli import options
 
 HELP = options.prose(
@@ -40,4 +41,4 @@ def prune(
 ) -> int:
     from halab.up.prune import run
 
-    return run(options.project(), older_than, files=files, yes=yes, as_json=as_json)
+    return run(project.current(), older_than, files=files, yes=yes, as_json=as_json)

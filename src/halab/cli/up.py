@@ -89,7 +89,8 @@ def up(
     as_json: options.Json = False,
 ) -> int:
     found = options.workspace(stack)
-    from halab.up.up import UpOptions, run
+    from halab.up.options import UpOptions
+    from halab.up.up import run
 
     return run(
         found,

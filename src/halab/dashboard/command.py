@@ -26,7 +26,7 @@ from halab.dashboard.watched import Watched
 from halab.embedded.hypervisor.paths import HypervisorError
 from halab.errors import DONE, REFUSED, HalabError, RefusedError
 from halab.fault import command as fault
-from halab.stack import hypervisors
+from halab.stack import cloud
 from halab.stack.workspace import Workspace
 from halab.up import graph
 
@@ -104,7 +104,7 @@ class Feed:
         """Returns when the cloud is out of sight; why. Raises HalabError for a stack that is not up."""
         # as it is now: it may have been taken down and brought up otherwise
         workspace = self.workspace.as_it_stands()
-        hypervisor = hypervisors.running(workspace)
+        hypervisor = cloud.running(workspace)
         # among the stack's own processes: whatever ends these, such as ./halab down, ends it too
         inside = [*hypervisor.inside(), "env", f"--chdir={Path.cwd()}"] if hypervisor else []
         self.workspace, self.drawing = workspace, _draw(workspace)

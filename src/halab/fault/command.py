@@ -23,7 +23,7 @@ from halab.fault.result import Result
 from halab.fault.scene import Fault, Scene
 from halab.screen import text
 from halab.snapshot import golden
-from halab.stack import hypervisors, nodes
+from halab.stack import cloud, nodes
 from halab.stack.workspace import Workspace
 
 
@@ -126,7 +126,7 @@ def _watch(workspace: Workspace, command: Sequence[str], options: FaultOptions) 
 
 
 def _carry_out(workspace: Workspace, chosen: Sequence[Fault], options: FaultOptions, console: Console) -> int:
-    hypervisor = hypervisors.reach(workspace)
+    hypervisor = cloud.reach(workspace)
     record = workspace.record()
     assert record is not None, "reach() refuses a stack without a record"
     seed = secrets.randbelow(2**31) if options.seed is None else options.seed

@@ -1,6 +1,6 @@
 """Clients of a cloud, each asking its question every half second, one at a time, in a thread of its own.
 
-They run where the cloud's addresses can be reached: this process has entered the stack's network (hypervisors.reach).
+They run where the cloud's addresses can be reached: this process has entered the stack's network (cloud.reach).
 """
 
 from __future__ import annotations

@@ -1,40 +1,13 @@
-"""What this host has: routes, memory, room on disk; and who is asking."""
+"""What this host has: memory, room on disk; and who is asking."""
 
 from __future__ import annotations
 
-import json
 import os
 import pwd
 import shutil
-from collections.abc import Iterable, Iterator, Mapping
-from ipaddress import IPv4Network
 from pathlib import Path
-from typing import Any
 
-from halab import children
 from halab.host.machine import meminfo, memory_limit
-from halab.stack.claims import Taken
-
-
-def routes() -> list[Taken]:
-    """What the routing tables of this network namespace lead to, default routes left out; [] where ip is missing."""
-    try:
-        done = children.ask(["ip", "-4", "-json", "route", "show", "table", "all"])
-        return list(parse_routes(json.loads(done.stdout or "[]")))
-    except ValueError:
-        return []
-
-
-def parse_routes(found: Iterable[Mapping[str, Any]]) -> Iterator[Taken]:
-    """The answer of `ip -json route`. Half of the address space is a default route in two pieces, as VPNs make them."""
-    for route in found:
-        destination = str(route.get("dst", "default"))
-        if destination == "default":
-            continue
-        cidr = IPv4Network(destination, strict=False)
-        if cidr.prefixlen > 1 and not cidr.is_loopback:
-            device = str(route.get("dev", ""))
-            yield Taken(cidr, f"the route to {cidr}{f' ({device})' if device else ''}", device)
 
 
 def memory() -> int:
@@ -63,3 +36,19 @@ def user() -> str:
         return pwd.getpwuid(os.geteuid()).pw_name
     except KeyError:
         return str(os.geteuid())
+
+
+def occupied(folder: Path) -> int:
+    """Bytes that the files below a folder take of the disk; 0 for one that cannot be read."""
+    total = 0
+    seen: set[tuple[int, int]] = set()
+    for where, _folders, files in os.walk(folder):
+        for name in files:
+            try:
+                status = os.lstat(os.path.join(where, name))
+            except OSError:
+                continue
+            if (key := (status.st_dev, status.st_ino)) not in seen:
+                seen.add(key)
+                total += status.st_blocks * 512
+    return total

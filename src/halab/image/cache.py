@@ -19,18 +19,12 @@ from pathlib import Path
 from typing import Self
 
 from halab.image import spec
+from halab.project import cache_root as cache_root
 
 FILES = ("root.qcow2", "vmlinux", "initrd")
 _SECONDS = "build-seconds.json"
 #: Days that an image or a layer stays which nothing uses.
 _KEPT = 14
-
-
-def cache_root() -> Path:
-    """$HALAB_CACHE, else /var/cache/halab for root and ~/.cache/halab for others."""
-    if configured := os.environ.get("HALAB_CACHE"):
-        return Path(configured)
-    return Path("/var/cache/halab") if os.geteuid() == 0 else Path.home() / ".cache" / "halab"
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,8 +12,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-#: The checkout's `images/`.
-SOURCES = Path(__file__).resolve().parents[3] / "images"
+from halab import project
+
+SOURCES = project.ROOT / "images"
 NAMES = ("controller", "compute", "storage", "gateway", "controller-full", "compute-full", "compute-apis")
 #: Images with all packages of another one, and more.
 EXTENDS: Mapping[str, str] = {
@@ -127,7 +128,8 @@ def _contents(sources: Path, names: Iterable[str]) -> Iterable[str]:
     for name in names:
         top = sources / name
         files = sorted(path for path in top.rglob("*") if path.is_file()) if top.is_dir() else [top]
-        for path in files:
+        # pip compiles what it installs
+        for path in (path for path in files if path.suffix != ".pyc"):
             executable = bool(path.stat().st_mode & 0o100)
             yield f"{path.relative_to(sources)} {executable} {hashlib.sha256(path.read_bytes()).hexdigest()}"
 

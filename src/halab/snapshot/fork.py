@@ -52,6 +52,7 @@ def run(project: Path, origin: str, name: str, snapshot: str | None, *, overcomm
         """Each with what undoes it there before: what is cut short `down` finds, then `fork` again, then `up`."""
         write_text(workspace.description, written)
         intent.note(workspace, Intent("restore", str(place.folder), Phase.RETURNING, found.layers, str(path)))
+        path.parent.resolve().mkdir(exist_ok=True)
         path.write_text(written)
 
     with admission.admitted(workspace, site.name, engine, emulated, overcommit=overcommit, first=begin):

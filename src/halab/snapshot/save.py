@@ -17,10 +17,9 @@ from pathlib import Path
 
 from lxml import etree
 
-from halab.admission.known import occupied
 from halab.embedded.engine.lock import locked
 from halab.errors import HalabError, RefusedError, again
-from halab.host.capacity import free
+from halab.host.capacity import free, occupied
 from halab.image import cache
 from halab.snapshot import disks, folders, guests, host, manifest, ram, state, store
 from halab.snapshot.live import Live, pool_folder

@@ -14,12 +14,12 @@ from typing import NoReturn
 from components import clients
 from components.services import keystone
 from components.variant.problems import shown
+from halab import project
 from halab.embedded.hypervisor.hypervisor import Hypervisor
 from halab.errors import DONE, RefusedError
-from halab.stack import cloud, hypervisors
+from halab.stack import cloud
 from halab.stack.workspace import Workspace, write_text
 
-_ROOT = Path(__file__).resolve().parents[3]
 _PROXIES = {"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"}
 
 
@@ -28,7 +28,7 @@ def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> i
 
     Raises RefusedError for a stack that is not up, and for a program that is not there.
     """
-    hypervisor = hypervisors.running(workspace)
+    hypervisor = cloud.running(workspace)
     own = cloud.keys(workspace)
     documents = clients.documents(workspace.topology, str(own.ca), own.secrets.value(keystone.ADMIN))
     if document:
@@ -40,7 +40,7 @@ def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> i
     settings = _settings(workspace, file, os.environ)
     if command:
         _become(command, _cleared(os.environ) | settings, hypervisor)
-    again = shlex.join([str(_ROOT / "halab"), "env", "--stack", workspace.stack, "--", "openstack"])
+    again = shlex.join([str(project.own() / "halab"), "env", "--stack", workspace.stack, "--", "openstack"])
     exports = (f"export {name}={shlex.quote(value)}" for name, value in settings.items())
     print(clients.FORGET, *exports, f'openstack() {{ {again} "$@"; }}', sep="\n")
     if hypervisor:
@@ -77,6 +77,8 @@ def _cleared(environ: Mapping[str, str]) -> dict[str, str]:
     """What ./halab was called with, without other clouds; programs that this host lacks are found in halab's own."""
     found = {name: value for name, value in environ.items() if not name.startswith("OS_")}
     found.pop("PYTHONSAFEPATH", None)
-    modules = found.pop("PYTHONPATH", "").removeprefix(f"{_ROOT}:{_ROOT / 'src'}").removeprefix(":")
+    if not project.INSTALLED:  # ./halab has put the caller's aside
+        found.pop("PYTHONPATH", None)
+    modules = found.pop("HALAB_CALLERS_PYTHONPATH", "")
     programs = f"{found.get('PATH', os.defpath)}:{Path(sys.executable).parent}"
     return {**found, **({"PYTHONPATH": modules} if modules else {}), "PATH": programs}

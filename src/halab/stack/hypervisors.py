@@ -16,6 +16,8 @@ from halab.stack.workspace import Workspace
 
 SYSTEM = "qemu:///system"
 EMBEDDED = "embedded"
+#: Environment of the program, set by ./halab: the libvirt URI and the domain type that it runs the stack on.
+URI, DOMAIN_TYPE = "HALAB_LIBVIRT_URI", "HALAB_DOMAIN_TYPE"
 _ANSWER_LIMIT = 10.0
 SOCKETS = ("/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock")
 
@@ -86,35 +88,3 @@ def _embedded(workspace: Workspace, why: str) -> Choice:
             "run as root, or start libvirtd and join the group libvirt"
         )
     return Choice(True, Hypervisor(workspace.stack, workspace.state).uri, why)
-
-
-def reach(workspace: Workspace) -> Hypervisor | None:
-    """Move this process to where the stack's addresses are; None for a stack that is not on the embedded hypervisor.
-
-    To be called while the process has one thread. Raises RefusedError for a stack that is not up.
-    """
-    hypervisor = running(workspace)
-    if hypervisor is not None:
-        hypervisor.enter()
-    return hypervisor
-
-
-def running(workspace: Workspace) -> Hypervisor | None:
-    """The embedded hypervisor of a stack, None for a stack on another. Raises RefusedError for one that is not up."""
-    from halab.stack.destroyed import is_destroyed, told
-
-    if is_destroyed(workspace):
-        raise RefusedError(f"{workspace.stack}: {told(workspace.stack)}")
-    record = workspace.record()
-    if record is None or not record.hypervisor:
-        raise RefusedError(f"{workspace.stack}: not up (nothing recorded in {workspace.record_file}); run ./halab up")
-    if record.hypervisor != EMBEDDED:
-        return None
-    if os.geteuid() != 0:
-        raise RefusedError(f"{workspace.stack}: it lives on the embedded hypervisor, which only root can enter")
-    hypervisor = Hypervisor(workspace.stack, workspace.state)
-    if not any(one.role == "holder" for one in hypervisor.processes()):
-        raise RefusedError(
-            f"{workspace.stack}: its hypervisor does not run (a reboot of this host?); ./halab up starts it again"
-        )
-    return hypervisor

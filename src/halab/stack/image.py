@@ -10,8 +10,8 @@ from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
 
 from halab import image as images
-from halab.admission.known import occupied
 from halab.errors import DONE, HalabError, RefusedError
+from halab.host.capacity import occupied
 from halab.image import cache, spec
 from halab.screen import text
 from halab.screen.model import table

@@ -15,7 +15,7 @@ from rich.console import Console
 
 from halab.errors import DONE, HalabError, RefusedError
 from halab.screen import text
-from halab.stack import cloud, hypervisors, masking, ssh
+from halab.stack import cloud, masking, ssh
 from halab.stack.console import log_file
 from halab.stack.keys import Keys
 from halab.stack.remote import Remote, RemoteError
@@ -34,7 +34,7 @@ def run(workspace: Workspace, name: str | None, bundle: Path | None, lines: int)
         return _bundle(workspace, bundle, lines * 20, console)
     if name is not None:
         node = ssh.node(workspace, name)
-        hypervisors.reach(workspace)
+        cloud.reach(workspace)
         print(asyncio.run(_of_node(workspace, node.name, lines)), end="")
         return DONE
     return _runs(workspace, lines)
@@ -70,7 +70,7 @@ def _bundle(workspace: Workspace, path: Path, lines: int, console: Console) -> i
         raise RefusedError(f"--bundle {path}: {error.strerror}") from None
     answers: dict[str, str | RemoteError] = {}
     try:
-        hypervisors.reach(workspace)
+        cloud.reach(workspace)
         answers = asyncio.run(_every_node(workspace, lines)) if keys else {}
     except HalabError as error:
         console.print(f"{error}; the bundle has only what this host knows")

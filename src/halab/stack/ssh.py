@@ -9,7 +9,7 @@ from components.topology import Node
 from components.variant import Role
 from components.variant.problems import did_you_mean, shown
 from halab.errors import RefusedError
-from halab.stack import cloud, hypervisors
+from halab.stack import cloud
 from halab.stack.workspace import Workspace
 
 #: Names that one line of a refusal lists.
@@ -49,6 +49,6 @@ def run(workspace: Workspace, name: str | None, arguments: tuple[str, ...]) -> i
     target = node(workspace, name)
     if shutil.which("ssh") is None:
         raise RefusedError("ssh is not installed; run ./halab doctor")
-    hypervisors.reach(workspace)
+    cloud.reach(workspace)
     line = command(workspace, target)
     os.execvp(line[0], [*line, "--", *arguments] if arguments else line)

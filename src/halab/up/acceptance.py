@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
 from contextlib import nullcontext
-from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
 
 from rich.console import Console
 
@@ -13,24 +10,8 @@ from halab.snapshot import golden
 from halab.snapshot.store import Place
 from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Record, Workspace
-from halab.up.report import Built, Parts
-
-if TYPE_CHECKING:
-    from halab.up.up import UpOptions
-
-Checks = Sequence[Mapping[str, Any]]
-
-
-@dataclass(frozen=True, slots=True)
-class Accepted:
-    """`checks`: what verification found, for `up --json`; `proof`: node to the seconds of its fencing; `kept`: the
-    golden cloud that was saved.
-    """
-
-    ok: bool
-    checks: Checks = ()
-    proof: Mapping[str, float] = field(default_factory=dict)
-    kept: Place | None = None
+from halab.up.options import UpOptions
+from halab.up.report import Accepted, Built, Checks, Parts
 
 
 def accept(

@@ -19,6 +19,7 @@ from halab.stack.workspace import Workspace
 from halab.status import Report
 from halab.status import command as status_action
 from halab.up import diff, impact, preview, up
+from halab.up.options import UpOptions
 
 
 def each(workspace: Workspace, names: Sequence[str], *, verify: bool, yes: bool, as_json: bool, engine: str) -> int:
@@ -68,7 +69,7 @@ def run(workspace: Workspace, name: str, *, engine: engines.Asked, yes: bool, ve
         _agreed(node.name)
     return up.run(
         workspace,
-        up.UpOptions(
+        UpOptions(
             engine=engine,
             verify=verify,
             fence_proof=False,

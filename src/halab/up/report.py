@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import shutil
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from rich.console import Console
 from rich.text import Text
@@ -18,12 +18,12 @@ from halab.embedded.engine.events import Summary
 from halab.fault import result
 from halab.labels import label, readable
 from halab.screen import text
+from halab.snapshot.store import Place
 from halab.stack import engines
 from halab.stack.timing import RunTimes, whole
 from halab.stack.workspace import Workspace, write_json
 
-if TYPE_CHECKING:
-    from halab.up.acceptance import Accepted
+Checks = Sequence[Mapping[str, Any]]
 
 #: Bytes: with less, a failed up is told of it.
 _SCARCE = 256 << 20
@@ -132,3 +132,15 @@ def document(
         "log": str(built.log) if built.log else None,
         "outputs": dict(runner.outputs()),
     }
+
+
+@dataclass(frozen=True, slots=True)
+class Accepted:
+    """`checks`: what verification found, for `up --json`; `proof`: node to the seconds of its fencing; `kept`: the
+    golden cloud that was saved.
+    """
+
+    ok: bool
+    checks: Checks = ()
+    proof: Mapping[str, float] = field(default_factory=dict)
+    kept: Place | None = None

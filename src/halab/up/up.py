@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import time
-from dataclasses import dataclass
 from pathlib import Path
 
 from rich.console import Console
@@ -24,34 +23,14 @@ from halab.stack.power import Power
 from halab.stack.timing import CpuTime, History, RunTimes, dependencies, spent
 from halab.stack.workspace import Record, Workspace, now, write_json
 from halab.up import impact, leaving, networks
-from halab.up.acceptance import Accepted, accept
+from halab.up.acceptance import accept
 from halab.up.boots import Boots, turns
 from halab.up.display import RunDisplay
 from halab.up.interrupt import interruptible
+from halab.up.options import UpOptions
 from halab.up.progress import Progress, work
-from halab.up.report import Built, Parts, document, note_times, tell, what_next
+from halab.up.report import Accepted, Built, Parts, document, note_times, tell, what_next
 from halab.up.times import times
-
-
-@dataclass(frozen=True, slots=True)
-class UpOptions:
-    engine: engines.Asked = "auto"
-    until: tuple[str, ...] = ()
-    verify: bool = True
-    fence_proof: bool = True
-    doctor: bool = True
-    install: bool = True
-    refresh: bool = False
-    every_step: bool = False
-    verbose: bool = False
-    json: bool = False
-    parallel: int = engines.PARALLEL
-    overcommit: bool = False
-    at_once: bool = False
-    golden: bool = True
-    fresh: bool = False
-    replace: tuple[str, ...] = ()
-    only: tuple[str, ...] = ()
 
 
 def run(workspace: Workspace, options: UpOptions) -> int:

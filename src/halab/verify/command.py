@@ -16,7 +16,7 @@ from rich.text import Text
 
 from halab.errors import DONE, FAILED, RefusedError
 from halab.screen import text
-from halab.stack import cloud, hypervisors, image, nodes
+from halab.stack import cloud, image, nodes
 from halab.stack.workspace import Workspace, now
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ def run(workspace: Workspace, *, only: Sequence[str], junit: Path | None, tempes
     console = text.console(error=as_json)
     # Its packages come from where this host is, not from where the cloud is.
     tree = image.tree("tempest", console) if tempest else None
-    hypervisors.reach(workspace)
+    cloud.reach(workspace)
     report = ask(workspace, console, tree, questions, tempest or ".")
     if junit:
         report.write_junit(junit)

@@ -32,8 +32,8 @@ class StackConfig:
     secret_keys: frozenset[str]
 
 
-def read_project(root: Path) -> Project:
-    """Pulumi.yaml below `root`.
+def read_project(root: Path, config_dir: Path | None = None) -> Project:
+    """Pulumi.yaml below `root`. `config_dir`: where the stack's file is, if not where that says.
 
     Raises: ConfigError when it is missing or malformed.
     """
@@ -46,7 +46,7 @@ def read_project(root: Path) -> Project:
         name=name,
         root=root,
         main=root / str(tree.get("main") or "."),
-        config_dir=root / str(tree.get("stackConfigDir") or "."),
+        config_dir=config_dir or root / str(tree.get("stackConfigDir") or "."),
         defaults=_defaults(tree.get("config") or {}, file),
     )
 

@@ -54,8 +54,9 @@ class Engine:
         on_event: Callable[[Event], None] = _ignore,
         python: str = sys.executable,
         env: Mapping[str, str] | None = None,
+        config_dir: Path | None = None,
     ) -> None:
-        self._project: Project = read_project(project_dir.resolve())
+        self._project: Project = read_project(project_dir.resolve(), config_dir)
         self._stack = stack
         self._passphrase = passphrase
         self._factories = providers

@@ -18,7 +18,7 @@ from halab.fault import recover
 from halab.fault.recover import Decision, What, carry_out
 from halab.fault.recover.display import decision_lines, seen_table
 from halab.screen import text
-from halab.stack import cloud, hypervisors
+from halab.stack import cloud
 from halab.stack.workspace import Workspace
 
 _ASKED = (Service.GALERA, Service.RABBITMQ)
@@ -30,7 +30,7 @@ def run(workspace: Workspace, *, trust: str, dry_run: bool, as_json: bool) -> in
         raise RefusedError(
             f"--trust: {trust!r}: no member of database or queue; there are {', '.join(sorted(members))}"
         )
-    hypervisors.reach(workspace)
+    cloud.reach(workspace)
     with nullcontext() if dry_run else admission.alone(workspace):
         return asyncio.run(_run(workspace, trust, dry_run, as_json))
 

@@ -2,44 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Literal, Protocol
+from typing import Literal
 
-from halab import program
-from halab.embedded.engine.events import Event, Summary
 from halab.errors import RefusedError
 from halab.host import pulumi_cli
-from halab.stack.hypervisors import Choice
+from halab.stack.engines.interface import PARALLEL as PARALLEL
+from halab.stack.engines.interface import Runner as Runner
+from halab.stack.hypervisors import DOMAIN_TYPE, URI, Choice
 from halab.stack.nodes import CONTAINERS
 from halab.stack.workspace import Workspace
 
-#: Operations at once: steps wait for nodes more than they work.
-PARALLEL = 64
-OnEvent = Callable[[Event], object]
 Asked = Literal["auto", "cli", "embedded"]
-
-
-class Runner(Protocol):
-    """One stack's program under one engine. Every method may raise an error whose text is for the user."""
-
-    name: Literal["cli", "embedded"]
-
-    def preview(self, on_event: OnEvent, target: Sequence[str] = (), replace: Sequence[str] = ()) -> Summary: ...
-    def up(self, on_event: OnEvent, target: Sequence[str] = (), replace: Sequence[str] = ()) -> Summary:
-        """`target`: names or URN patterns to which the run is limited; `replace`: of what is replaced in any case."""
-        ...
-
-    def refresh(self, on_event: OnEvent) -> Summary: ...
-    def destroy(self, on_event: OnEvent) -> Summary: ...
-    def outputs(self) -> Mapping[str, Any]: ...
-    def resources(self) -> list[Mapping[str, Any]]:
-        """The `resources` of the checkpoint, secrets closed."""
-        ...
-
-    def cancel(self) -> None:
-        """Start nothing new; running operations go on to their end."""
-        ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,4 +62,4 @@ def runner(
 
 def environment(uri: str, domain_type: str | None) -> dict[str, str]:
     """What the program is told of the host by its environment."""
-    return {program.URI: uri, **({program.DOMAIN_TYPE: domain_type} if domain_type else {})}
+    return {URI: uri, **({DOMAIN_TYPE: domain_type} if domain_type else {})}

@@ -28,8 +28,9 @@ from halab.embedded.engine.state import STACK_TYPE
 from halab.errors import HalabError
 from halab.host import pulumi_cli
 from halab.labels import name_of, type_of
-from halab.stack.engines import PARALLEL, OnEvent, former
+from halab.stack.engines import former
 from halab.stack.engines.embedded import Embedded
+from halab.stack.engines.interface import PARALLEL, OnEvent
 from halab.stack.workspace import Workspace, write_json, write_text
 
 _FAILED = "resOpFailedEvent"
