@@ -81,7 +81,8 @@ class Listener:
 class ServicePart:
     """One service module's contribution; `resource` and `listener` are None where the service has none.
 
-    `beside`: what else HAProxy fronts on the service's VIP.
+    `beside`: what else HAProxy fronts on the service's VIP. `clients`: the sections that it adds to other services'
+    configuration where a stack runs it, by service.
     """
 
     service: Service
@@ -89,6 +90,7 @@ class ServicePart:
     resource: Callable[[Topology], Resource] | None = None
     listener: Callable[[Topology], Listener] | None = None
     beside: Callable[[Topology], Listener] | None = None
+    clients: Callable[[Topology], Mapping[Service, Mapping[str, dict[str, str]]]] = lambda topology: {}
 
 
 def endpoints(topology: Topology, parts: Mapping[Service, ServicePart]) -> dict[str, str]:

@@ -1,6 +1,7 @@
 #!/bin/sh
 # A tree of packages to a node's root. Runs on the host, in mount and pid namespaces of its own.
-# In: BELOW (a tree), GUEST (the tiny guest's folder, unset for an image without), NAME, OUT (an empty folder). Out: OUT/root.
+# In: BELOW (a tree), GUEST (the tiny guest's folder, unset for an image without), NAME, CATALOG (user:type ... of
+# keystone's services), OUT (an empty folder). Out: OUT/root.
 set -eu
 umask 022
 here=$(dirname "$0")
@@ -18,6 +19,6 @@ chmod -R go=rX "$root/etc/ssh/sshd_config" "$root/etc/cloud/cloud.cfg" "$root/et
 cp -R "$here" "$root/tmp/images"
 chmod -R go=rX "$root/tmp/images"
 in_tree "$root" sh /tmp/images/finish.sh
-if [ -e "$here/$NAME.sh" ]; then in_tree "$root" eatmydata sh "/tmp/images/$NAME.sh"; fi
+if [ -e "$here/$NAME.sh" ]; then in_tree "$root" CATALOG="${CATALOG:-}" eatmydata sh "/tmp/images/$NAME.sh"; fi
 leave_tree "$root"
 : >"$root/etc/resolv.conf"

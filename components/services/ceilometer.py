@@ -17,7 +17,7 @@ from components.topology import Node, Topology
 from components.variant import Service
 
 #: Not an API: it has a user in keystone, and is no part of the catalog.
-CEILOMETER = Api(Service.CEILOMETER, "ceilometer", "ceilometer", 0, "", "", "OpenStack Telemetry")
+CEILOMETER = Api(Service.CEILOMETER, "ceilometer", "ceilometer", 0, "", "", "OpenStack Telemetry", listed=False)
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), openstack.SHARED)
 _FOLDER = "/etc/ceilometer"
 CONFIG = f"{_FOLDER}/ceilometer.conf"

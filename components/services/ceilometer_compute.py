@@ -1,6 +1,6 @@
 """ceilometer-compute: what libvirt says of its node's instances, into ceilometer's queues. It has no other account.
 
-It is ready where it is configured: nova-compute's start begins with it (components/services/compute.py).
+It is ready where it is configured: nova-compute's start begins with it (components/services/nova_compute.py).
 """
 
 from __future__ import annotations

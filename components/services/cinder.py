@@ -7,7 +7,7 @@ from pathlib import Path
 
 from components.parts import Resource, ServicePart
 from components.recipe import File, Recipe
-from components.services import backup, messaging, nfs, openstack
+from components.services import cinder_backup, messaging, nfs, openstack
 from components.services.openstack import CINDER, Api
 from components.steps import Step
 from components.topology import Node, Topology
@@ -46,13 +46,14 @@ def common(topology: Topology, node: Node) -> dict[str, dict[str, str]]:
             "max_request_body_size": str(openstack.BODY_LIMIT),
         },
         "service_user": {"send_service_user_token": "true", **mine},
+        **openstack.added(topology, Service.CINDER),
     }
 
 
 def config(topology: Topology, node: Node) -> str:
     """cinder.conf: that of the API and of all that works beside it."""
     sections = common(topology, node)
-    return openstack.ini({**sections, "DEFAULT": {**sections["DEFAULT"], **backup.options(topology)}})
+    return openstack.ini({**sections, "DEFAULT": {**sections["DEFAULT"], **cinder_backup.options(topology)}})
 
 
 def _api(topology: Topology) -> Api:
@@ -80,7 +81,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     chosen = nodes[1 % len(nodes)]
     schema = openstack.schema(topology, CINDER, RECIPE, chosen)
     backups = topology.running(Service.BACKUP)
-    shares = (nfs.share(topology, RECIPE.name, backup.EXPORT, nfs.CINDER_ID, backups),) if backups else ()
+    shares = (nfs.share(topology, RECIPE.name, cinder_backup.EXPORT, nfs.CINDER_ID, backups),) if backups else ()
     common = openstack.steps(
         topology,
         _api(topology),

@@ -141,7 +141,7 @@ def _turns(topology: Topology, first: Node) -> list[tuple[Node, ...]]:
 
 def databases(topology: Topology) -> dict[str, str]:
     """The databases of the APIs, each with a user for it alone, whose secret is the value."""
-    apis = (api for api in openstack.APIS if topology.running(api.service))
+    apis = (api for api in openstack.apis() if topology.running(api.service))
     return {database: secret for api in apis for database, secret in api.schemas.items()}
 
 

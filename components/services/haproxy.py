@@ -9,23 +9,9 @@ from components.parts import UNIT_AGENT, Listener, Operation, Resource, ServiceP
 from components.recipe import File, Recipe
 from components.secrets import ENDPOINT_PEM
 from components.services import (
-    aodh,
-    cinder,
-    console,
-    galera,
-    glance,
-    gnocchi,
-    heat,
-    horizon,
-    keystone,
-    neutron,
-    nova,
-    octavia,
     openstack,
-    placement,
-    swift_proxy,
-    trove,
 )
+from components.services.registry import declared
 from components.steps import Step, configured, starts
 from components.topology import Topology
 from components.variant import Service
@@ -42,23 +28,6 @@ HEALTH = f"""listen health
     mode http
     http-request return status 200
 """
-_FRONTED = (
-    galera.PART,
-    keystone.PART,
-    glance.PART,
-    placement.PART,
-    nova.PART,
-    neutron.PART,
-    cinder.PART,
-    horizon.PART,
-    console.PART,
-    heat.PART,
-    swift_proxy.PART,
-    gnocchi.PART,
-    aodh.PART,
-    octavia.PART,
-    trove.PART,
-)
 _HEAD = """global
     log /dev/log local0 notice
     user haproxy
@@ -87,7 +56,7 @@ def listeners(topology: Topology) -> tuple[Listener, ...]:
     """The listeners of the services that the stack has, in the order of the VIPs' addresses."""
     return tuple(
         make(topology)
-        for part in _FRONTED
+        for part in declared(ServicePart)
         if topology.running(part.service)
         for make in (part.listener, part.beside)
         if make is not None

@@ -19,7 +19,7 @@ RECIPE = Recipe(Path(__file__).with_suffix(".sh"), openstack.SHARED)
 _PROGRAM = Path(__file__).parent / "files" / "horizon_wsgi.py"
 _PROGRAM_PATH = "/usr/local/lib/halab/horizon_wsgi.py"
 #: Of no type in keystone's catalog: no service asks it.
-HORIZON = Api(Service.HORIZON, "horizon", "horizon", 8088, _PROGRAM_PATH, "", "OpenStack Dashboard")
+HORIZON = Api(Service.HORIZON, "horizon", "horizon", 8088, _PROGRAM_PATH, "", "OpenStack Dashboard", listed=False)
 #: Where browsers look for it: on its VIP, and through the gateway.
 PORT = 443
 LOGIN = "/auth/login/"

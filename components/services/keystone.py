@@ -38,12 +38,15 @@ class Account:
 
 #: It makes the users of heat's stacks, in a domain that is there for them.
 STACK_ADMIN = Account("heat_domain_admin", Service.HEAT, "HEAT_DOMAIN", "68656174686561746865617468656174")
-_ACCOUNTS = (
-    Account("admin", Service.KEYSTONE, ADMIN),
-    *(Account(api.user, api.service, api.user_secret) for api in openstack.APIS if api is not KEYSTONE),
-    STACK_ADMIN,
-    Account("ceilometer", Service.CEILOMETER, "CEILOMETER_USER"),
-)
+
+
+def _accounts() -> tuple[Account, ...]:
+    return (
+        Account("admin", Service.KEYSTONE, ADMIN),
+        *(Account(api.user, api.service, api.user_secret) for api in openstack.apis() if api is not KEYSTONE),
+        STACK_ADMIN,
+        Account("ceilometer", Service.CEILOMETER, "CEILOMETER_USER"),
+    )
 
 
 def config(topology: Topology, node: Node) -> str:
@@ -81,11 +84,11 @@ def catalog(topology: Topology) -> str:
         {
             "rounds": ROUNDS,
             "users": [
-                {"name": account.name, "domain": account.domain, "secret": account.secret} for account in _ACCOUNTS
+                {"name": account.name, "domain": account.domain, "secret": account.secret} for account in _accounts()
             ],
             "endpoints": {
                 kind: openstack.interfaces(topology, api, path) if topology.running(api.service) else {}
-                for api in openstack.APIS
+                for api in openstack.apis()
                 for kind, path in api.paths.items()
             },
         },
@@ -125,7 +128,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         replace(step, secrets=step.secrets | frozenset(FERNET)) if step.action == "configure" else step
         for step in common
     )
-    passwords = {account.secret for account in _ACCOUNTS if topology.running(account.service)}
+    passwords = {account.secret for account in _accounts() if topology.running(account.service)}
     schema = openstack.schema(topology, KEYSTONE, RECIPE, chosen)
     bootstrap = replace(
         schema,

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from components.recipe import File, Recipe
+from components.services.registry import declared
 from components.steps import Step
 from components.topology import Topology
 from components.variant import Service
@@ -79,7 +80,6 @@ TROVE_GUEST = Account(
     read="^(openstack|guestagent\\..*)$",
     other="trove-guest",
 )
-_ACCOUNTS = (NOVA, COMPUTE, NEUTRON, CINDER, HEAT, CEILOMETER, NOTIFIER, AODH, TROVE, TROVE_GUEST)
 
 
 def url(topology: Topology, account: Account) -> str:
@@ -156,7 +156,7 @@ def _definitions(accounts: tuple[Account, ...]) -> str:
 
 def steps(topology: Topology) -> tuple[Step, ...]:
     """`messaging.ready`: the users of the services that the stack has; nothing where none needs one."""
-    accounts = tuple(one for one in _ACCOUNTS if topology.running(one.service))
+    accounts = tuple(one for one in declared(Account) if topology.running(one.service))
     if not accounts:
         return ()
     node = topology.running(Service.RABBITMQ)[0]

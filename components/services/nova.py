@@ -8,18 +8,18 @@ from pathlib import Path
 
 from components.parts import Listener, Resource, ServicePart
 from components.recipe import File, Recipe
-from components.services import console, messaging, openstack
+from components.services import messaging, nova_novncproxy, openstack
 from components.services.openstack import CINDER, NOVA, Api
 from components.steps import Step
 from components.topology import Node, Topology, digest
 from components.variant import Service
 
-RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (*openstack.SHARED, console.PEM))
+RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (*openstack.SHARED, nova_novncproxy.PEM))
 CONFIG = "/etc/nova/nova.conf"
 #: By it nova believes what a compute's metadata agent says of who asks.
 METADATA_SECRET = "NOVA_METADATA"
 #: What instances read of themselves, through the metadata agents of the computes.
-METADATA = replace(NOVA, unit="nova-metadata", port=8775, wsgi="/usr/bin/nova-metadata-wsgi")
+METADATA = replace(NOVA, unit="nova-metadata", port=8775, wsgi="/usr/bin/nova-metadata-wsgi", listed=False)
 _METADATA_UWSGI = "/etc/nova/halab-metadata-uwsgi.ini"
 #: uwsgi's threads are real ones, between which eventlet's own cannot switch.
 _THREADS = "OS_NOVA_DISABLE_EVENTLET_PATCHING=yes"
@@ -60,6 +60,7 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> dict[s
         "oslo_messaging_rabbit": messaging.options(),
         "placement": {**mine, "valid_interfaces": "internal"},
         "service_user": {"send_service_user_token": "true", **mine},
+        **openstack.added(topology, Service.NOVA),
     }
 
 
@@ -89,7 +90,7 @@ def config(topology: Topology, node: Node) -> str:
                 "max_request_body_size": str(openstack.BODY_LIMIT),
             },
             "scheduler": {"workers": "1", "discover_hosts_in_cells_interval": "30"},
-            "vnc": console.proxying(topology, node),
+            "vnc": nova_novncproxy.proxying(topology, node),
         }
     )
 
@@ -150,9 +151,9 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             "COUNT": str(len(nodes)),
         },
         ready_node=chosen,
-        more_env=console.placed(topology, NOVA.user),
+        more_env=nova_novncproxy.placed(topology, NOVA.user),
         more_secrets=frozenset({METADATA_SECRET, messaging.NOVA.secret})
-        | console.secrets(topology)
+        | nova_novncproxy.secrets(topology)
         | messaging.notifier(topology),
     )
     mapped = File(_CELLS, cells(topology), "root", NOVA.user, 0o640)

@@ -16,7 +16,7 @@ FOLDER = "/etc/swift"
 COPIES = 3
 #: What the names of objects are hashed with. Who knows them can choose where objects go; with others none is found.
 HASH = ("SWIFT_PREFIX", "SWIFT_SUFFIX")
-#: Not among openstack.APIS: the image's keystone does not know it.
+#: The image's keystone does not know it.
 SWIFT = Api(
     Service.SWIFT_PROXY,
     "swift-proxy",
@@ -26,6 +26,7 @@ SWIFT = Api(
     "object-store",
     "OpenStack Object Storage",
     path="/v1/AUTH_%(project_id)s",
+    listed=False,
 )
 #: Functions for the recipes of both.
 RINGS = Path(__file__).parent / "files" / "swift_rings.sh"

@@ -7,6 +7,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from ipaddress import IPv4Network
 
+from components.variant.service import Service as Service
+
 
 class Variant(StrEnum):
     """The seeds' architectures. A label: what differs is in the other keys, never in a branch on this value."""
@@ -60,43 +62,6 @@ class Membership(StrEnum):
     NONE = "none"
 
 
-class Service(StrEnum):
-    """What a node can run. The order is the order of VIP addresses and never changes."""
-
-    GALERA = "galera"
-    RABBITMQ = "rabbitmq"
-    MEMCACHED = "memcached"
-    HAPROXY = "haproxy"
-    KEYSTONE = "keystone"
-    GLANCE = "glance"
-    PLACEMENT = "placement"
-    NFS = "nfs"
-    GATEWAY = "gateway"
-    KEEPALIVED = "keepalived"
-    REDIS = "redis"
-    GARBD = "garbd"
-    TIEBREAKER = "rabbitmq-tiebreaker"
-    NOVA = "nova"
-    NEUTRON = "neutron"
-    CINDER = "cinder"
-    VOLUME = "cinder-volume"
-    OVN = "ovn"
-    COMPUTE = "nova-compute"
-    EVACUATOR = "evacuator"
-    HORIZON = "horizon"
-    CONSOLE = "nova-novncproxy"
-    HEAT = "heat"
-    SWIFT_PROXY = "swift-proxy"
-    SWIFT_STORAGE = "swift-storage"
-    BACKUP = "cinder-backup"
-    GNOCCHI = "gnocchi"
-    CEILOMETER = "ceilometer"
-    CEILOMETER_COMPUTE = "ceilometer-compute"
-    AODH = "aodh"
-    OCTAVIA = "octavia"
-    TROVE = "trove"
-
-
 class VipManager(StrEnum):
     PACEMAKER = "pacemaker"
     KEEPALIVED = "keepalived"
@@ -130,38 +95,15 @@ class Fencing(StrEnum):
     NONE = "none"
 
 
-#: What makes a cloud run instances, but for what runs on the computes themselves.
-_INSTANCES = frozenset(
-    {
-        Service.NOVA,
-        Service.NEUTRON,
-        Service.CINDER,
-        Service.VOLUME,
-        Service.BACKUP,
-        Service.OVN,
-        Service.CONSOLE,
-        Service.OCTAVIA,
-        Service.TROVE,
-    }
-)
-_OBJECTS = frozenset({Service.SWIFT_PROXY, Service.SWIFT_STORAGE})
-_TELEMETRY = frozenset({Service.GNOCCHI, Service.CEILOMETER, Service.AODH})
-#: What runs on the computes for them.
-_COMPUTES = frozenset({Service.COMPUTE, Service.CEILOMETER_COMPUTE})
+def _of(*images: str) -> frozenset[Service]:
+    return frozenset(service for service in Service if service.facts.image in images)
+
+
 #: The services whose packages each image has.
 CARRIES: Mapping[str, frozenset[Service]] = {
-    "controller": frozenset(Service)
-    - _INSTANCES
-    - _OBJECTS
-    - _TELEMETRY
-    - _COMPUTES
-    - {Service.NFS, Service.GATEWAY, Service.HORIZON, Service.HEAT},
-    "controller-full": frozenset(Service) - _COMPUTES - {Service.NFS, Service.GATEWAY},
-    "compute": frozenset(),
-    "compute-full": _COMPUTES,
-    "compute-apis": frozenset(Service) - {Service.NFS, Service.GATEWAY},
-    "storage": frozenset({Service.NFS}),
-    "gateway": frozenset({Service.GATEWAY}),
+    **{name: _of(name) for name in ("controller", "compute", "compute-full", "storage", "gateway")},
+    "controller-full": _of("controller", "controller-full"),
+    "compute-apis": _of("controller", "controller-full", "compute-full"),
 }
 #: The images of a role's nodes: they boot the first that has what they run.
 IMAGES: Mapping[Role, tuple[str, ...]] = {
@@ -180,60 +122,18 @@ def image(role: Role, services: Iterable[Service]) -> str:
     return next((one for one in IMAGES[role] if wanted <= CARRIES[one]), IMAGES[role][-1])
 
 
-#: The services that Pacemaker has a resource for.
-MANAGEABLE = (
-    Service.GALERA,
-    Service.RABBITMQ,
-    Service.MEMCACHED,
-    Service.HAPROXY,
-    Service.KEYSTONE,
-    Service.GLANCE,
-    Service.PLACEMENT,
-    Service.NOVA,
-    Service.NEUTRON,
-    Service.CINDER,
-    Service.VOLUME,
-    Service.EVACUATOR,
-    Service.HORIZON,
-    Service.HEAT,
-    Service.SWIFT_PROXY,
-    Service.GNOCCHI,
-    Service.CEILOMETER,
-    Service.AODH,
-    Service.OCTAVIA,
-    Service.TROVE,
-)
-#: Services that clients reach through HAProxy (ha-openstack.md, "Proxy server"); RabbitMQ and memcached never are.
-PROXIED = (
-    Service.GALERA,
-    Service.KEYSTONE,
-    Service.GLANCE,
-    Service.PLACEMENT,
-    Service.NOVA,
-    Service.NEUTRON,
-    Service.CINDER,
-    Service.HORIZON,
-    Service.CONSOLE,
-    Service.HEAT,
-    Service.SWIFT_PROXY,
-    Service.GNOCCHI,
-    Service.AODH,
-    Service.OCTAVIA,
-    Service.TROVE,
-)
+MANAGEABLE = tuple(service for service in Service if service.facts.managed)
+ALONE = frozenset(service for service in Service if service.facts.alone)
+PROXIED = tuple(service for service in Service if service.facts.proxied)
 #: What the outside can be let speak with: pages and APIs, over TLS.
 OPENABLE = tuple(service for service in PROXIED if service is not Service.GALERA)
-#: Those of MANAGEABLE that are ready on each of their nodes and at work on one.
-ALONE = frozenset({Service.VOLUME, Service.EVACUATOR})
 _PLATFORM = frozenset(Role) - {Role.STORAGE, Role.GATEWAY, Role.COMPUTE}
-#: What self-sufficient computes run themselves (mirantis-2012.md, "Nodes and roles").
-_APIS = frozenset({Service.KEYSTONE, Service.GLANCE, Service.PLACEMENT}) | _INSTANCES
 #: Which roles can run a service: those whose nodes boot an image that has it, and for the APIs also computes.
 HOMES: Mapping[Service, frozenset[Role]] = {
-    **{service: _PLATFORM | {Role.COMPUTE} if service in _APIS else _PLATFORM for service in Service},
+    **{service: _PLATFORM | {Role.COMPUTE} if service.facts.on_computes else _PLATFORM for service in Service},
     Service.NFS: frozenset({Role.STORAGE}),
     Service.GATEWAY: frozenset({Role.GATEWAY}),
-    **dict.fromkeys(_COMPUTES, frozenset({Role.COMPUTE})),
+    **dict.fromkeys(_of("compute-full"), frozenset({Role.COMPUTE})),
 }
 #: Which roles can belong to a cluster, and how: the packages of members and remote nodes exclude each other, so that
 #: the controllers' image has no pacemaker_remote.

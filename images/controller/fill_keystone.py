@@ -1,6 +1,6 @@
 """Fills keystone's database with what it has in every cloud, by keystone itself: in a guest that takes minutes.
 
-Roles, admin, the services of catalog.list, each with a user and endpoints. The passwords are known to nobody and the
+Roles, admin, the services of $CATALOG, each with a user and endpoints. The passwords are known to nobody and the
 endpoints lead nowhere: each cloud sets its own (components/services/files/keystone_accounts.py).
 """
 
@@ -9,9 +9,9 @@ endpoints lead nowhere: each cloud sets its own (components/services/files/keyst
 
 from __future__ import annotations
 
+import os
 import secrets
 import uuid
-from pathlib import Path
 
 import keystone.conf
 from keystone.cmd import bootstrap
@@ -28,8 +28,7 @@ PROVIDERS = bootstrap.PROVIDERS
 
 def catalog() -> list[list[str]]:
     """User and type of each service."""
-    lines = (Path(__file__).parent / "catalog.list").read_text().splitlines()
-    return [line.split() for line in lines if line and not line.startswith("#")]
+    return [entry.split(":") for entry in os.environ["CATALOG"].split()]
 
 
 def user(name: str, domain: str) -> str:

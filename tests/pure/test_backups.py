@@ -13,7 +13,7 @@ import pytest
 
 from components.plan import plan
 from components.secrets import Secrets
-from components.services import backup, compute, volume
+from components.services import cinder_backup, cinder_volume, nova_compute
 from components.topology import Topology
 from components.variant import Service
 from halab.verify import Finding
@@ -31,8 +31,8 @@ def cloud() -> Topology:
 
 def test_backups_are_apart_from_the_volumes_and_for_who_makes_them_only(cloud: Topology) -> None:
     shares = {step.env["EXPORT"]: step for step in plan(cloud).steps if step.action == "share"}
-    assert set(shares) == {volume.EXPORT, backup.EXPORT, compute.EXPORT}
-    clients = [line.split()[1].partition("(")[0] for line in shares[backup.EXPORT].files[0].content.splitlines()]
+    assert set(shares) == {cinder_volume.EXPORT, cinder_backup.EXPORT, nova_compute.EXPORT}
+    clients = [line.split()[1].partition("(")[0] for line in shares[cinder_backup.EXPORT].files[0].content.splitlines()]
     assert clients == [str(node.ip) for node in cloud.running(Service.BACKUP)]
 
 
@@ -79,7 +79,7 @@ def ask(cloud: Topology, secrets: Secrets, tmp_path: Path, monkeypatch: pytest.M
 
     monkeypatch.setattr(instances, "_PAUSE", 0.0)
     monkeypatch.setattr(backups, "_SIZE", SIZE)
-    monkeypatch.setattr(volume, "EXPORT", str(tmp_path))
+    monkeypatch.setattr(cinder_volume, "EXPORT", str(tmp_path))
     return ask
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from components.services import keystone, openstack
+from components.services import keystone
 from halab.image import cache, spec
 from halab.image.kernel import KernelError, zstd_payload
 
@@ -50,8 +50,8 @@ def test_a_package_added_to_the_base_changes_every_key(sources: Path) -> None:
 
 def test_a_comment_or_another_order_in_a_list_changes_no_key(sources: Path) -> None:
     before = keys(sources)
-    path = sources / "gateway.list"
-    path.write_text("# reordered\n\n" + "\n".join(reversed(spec.packages("gateway", sources))) + "\n")
+    path = sources / "compute.list"
+    path.write_text("# reordered\n\n" + "\n".join(reversed(spec.packages("compute", sources))) + "\n")
     assert changed(before, keys(sources)) == set()
 
 
@@ -248,12 +248,6 @@ def test_a_kernel_of_another_compression_or_no_kernel_is_refused() -> None:
         zstd_payload(bzimage(b"\x1f\x8b gzip"))
     with pytest.raises(KernelError, match="not a bzImage"):
         zstd_payload(bytes(4096))
-
-
-def test_keystone_has_an_account_ready_for_every_api() -> None:
-    lines = (spec.SOURCES / "controller" / "catalog.list").read_text().splitlines()
-    listed = [tuple(line.split()) for line in lines if not line.startswith("#")]
-    assert listed == [(api.user, kind) for api in openstack.APIS for kind in api.paths]
 
 
 def test_keystone_has_the_admin_of_heat_s_users_ready() -> None:

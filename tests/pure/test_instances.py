@@ -16,7 +16,7 @@ from cryptography.exceptions import InvalidSignature
 
 from components.plan import plan
 from components.secrets import OVN_PEM, Secrets
-from components.services import compute, console, evacuator, messaging, provider, volume
+from components.services import cinder_volume, evacuator, messaging, nova_compute, nova_novncproxy, provider
 from components.topology import Topology
 from components.variant import CONFIG_KEY, Service, StackError, parse
 from halab.errors import HalabError
@@ -49,7 +49,7 @@ def test_a_compute_holds_no_way_to_a_database_and_no_key_of_an_endpoint(cloud: T
 
 
 def test_libvirt_has_a_setting_to_read_whether_there_are_consoles_or_not(cloud: Topology, collapsed: Topology) -> None:
-    assert [console.qemu(one).content.split()[:3] for one in (cloud, collapsed)] == [
+    assert [nova_novncproxy.qemu(one).content.split()[:3] for one in (cloud, collapsed)] == [
         ["vnc_tls", "=", "1"],
         ["vnc_tls", "=", "0"],
     ]
@@ -91,14 +91,14 @@ def test_no_gateway_has_an_address_among_the_floating_ips(cloud: Topology) -> No
 
 
 def test_volumes_are_exported_to_who_makes_and_who_attaches_them_only(cloud: Topology) -> None:
-    (share,) = (step for step in plan(cloud).steps if step.env.get("EXPORT") == volume.EXPORT)
+    (share,) = (step for step in plan(cloud).steps if step.env.get("EXPORT") == cinder_volume.EXPORT)
     clients = [line.split()[1].partition("(")[0] for line in share.files[0].content.splitlines()]
     wanted = (*cloud.running(Service.VOLUME), *cloud.running(Service.COMPUTE))
     assert sorted(clients) == sorted(str(node.ip) for node in wanted)
 
 
 def test_instances_disks_are_exported_to_computes_only(cloud: Topology) -> None:
-    (share,) = (step for step in plan(cloud).steps if step.env.get("EXPORT") == compute.EXPORT)
+    (share,) = (step for step in plan(cloud).steps if step.env.get("EXPORT") == nova_compute.EXPORT)
     clients = [line.split()[1].partition("(")[0] for line in share.files[0].content.splitlines()]
     assert clients == [str(node.ip) for node in cloud.running(Service.COMPUTE)]
 

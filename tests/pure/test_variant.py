@@ -20,7 +20,6 @@ from components.variant import (
     MANAGEABLE,
     Membership,
     Role,
-    Service,
     StackError,
     Timers,
     Variant,
@@ -34,41 +33,6 @@ from components.variant.reference import PAGE, renewed
 from halab.image.spec import ROOT_SIZE, packages
 
 PROJECT = Path(__file__).resolve().parents[2]
-#: What brings each service.
-PACKAGE = {
-    Service.GALERA: "galera-4",
-    Service.RABBITMQ: "rabbitmq-server",
-    Service.MEMCACHED: "memcached",
-    Service.HAPROXY: "haproxy",
-    Service.KEYSTONE: "keystone",
-    Service.GLANCE: "glance-api",
-    Service.PLACEMENT: "placement-api",
-    Service.NFS: "nfs-kernel-server",
-    Service.GATEWAY: "dnsmasq",
-    Service.KEEPALIVED: "keepalived",
-    Service.REDIS: "redis-sentinel",
-    Service.GARBD: "galera-arbitrator-4",
-    Service.TIEBREAKER: "rabbitmq-server",
-    Service.NOVA: "nova-api",
-    Service.NEUTRON: "neutron-api",
-    Service.CINDER: "cinder-api",
-    Service.VOLUME: "cinder-volume",
-    Service.BACKUP: "cinder-backup",
-    Service.OVN: "ovn-central",
-    Service.COMPUTE: "nova-compute",
-    Service.EVACUATOR: "pacemaker-cli-utils",
-    Service.HORIZON: "openstack-dashboard",
-    Service.CONSOLE: "nova-consoleproxy",
-    Service.HEAT: "heat-api",
-    Service.SWIFT_PROXY: "swift-proxy",
-    Service.SWIFT_STORAGE: "swift-object",
-    Service.GNOCCHI: "gnocchi-common",
-    Service.CEILOMETER: "ceilometer-common",
-    Service.CEILOMETER_COMPUTE: "ceilometer-agent-compute",
-    Service.AODH: "aodh-common",
-    Service.OCTAVIA: "octavia-common",
-    Service.TROVE: "trove-common",
-}
 MISTAKES = sorted((Path(__file__).parent / "fixtures" / "stacks").glob("*.yaml"))
 
 
@@ -90,7 +54,8 @@ def test_a_mistake_is_named_with_key_value_and_rule(path: Path) -> None:
     fixture = yaml.safe_load(path.read_text())
     with pytest.raises(StackError) as caught:
         parse("bad", described(fixture["change"]), "stacks/Pulumi.bad.yaml")
-    assert any(problem.startswith(fixture["expect"]) for problem in caught.value.problems), caught.value.problems
+    expected = fixture["expect"].replace("MANAGEABLE", ", ".join(MANAGEABLE))
+    assert any(problem.startswith(expected) for problem in caught.value.problems), caught.value.problems
     assert all(line.startswith("stacks/Pulumi.bad.yaml: ") for line in str(caught.value).splitlines())
 
 
@@ -120,7 +85,7 @@ def test_what_the_rules_know_of_services_and_images_is_so() -> None:
     assert set(MANAGEABLE) == {service for service, part in PARTS.items() if part.resource}
     assert LEAST_DISK << 30 == ROOT_SIZE
     for service, roles in HOMES.items():
-        assert all(PACKAGE[service] in packages(image(role, [service])) for role in roles), service
+        assert all({*service.facts.packages.split()} <= {*packages(image(role, [service]))} for role in roles), service
     for membership, package in ((Membership.FULL, "pacemaker"), (Membership.REMOTE, "pacemaker-remote")):
         assert all(package in packages(image(role, [])) for role in MEMBERS[membership])
 

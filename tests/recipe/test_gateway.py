@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from components.services import console, gateway, haproxy, openstack
+from components.services import gateway, haproxy, nova_novncproxy, openstack
 from components.topology import Topology, derive
 from components.variant import OPENABLE, Service, Variant, load
 from tests.pure.test_scale import example
@@ -40,7 +40,7 @@ def test_open_are_the_ports_of_the_services_that_the_stack_file_names(topology: 
 
 def test_of_a_cloud_with_instances_the_dashboard_the_compute_api_and_the_screens_are_open() -> None:
     topology = example("full")
-    assert gateway.ports(topology) == (443, console.PORT, openstack.NOVA.port)
+    assert gateway.ports(topology) == (443, nova_novncproxy.PORT, openstack.NOVA.port)
 
 
 def test_what_can_be_opened_speaks_tls_and_no_other_does() -> None:

@@ -19,7 +19,7 @@ import pytest
 
 from components.recipe import File
 from components.secrets import Secrets
-from components.services import PARTS, compute, galera, glance, keepalived, nfs
+from components.services import PARTS, galera, glance, keepalived, nfs, nova_compute
 from components.steps import Step
 from components.topology import Topology, derive
 from components.variant import Service, Variant, load
@@ -252,7 +252,7 @@ def test_images_are_exported_to_the_nodes_that_run_glance_only_and_root_there_is
     assert all(mapped <= set(options) and "no_root_squash" not in options for options in clients.values())
 
 
-@pytest.mark.parametrize("where", [glance.IMAGES, compute.INSTANCES])
+@pytest.mark.parametrize("where", [glance.IMAGES, nova_compute.INSTANCES])
 def test_a_mount_unit_has_the_name_that_systemd_gives_its_directory(where: str) -> None:
     (unit,) = {one.file for one in PLACED if one.stack == "full" and f"Where={where}\n" in one.file.content}
     done = subprocess.run(

@@ -8,40 +8,8 @@ from components.variant.checks.finding import Finding, key, running
 from components.variant.keys import role_keys
 from components.variant.model import Membership, Service, Stack
 
-#: MiB that an idle node of a stack that is up has in use, and what each thing on it adds: PSS of its processes, of the
-#: default stack on this project's own host; memcached and Galera's buffers as they are configured. From nova on: of one
-#: node's processes outside of a VM, an hour after their start.
+#: MiB that an idle node has in use without its services, and what a cluster's member has more.
 _BASE, _MEMBER = 195, 205
-_NEEDS = {
-    Service.GALERA: 185,
-    Service.RABBITMQ: 80,
-    Service.MEMCACHED: 70,
-    Service.HAPROXY: 28,
-    Service.KEYSTONE: 85,
-    Service.GLANCE: 85,
-    Service.PLACEMENT: 85,
-    Service.TIEBREAKER: 80,
-    Service.NOVA: 470,
-    Service.NEUTRON: 425,
-    Service.CINDER: 250,
-    Service.VOLUME: 145,
-    Service.BACKUP: 130,
-    Service.OVN: 45,
-    Service.COMPUTE: 470,
-    Service.EVACUATOR: 15,
-    Service.HORIZON: 115,
-    Service.CONSOLE: 115,
-    Service.HEAT: 210,
-    Service.SWIFT_PROXY: 55,
-    Service.SWIFT_STORAGE: 80,
-    Service.REDIS: 10,
-    Service.GNOCCHI: 135,
-    Service.CEILOMETER: 90,
-    Service.CEILOMETER_COMPUTE: 90,
-    Service.AODH: 110,
-    Service.OCTAVIA: 130,
-    Service.TROVE: 225,
-}
 #: First gateway's place in the outer network, and the length of the network that `auto` gives (components/topology.py).
 OUTER_FIRST, OUTER_LENGTH = 10, 24
 
@@ -65,7 +33,7 @@ def networks(stack: Stack) -> Iterator[Finding]:
 
 def memory(stack: Stack) -> Iterator[Finding]:
     for spec in stack.roles:
-        least = _BASE + sum(_NEEDS.get(service, 0) for service in spec.services)
+        least = _BASE + sum(service.facts.memory for service in spec.services)
         least += _MEMBER if spec.membership is Membership.FULL else 0
         if spec.memory < least:
             what = " and what runs there" if least > _BASE else ""

@@ -11,36 +11,8 @@ from components.variant.model import HOMES, CacheScope, Evacuation, Membership, 
 #: What every cloud needs.
 _NEEDED = (Service.GALERA, Service.RABBITMQ, Service.HAPROXY, Service.KEYSTONE)
 #: A service, one that it cannot do without, and why.
-_DEPENDS = (
-    (Service.GLANCE, Service.NFS, "glance keeps its images there"),
-    (Service.NOVA, Service.PLACEMENT, "nova asks it for room"),
-    (Service.NOVA, Service.GLANCE, "instances boot its images"),
-    (Service.NOVA, Service.NEUTRON, "instances are on its networks"),
-    (Service.NOVA, Service.COMPUTE, "instances run there"),
-    (Service.COMPUTE, Service.NOVA, "it runs what nova asks for"),
-    (Service.NEUTRON, Service.OVN, "OVN makes its networks"),
-    (Service.OVN, Service.NEUTRON, "neutron tells it what networks there are"),
-    (Service.OVN, Service.GATEWAY, "floating addresses lead through it"),
-    (Service.CINDER, Service.VOLUME, "volumes are made there"),
-    (Service.VOLUME, Service.CINDER, "it makes what cinder asks for"),
-    (Service.VOLUME, Service.NFS, "cinder keeps its volumes there"),
-    (Service.BACKUP, Service.CINDER, "it makes copies of its volumes"),
-    (Service.EVACUATOR, Service.COMPUTE, "it moves their instances"),
-    (Service.CONSOLE, Service.NOVA, "it shows the screens of its instances"),
-    (Service.SWIFT_PROXY, Service.SWIFT_STORAGE, "objects are kept there"),
-    (Service.SWIFT_STORAGE, Service.SWIFT_PROXY, "it keeps what that is given"),
-    (Service.GNOCCHI, Service.REDIS, "measures are kept there"),
-    (Service.CEILOMETER, Service.GNOCCHI, "it keeps what ceilometer measures"),
-    (Service.CEILOMETER, Service.GLANCE, "images are the least that it measures"),
-    (Service.CEILOMETER_COMPUTE, Service.CEILOMETER, "it passes on what is measured"),
-    (Service.CEILOMETER_COMPUTE, Service.COMPUTE, "it measures the instances there"),
-    (Service.AODH, Service.CEILOMETER, "alarms are about what that measures and hears"),
-    (Service.OCTAVIA, Service.NEUTRON, "it balances on its networks"),
-    (Service.TROVE, Service.NOVA, "databases are in its instances"),
-    (Service.TROVE, Service.CINDER, "databases are on its volumes"),
-)
-#: Those that need what an API's own nodes have, and that API: the unit that brings them along, or OVN's certificate.
-_BESIDE = {Service.CONSOLE: Service.NOVA, Service.BACKUP: Service.CINDER, Service.OCTAVIA: Service.NEUTRON}
+_DEPENDS = [(service, Service(name), why) for service in Service for name, why in service.facts.needs.items()]
+_BESIDE = {service: Service(service.facts.beside) for service in Service if service.facts.beside}
 
 #: What a trial can have on one node; of redis and swift-storage even that needs three.
 _TRIABLE = frozenset({Service.HAPROXY, Service.OVN})
@@ -99,8 +71,8 @@ def numbers(stack: Stack) -> Iterator[Finding]:
             if service in spec.services:
                 rule = f"its vote is worth something only away from {service}: give it to another role"
                 yield Finding(key(spec, "services"), str(breaker), rule, ())
-    least = {Service.REDIS: 3, Service.HAPROXY: 2, Service.OVN: 3, Service.SWIFT_STORAGE: 3}
-    for service, number in least.items():
+    for service in Service:
+        number = service.facts.least
         for spec in running(stack, service):
             alone = spec.count == 1 and stack.trial and service in _TRIABLE
             if spec.count < number and not alone:

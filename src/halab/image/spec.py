@@ -10,8 +10,10 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
+from itertools import chain
 from pathlib import Path
 
+from components.variant import Service
 from halab import project
 
 SOURCES = project.ROOT / "images"
@@ -76,8 +78,9 @@ def entries(text: str) -> tuple[str, ...]:
 
 
 def own_packages(name: str, sources: Path = SOURCES) -> tuple[str, ...]:
-    """Debian packages listed for an image of NAMES, or for another tree. Raises FileNotFoundError."""
-    return entries((sources / f"{name}.list").read_text())
+    """Debian packages of an image of NAMES and its services, or of another tree. Raises FileNotFoundError."""
+    of_services = (service.facts.packages.split() for service in Service if service.facts.image == name)
+    return (*entries((sources / f"{name}.list").read_text()), *chain.from_iterable(of_services))
 
 
 def packages(name: str, sources: Path = SOURCES) -> tuple[str, ...]:
@@ -104,7 +107,12 @@ def root(name: str, sources: Path = SOURCES) -> Layer:
     if name in WITH_GUEST:
         toolchain = installed("toolchain", sources)
         below["GUEST"] = Layer("guest", "layer-guest.sh", ("tree.sh", "guest"), below={"BELOW": toolchain})
-    return Layer(f"{name}-root", "assemble.sh", (*_ROOT_SOURCES, *own), {"NAME": name}, below)
+    settings = {"NAME": name}
+    if "controller" in layers(name):
+        from components.services.openstack import apis
+
+        settings["CATALOG"] = " ".join(f"{api.user}:{kind}" for api in apis() for kind in api.paths)
+    return Layer(f"{name}-root", "assemble.sh", (*_ROOT_SOURCES, *own), settings, below)
 
 
 def disk(name: str, sources: Path = SOURCES) -> Layer:

@@ -3,53 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from importlib import import_module
+from pathlib import Path
 
 from components.variant.problems import did_you_mean, shown
 from halab.errors import RefusedError
 from halab.verify.context import Question
-from halab.verify.questions import (
-    addresses,
-    apis,
-    backups,
-    cluster,
-    coordination,
-    dashboard,
-    database,
-    datastores,
-    design,
-    gateway,
-    guide,
-    instances,
-    messaging,
-    objects,
-    orchestration,
-    secrecy,
-    telemetry,
-)
 
-#: Those that have the cloud make things for them, which takes all that an emulated one has: each is asked alone.
-MAKING: Sequence[Question] = (
-    *instances.QUESTIONS,
-    *backups.QUESTIONS,
-    *orchestration.QUESTIONS,
-    *telemetry.QUESTIONS,
-    *datastores.QUESTIONS,
-)
-QUESTIONS: Sequence[Question] = (
-    *cluster.QUESTIONS,
-    *addresses.QUESTIONS,
-    *database.QUESTIONS,
-    *messaging.QUESTIONS,
-    *coordination.QUESTIONS,
-    *apis.QUESTIONS,
-    *objects.QUESTIONS,
-    *dashboard.QUESTIONS,
-    *gateway.QUESTIONS,
-    *MAKING,
-    *secrecy.QUESTIONS,
-    *guide.QUESTIONS,
-    *design.QUESTIONS,
-)
+#: Subjects that only look at the cloud, before and after those that make things.
+_FIRST = ("cluster", "addresses", "database", "messaging", "coordination", "apis", "objects", "dashboard", "gateway")
+_LAST = ("secrecy", "guide", "design")
+_OTHER = sorted({path.stem for path in Path(__file__).parent.glob("[a-z]*.py")} - {*_FIRST, *_LAST})
+
+
+def _of(subjects: Sequence[str]) -> list[Question]:
+    modules = (import_module(f"{__name__}.{name}") for name in subjects)
+    return [question for module in modules for question in getattr(module, "QUESTIONS", ())]
+
+
+#: Those of every other module of this folder. They have the cloud make things, which takes all that an emulated one
+#: has: each is asked alone.
+MAKING: Sequence[Question] = _of(_OTHER)
+QUESTIONS: Sequence[Question] = (*_of(_FIRST), *MAKING, *_of(_LAST))
 
 
 def subject(question: Question) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import secrets as random
 
-from components.services import volume
+from components.services import cinder_volume
 from components.services.openstack import CINDER
 from components.variant import Service
 from halab.verify.context import Context, script
@@ -27,14 +27,18 @@ async def _restored(user: User, name: str, word: str) -> Finding:
     storage = user.context.topology.running(Service.NFS)[0].name
     made = (await user.make(CINDER, "volume", size=_SIZE >> 30, name=name))["id"]
     await user.status(CINDER, "volume", made, "available", _TASK)
-    await user.context.run(storage, script(_WRITE, export=volume.EXPORT, volume=made, word=word, size=str(_SIZE)))
+    await user.context.run(
+        storage, script(_WRITE, export=cinder_volume.EXPORT, volume=made, word=word, size=str(_SIZE))
+    )
     backup = (await user.make(CINDER, "backup", volume_id=made, name=name))["id"]
     await user.status(CINDER, "backup", backup, "available", _COPY)
     wanted = {"restore": {"name": name}}
     other = (await user.get(CINDER, "POST", f"/backups/{backup}/restore", wanted))["restore"]["volume_id"]
     user.made.append((CINDER, "DELETE", f"/volumes/{other}", None))
     await user.status(CINDER, "volume", other, "available", _COPY)
-    read = await user.context.run(storage, script(_READ, export=volume.EXPORT, volume=other, length=str(len(word))))
+    read = await user.context.run(
+        storage, script(_READ, export=cinder_volume.EXPORT, volume=other, length=str(len(word)))
+    )
     evidence = f"backup {backup}: wrote {word} to volume {made}, read {read or 'nothing'} from volume {other}"
     return Finding("cinder: a volume comes back from its backup", read == word, evidence)
 

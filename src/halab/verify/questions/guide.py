@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from components.services.openstack import APIS, BODY_LIMIT
+from components.services.openstack import BODY_LIMIT, apis
 from components.topology import Node
 from components.variant import Service
 from halab.verify.context import Context, script
@@ -56,7 +56,7 @@ def objection(line: str) -> str:
 
 def users(node: Node) -> list[str]:
     """Whose configuration counts on a node: its image also has packages of services that it does not run."""
-    with_api = {api.user for api in APIS if api.service in node.services}
+    with_api = {api.user for api in apis() if api.service in node.services}
     return sorted(with_api.union(*(_READ.get(service, set()) for service in node.services)))
 
 

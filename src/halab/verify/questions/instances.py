@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from components.services import cloud, console, gateway, openstack, provider, volume
+from components.services import cinder_volume, cloud, gateway, nova_novncproxy, openstack, provider
 from components.services.openstack import Api
 from components.services.swift import SWIFT
 from components.variant import Service
@@ -68,7 +68,7 @@ class User:
     async def _ask(self, api: Api, method: str, path: str, body: Any) -> Response:
         topology = self.context.topology
         vip, name = topology.vip(api.service), topology.endpoint_host(api.service)
-        path, headers = _VERSIONS[api] + path, {"X-Auth-Token": self.token}
+        path, headers = _VERSIONS.get(api, "") + path, {"X-Auth-Token": self.token}
         return await self.context.http(method, str(vip.ip), api.port, path, body=body, headers=headers, tls_name=name)
 
     async def get(self, api: Api, method: str, path: str, body: Any = None) -> Any:
@@ -213,7 +213,7 @@ async def _stored(user: User, server: str, address: str, boot_id: str) -> Findin
 
     await until(written, "the instance to write to its volume", _TASK)
     storage = user.context.topology.running(Service.NFS)[0].name
-    stored = await user.context.run(storage, script(_STORED, export=volume.EXPORT, volume=made))
+    stored = await user.context.run(storage, script(_STORED, export=cinder_volume.EXPORT, volume=made))
     await user.get(_NOVA, "DELETE", f"{attachments}/{made}")
     await user.status(_CINDER, "volume", made, "available", _TASK)
     evidence = f"volume {made}: attached, written, read on {storage}, detached"
@@ -280,7 +280,7 @@ async def instance(context: Context) -> list[Finding]:
         server, address = await boot(user, name)
         reached, boot_id = await _reached(user, name, server, address)
         found.append(reached)
-        if console.PORT in gateway.ports(context.topology):
+        if nova_novncproxy.PORT in gateway.ports(context.topology):
             found.append(await _shown(user, server))
         if context.topology.running(Service.VOLUME):
             found.append(await _stored(user, server, address, boot_id))

@@ -10,7 +10,7 @@ from websockets.exceptions import WebSocketException
 from websockets.sync.client import ClientConnection, connect
 from websockets.typing import Origin, Subprotocol
 
-from components.services import console
+from components.services import nova_novncproxy
 from halab.verify.context import Context, aside
 from halab.verify.report import Finding
 
@@ -66,7 +66,7 @@ async def screen(context: Context, url: str) -> Finding:
     check = "nova: a browser outside sees an instance's screen"
     page = urlsplit(url)
     host = page.hostname or ""
-    answer = await context.http("GET", host, page.port or console.PORT, page.path, tls_name=host)
+    answer = await context.http("GET", host, page.port or nova_novncproxy.PORT, page.path, tls_name=host)
     if answer.status != 200:
         return Finding(check, False, f"{page.netloc}{page.path} answered {answer.status}")
     try:

@@ -7,13 +7,23 @@ from pathlib import Path
 from components.parts import ServicePart
 from components.recipe import File, Recipe
 from components.secrets import CA_PEM, LIBVIRT_PEM, OVN_PEM
-from components.services import ceilometer_compute, cloud, console, evacuator, messaging, nfs, nova, openstack, ovn
+from components.services import (
+    ceilometer_compute,
+    cloud,
+    evacuator,
+    messaging,
+    nfs,
+    nova,
+    nova_novncproxy,
+    openstack,
+    ovn,
+)
 from components.services.openstack import NOVA
 from components.steps import Step, configured, contents, on
 from components.topology import Node, Topology
 from components.variant import Service
 
-RECIPE = Recipe(Path(__file__).with_name("nova-compute.sh"), (openstack.DATABASE, console.PEM, nfs.MOUNT))
+RECIPE = Recipe(Path(__file__).with_name("nova-compute.sh"), (openstack.DATABASE, nova_novncproxy.PEM, nfs.MOUNT))
 #: What the node finds out about itself: whether KVM works there.
 VIRTUALIZATION = "/etc/nova/halab-virtualization.conf"
 #: The folder of instances, and where the storage node keeps it: a compute that is lost or left takes no disk with it.
@@ -74,7 +84,7 @@ def config(topology: Topology, node: Node) -> str:
                 "live_migration_scheme": "tls",
                 "live_migration_inbound_addr": f"{node.name}.{topology.domain}",
             },
-            "vnc": console.shown(topology, node),
+            "vnc": nova_novncproxy.shown(topology, node),
         }
     )
 
@@ -143,7 +153,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
             stopped=_stopped(topology, node),
         ),
         *wait.files,
-        console.qemu(topology),
+        nova_novncproxy.qemu(topology),
         nfs.mount(topology, EXPORT, INSTANCES),
         File(_LISTENING, f"[Socket]\nListenStream=\nListenStream={node.ip}:16514\nFreeBind=yes\n"),
         File(_WANTING, "[Unit]\nWants=libvirtd-tls.socket\nAfter=libvirtd-tls.socket\n"),
@@ -166,8 +176,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         "VIRTUALIZATION": VIRTUALIZATION,
         "AGENT": _AGENT,
         "VOLUMES": f"cinder:{nfs.CINDER_ID}" if topology.running(Service.VOLUME) else "",
-        **console.placed(topology, "libvirt-qemu"),
-        "LIBVIRT": f"{console.QEMU} {_LISTENING} {_WANTING}",
+        **nova_novncproxy.placed(topology, "libvirt-qemu"),
+        "LIBVIRT": f"{nova_novncproxy.QEMU} {_LISTENING} {_WANTING}",
         "INSTANCES": INSTANCES,
     }
     # It loads while the conductors do, not much earlier: after a hundred seconds it asks for them every three minutes.
@@ -189,7 +199,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             secrets=frozenset(
                 {CA_PEM, LIBVIRT_PEM, OVN_PEM, NOVA.user_secret, nova.METADATA_SECRET, messaging.COMPUTE.secret}
             )
-            | console.secrets(topology)
+            | nova_novncproxy.secrets(topology)
             | messaging.notifier(topology),
             after=(share.name,),
         )
