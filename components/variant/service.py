@@ -217,3 +217,4 @@ class Service(StrEnum):
         on_computes=True,
         needs={"nova": "databases are in its instances", "cinder": "databases are on its volumes"},
     )
+    BARBICAN = Facts("barbican", _FULL, "barbican-common", 190, managed=True, proxied=True)

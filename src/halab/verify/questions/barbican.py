@@ -1,0 +1,66 @@
+"""A secret that barbican keeps, and a volume that cinder encrypts with one. Both are removed again."""
+
+from __future__ import annotations
+
+import secrets as random
+
+from components.services import cinder_volume
+from components.services.barbican import BARBICAN
+from components.services.openstack import CINDER
+from components.variant import Service
+from halab.verify.context import Context, script
+from halab.verify.questions.instances import Refused, User
+from halab.verify.report import Finding
+
+_LUKS = {"provider": "luks", "cipher": "aes-xts-plain64", "key_size": 256, "control_location": "front-end"}
+#: The field crypt_method of a qcow2 header, which is 2 for LUKS.
+_METHOD = 'od -An -j35 -N1 -tu1 "$export/volume-$volume"\n'
+
+
+async def _secret(user: User, name: str) -> tuple[bool, str]:
+    word = random.token_hex(16)
+    wanted = {"name": name, "payload": word, "payload_content_type": "text/plain"}
+    made = await user.get(BARBICAN, "POST", "/v1/secrets", wanted)
+    path = f"/v1/secrets/{made['secret_ref'].rpartition('/')[2]}"
+    user.made.append((BARBICAN, "DELETE", path, None))
+    # HAProxy takes the backends in turn.
+    answers = [
+        await user.ask(BARBICAN, "GET", f"{path}/payload") for _ in user.context.topology.running(BARBICAN.service)
+    ]
+    right = sum(answer.body == word.encode() for answer in answers)
+    return right == len(answers), f"{path}: {right} of {len(answers)} reads had what was stored"
+
+
+async def _volume(user: User, name: str) -> tuple[bool, str]:
+    kind = (await user.get(CINDER, "POST", "/types", {"volume_type": {"name": name}}))["volume_type"]["id"]
+    user.made.append((CINDER, "DELETE", f"/types/{kind}", None))
+    await user.get(CINDER, "POST", f"/types/{kind}/encryption", {"encryption": _LUKS})
+    volume = (await user.make(CINDER, "volume", size=1, name=name, volume_type=kind))["id"]
+    await user.status(CINDER, "volume", volume, "available", 600.0)
+    key = (await user.get(CINDER, "GET", f"/volumes/{volume}/encryption"))["encryption_key_id"]
+    await user.get(BARBICAN, "GET", f"/v1/secrets/{key}")
+    storage = user.context.topology.running(Service.NFS)[0].name
+    luks = (await user.context.run(storage, script(_METHOD, export=cinder_volume.EXPORT, volume=volume))).strip() == "2"
+    return luks, f"volume {volume}: its file is {'' if luks else 'not '}LUKS, its key is barbican's secret {key}"
+
+
+async def keys(context: Context) -> list[Finding]:
+    """Barbican gives back the secret it was given, and has the key of an encrypted volume."""
+    if not context.topology.running(Service.BARBICAN):
+        return []
+    checks = {"barbican: a secret is stored and read through its VIP": _secret}
+    if context.topology.running(Service.VOLUME):
+        checks["barbican: cinder encrypts a volume with its key"] = _volume
+    user, name, found = User(context), f"verify-{random.token_hex(4)}", []
+    try:
+        for title, check in checks.items():
+            try:
+                found.append(Finding(title, *await check(user, name)))
+            except Refused as error:
+                found.append(Finding(title, False, str(error)))
+    finally:
+        left = await user.leave()
+    return [*found, Finding("barbican: nothing of the checks is left", not left, "; ".join(left) or "all removed")]
+
+
+QUESTIONS = (keys,)
