@@ -44,6 +44,8 @@ LIBVIRT_PEM = "LIBVIRT_PEM"
 #: Certificates with the names of a topology's nodes, which their users check.
 NAMED = frozenset({ENDPOINT_PEM, LIBVIRT_PEM})
 #: The stack's CA certificate, for nodes that ask the endpoints; not secret, but handed over the same way.
+#: By it nova logs in to the other computes.
+NOVA_SSH = "NOVA_SSH"
 CA_PEM = "CA_PEM"
 _P256_ORDER = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
 
@@ -82,6 +84,8 @@ class Secrets:
         if name == CONSOLE_PEM:
             authority = self._authority("halab console CA", "console-ca")
             return self._identity("halab console", "console", authority, "console-ca")
+        if name == NOVA_SSH:
+            return base64.b64encode(self.ssh_private("nova").encode()).decode()
         if name in NAMED:
             raise ValueError(f"{name} needs names: use {name.lower()}")
         return self.bytes(name, 24).hex()

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from components.parts import Resource, ServicePart
 from components.recipe import File, Recipe
-from components.services import cinder_backup, messaging, nfs, openstack
+from components.services import cinder_backup, messaging, nfs, openstack, redis
 from components.services.openstack import CINDER, Api
 from components.steps import Step
 from components.topology import Node, Topology
@@ -15,6 +15,13 @@ from components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), openstack.SHARED)
 CONFIG = "/etc/cinder/cinder.conf"
+
+_POLICY = "/etc/cinder/halab-policy.yaml"
+
+
+def secrets(topology: Topology) -> frozenset[str]:
+    """Those that `common` names for the services which a stack may lack."""
+    return messaging.notifier(topology) | ({redis.PASSWORD} if topology.running(Service.REDIS) else set())
 
 
 def common(topology: Topology, node: Node) -> dict[str, dict[str, str]]:
@@ -46,6 +53,9 @@ def common(topology: Topology, node: Node) -> dict[str, dict[str, str]]:
             "max_request_body_size": str(openstack.BODY_LIMIT),
         },
         "service_user": {"send_service_user_token": "true", **mine},
+        "oslo_policy": {"policy_file": _POLICY},
+        # Without Redis a lock holds on its own node only.
+        **({"coordination": {"backend_url": redis.url(topology)}} if topology.running(Service.REDIS) else {}),
         **openstack.added(topology, Service.CINDER),
     }
 
@@ -68,6 +78,8 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     uwsgi = openstack.uwsgi(CINDER, node, openstack.STREAMING)
     return (
         File(CONFIG, config(topology, node), "root", group, 0o640),
+        # The NFS driver makes snapshots only as root on the export: each would end in `error`.
+        File(_POLICY, '"volume:create_snapshot": "!"\n', "root", group, 0o640),
         openstack.program(CINDER),
         File(openstack.uwsgi_path(CINDER), uwsgi, "root", group, 0o640),
         *wait.files,
@@ -97,7 +109,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             "COUNT": str(len(nodes)),
         },
         ready_node=chosen,
-        more_secrets=frozenset({messaging.CINDER.secret}) | messaging.notifier(topology),
+        more_secrets=frozenset({messaging.CINDER.secret}) | secrets(topology),
     )
     return (*shares, *common, schema)
 

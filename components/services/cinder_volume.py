@@ -79,7 +79,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             secrets=frozenset(
                 {CA_PEM, CINDER.user_secret, CINDER.cache_secret, messaging.CINDER.secret, *CINDER.schemas.values()}
             )
-            | messaging.notifier(topology),
+            | cinder.secrets(topology),
             after=(share.name,),
         )
         for node in nodes

@@ -112,6 +112,8 @@ binlog_format = ROW
 performance_schema = OFF
 innodb_autoinc_lock_mode = 2
 innodb_flush_log_at_trx_commit = 1
+# with it the second of two transactions on one row gets error 1020, which no service retries
+loose_innodb_snapshot_isolation = OFF
 innodb_buffer_pool_size = 96M
 innodb_log_file_size = 16M
 ssl_cert = {CERTIFICATE}
@@ -150,6 +152,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
         File(CONFIG, config(topology, node), "root", "mysql", 0o640),
         File("/usr/local/lib/halab/galera_check.py", _CHECK.read_text()),
         File("/etc/systemd/system/galera-check.service", CHECK_UNIT.format(address=node.ip, port=CHECK_PORT)),
+        File("/usr/local/lib/halab/mariadbd.sh", AGENT.with_name("mariadbd.sh").read_text(), mode=0o755),
         File(AGENT_PATH, AGENT.read_text(), mode=0o755)
         if topology.managed(Service.GALERA)
         else File(DROP_IN, SUPERVISED),

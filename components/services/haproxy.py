@@ -34,6 +34,7 @@ _HEAD = """global
     group haproxy
     maxconn 2000
     nbthread 1
+    localpeer local
     stats socket /run/haproxy/admin.sock mode 600 level admin
     ssl-default-bind-options ssl-min-ver TLSv1.2 no-tls-tickets
 
@@ -49,6 +50,10 @@ defaults
     timeout server 15m
     timeout http-request 1m
     timeout check 10s
+
+# At a reload the old process tells the new one here which database takes the writes.
+peers reload
+    peer local 127.0.0.1:8405
 """
 
 
@@ -88,7 +93,7 @@ def _proxy(topology: Topology, listener: Listener) -> str:
         lines += [
             "    timeout client 90m",
             "    timeout server 90m",
-            "    stick-table type ip size 1",
+            "    stick-table type ip size 1 peers reload",
             "    stick on dst",
             f"{server} rise 1 on-marked-down shutdown-sessions",
         ]

@@ -85,7 +85,7 @@ def settings(topology: Topology) -> str:
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     group = HORIZON.user
     # A browser is told how long each file is, so that it keeps its connection, and knows when one breaks.
-    uwsgi = openstack.uwsgi(HORIZON, node, {"static-map": f"/static={_STATIC}", "rem-header": ""})
+    uwsgi = openstack.uwsgi(HORIZON, node, {"static-map": f"/static={_STATIC}"})
     return (
         File(SETTINGS, settings(topology), "root", group, 0o640),
         File(_PROGRAM_PATH, _PROGRAM.read_text()),

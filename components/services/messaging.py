@@ -92,13 +92,12 @@ def url(topology: Topology, account: Account) -> str:
 def options() -> dict[str, str]:
     """The section oslo_messaging_rabbit: nothing that is lost with one member, and no new queue at each restart.
 
-    The queue manager names queues after the process, which each unit gives in its environment.
+    The queue manager names queues after the process, which each unit gives in its environment. No streams for
+    fanouts: a member that joins gets no replica of one, and a service that reads there loops and repeats its messages.
     """
     return {
         "rabbit_quorum_queue": "true",
         "rabbit_transient_quorum_queue": "true",
-        "rabbit_stream_fanout": "true",
-        # A stream is read only with a limit of what is on its way.
         "rabbit_qos_prefetch_count": "10",
         "use_queue_manager": "true",
     }
@@ -121,8 +120,12 @@ def process(name: str) -> str:
     return f"OS_OSLO_MESSAGING_RABBIT__PROCESSNAME={name}"
 
 
-def _definitions(accounts: tuple[Account, ...]) -> str:
-    """What `rabbitmqctl import_definitions` reads; one that is there already is brought to it."""
+def _definitions(accounts: tuple[Account, ...], members: int) -> str:
+    """What `rabbitmqctl import_definitions` reads; one that is there already is brought to it.
+
+    A policy gives every queue a replica on all `members`: RabbitMQ reads the same in its file only when it starts.
+    """
+    replicas = {"pattern": "", "apply-to": "quorum_queues", "definition": {"target-group-size": members}, "priority": 0}
     return json.dumps(
         {
             "vhosts": [{"name": host} for host in sorted({one.host for one in accounts})],
@@ -136,6 +139,10 @@ def _definitions(accounts: tuple[Account, ...]) -> str:
                     "read": one.read,
                 }
                 for one in accounts
+            ],
+            "parameters": [
+                {"component": "operator_policy", "name": "replicas", "vhost": host, "value": replicas}
+                for host in sorted({one.host for one in accounts})
             ],
             "policies": [
                 {
@@ -166,7 +173,11 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         recipe=RECIPE,
         action="users",
         env={"DEFINITIONS": _DEFINITIONS},
-        files=(File(_DEFINITIONS, _definitions(accounts), "root", "rabbitmq", 0o640),),
+        files=(
+            File(
+                _DEFINITIONS, _definitions(accounts, len(topology.voters(Service.RABBITMQ))), "root", "rabbitmq", 0o640
+            ),
+        ),
         secrets=frozenset(one.secret for one in accounts),
         after=frozenset({"rabbitmq.ready"}),
         timeout=900,

@@ -30,7 +30,18 @@ libvirt_pem() {
     ln -sf servercert.pem $folder/clientcert.pem
 }
 
+# Before a resize or a cold migration nova logs in to the other compute, to learn that they share the instances' folder.
+nova_ssh() {
+    local folder=/var/lib/nova/.ssh
+    secret_file NOVA_SSH $folder/id_ed25519 nova nova 0600
+    put_file $folder/authorized_keys nova nova 0600 "restrict $(ssh-keygen -y -f $folder/id_ed25519)"
+    put_file $folder/config nova nova 0600 'StrictHostKeyChecking accept-new'
+    chown nova:nova $folder
+    usermod --shell /bin/sh --password '*' nova
+}
+
 configure() {
+    nova_ssh
     secret_file CA_PEM "$CA_FILE" root root 0644
     console_pem
     libvirt_pem

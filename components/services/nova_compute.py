@@ -6,7 +6,7 @@ from pathlib import Path
 
 from components.parts import ServicePart
 from components.recipe import File, Recipe
-from components.secrets import CA_PEM, LIBVIRT_PEM, OVN_PEM
+from components.secrets import CA_PEM, LIBVIRT_PEM, NOVA_SSH, OVN_PEM
 from components.services import (
     ceilometer_compute,
     cloud,
@@ -197,7 +197,15 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             env=env,
             files=files,
             secrets=frozenset(
-                {CA_PEM, LIBVIRT_PEM, OVN_PEM, NOVA.user_secret, nova.METADATA_SECRET, messaging.COMPUTE.secret}
+                {
+                    CA_PEM,
+                    LIBVIRT_PEM,
+                    NOVA_SSH,
+                    OVN_PEM,
+                    NOVA.user_secret,
+                    nova.METADATA_SECRET,
+                    messaging.COMPUTE.secret,
+                }
             )
             | nova_novncproxy.secrets(topology)
             | messaging.notifier(topology),

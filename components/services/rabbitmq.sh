@@ -136,7 +136,11 @@ ready() {
     say "rabbitmq: $(wc -w <<<"$MEMBERS") members in one cluster"
 }
 
+# A member counts as joined when it has a replica of every queue: the next one may be rebuilt right after it.
 member() {
     joined
+    if compgen -G "${RECORD%/*}/quorum/*/*/config" >/dev/null; then
+        rabbitmq-queues grow "rabbit@${MEMBERS%%/*}" all || printf 'the other queues grow by themselves\n'
+    fi
     say "rabbitmq: ${MEMBERS%%/*} is in the cluster"
 }

@@ -67,6 +67,7 @@ as_user() { runuser -u "$OWNER" -- env --chdir="/var/lib/$OWNER" "HOME=/var/lib/
 # image was built).
 at_head() {
     local seen
+    retry_until 300 "the database $1 through its VIP" database "$1" "$2" -e 'SELECT 1'
     [ -s "/usr/share/halab/schema/$1" ] || return 1
     seen=$(database "$1" "$2" -e 'SELECT version_num FROM alembic_version ORDER BY 1') || return 1
     [ "$seen" = "$(<"/usr/share/halab/schema/$1")" ]
@@ -78,7 +79,8 @@ schema_by() {
         say "$(stage): schema at head, as the image brought it"
         return
     fi
-    as_user "$@" || fail "$* failed; see $HALAB_LOG/$HALAB_STEP.log"
+    # Twice: a member that joins Galera just now may cost the first try its connection.
+    as_user "$@" || { sleep 5 && as_user "$@"; } || fail "$* failed; see $HALAB_LOG/$HALAB_STEP.log"
     say "$(stage): schema at head"
 }
 

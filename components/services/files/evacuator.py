@@ -119,6 +119,7 @@ class Do(Enum):
     RELEASE = "nothing leaves any more; nova-compute may start there"
     TELL_UP = "back; nova is told that it takes instances"
     WAIT = "its instances stay"
+    STRANDED = "nova has not finished the evacuation of an instance, which may run nowhere"
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,6 +174,17 @@ def _under_way(move: Move, seen: Seen) -> bool:
     """Whether it may still come to its end: not if the compute that had begun with it was fenced since."""
     ended = any(node.name == move.to and node.fenced > move.since for node in seen.nodes)
     return move.status in _OPEN and seen.now - move.since < FINISH and not ended
+
+
+def stranded(seen: Seen) -> tuple[Step, ...]:
+    """The instances whose last evacuation failed, or was abandoned by nova, within two FINISH; each with the reason."""
+    last = {move.instance: move for move in sorted(seen.moves, key=lambda move: move.since)}
+    way_out = "if it does: openstack server set --state error, then openstack server reboot --hard"
+    return tuple(
+        Step(Do.STRANDED, move.source, f"{move.instance}, {move.status} towards {move.to or 'no compute'}; {way_out}")
+        for move in last.values()
+        if move.status in _OPEN | _FAILED and not _under_way(move, seen) and seen.now - move.since < 2 * FINISH
+    )
 
 
 def _to_leave(instance: Instance, moves: list[Move], rules: Rules) -> bool:
@@ -241,6 +253,15 @@ class Nova:
         self._token = self._log_in()
         return self._send(method, url, body, {**headers, "X-Auth-Token": self._token})[0]
 
+    def every(self, kind: str, path: str) -> Iterator[Any]:
+        """A list, to its last page. Raises as `ask` does."""
+        query: str | None = path.partition("?")[2]
+        while query is not None:
+            page = self.ask("GET", f"{path.partition('?')[0]}?{query}")
+            yield from page[kind]
+            links = page.get(f"{kind}_links", ())
+            query = next((link["href"].partition("?")[2] for link in links if link["rel"] == "next"), None)
+
     def _log_in(self) -> str:
         domain = {"id": "default"}
         user = {"name": self._config["user"], "domain": domain, "password": self._config["password"]}
@@ -276,12 +297,12 @@ def cluster() -> tuple[Node, ...]:
 def look(nova: Nova, nodes: tuple[Node, ...], asked: Mapping[str, float]) -> Seen:
     """Evacuations before instances: one that is done by then has changed its instance's host already."""
     services = nova.ask("GET", "/os-services?binary=nova-compute")["services"]
-    moves = nova.ask("GET", "/os-migrations?migration_type=evacuation")["migrations"]
+    moves = list(nova.every("migrations", "/os-migrations?migration_type=evacuation"))
     servers = [
         (node.name, server)
         for node in nodes
         if node.fenced
-        for server in nova.ask("GET", f"/servers/detail?all_tenants=1&host={node.name}")["servers"]
+        for server in nova.every("servers", f"/servers/detail?all_tenants=1&host={node.name}")
     ]
     return Seen(
         now=time.time(),
@@ -344,7 +365,7 @@ class Evacuator:
         steps = decide(seen, self._rules)
         down = {host for host, one in seen.services.items() if one.forced_down}
         self._open = bool(steps) or any(node.name in down for node in nodes)
-        waits = {step for step in steps if step.do is Do.WAIT}
+        waits = {step for step in steps if step.do is Do.WAIT} | set(stranded(seen))
         for step in waits - self._waits:
             say(step)
         self._waits = waits
@@ -379,7 +400,8 @@ def _attribute(node: str, *change: str) -> None:
 
 
 def say(step: Step) -> None:
-    words = {Do.MOVE: f"instance {step.about} leaves", Do.WAIT: f"{step.do.value}: {step.about}"}
+    words = {Do.MOVE: f"instance {step.about} leaves"}
+    words |= dict.fromkeys((Do.WAIT, Do.STRANDED), f"{step.do.value}: {step.about}")
     print(f"{step.host}: {words.get(step.do, step.do.value)}", flush=True)
 
 
@@ -397,7 +419,7 @@ def main() -> None:
     nova, rules = Nova(config), Rules(config["marked"], config["computes"], config["window"])
     if sys.argv[2:] == ["look"]:
         seen = look(nova, cluster(), {})
-        for step in decide(seen, rules):
+        for step in (*decide(seen, rules), *stranded(seen)):
             say(step)
         print(f"{len(seen.nodes)} computes, {sum(node.fenced > 0 for node in seen.nodes)} fenced")
         return

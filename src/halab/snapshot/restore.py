@@ -102,11 +102,11 @@ def bring(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> No
         if config is not None:
             site.fence.configure(config)
         site.fence.release(site.prefix)
+    intent.forget(workspace)
+    place.touch()
     if found.containers and found.well:
         with step("all services well"):
             asyncio.run(cold.until_well(site))
-    intent.forget(workspace)
-    place.touch()
 
 
 def _objects(live: Live, folder: Path, found: Manifest) -> None:

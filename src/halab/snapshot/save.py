@@ -21,7 +21,7 @@ from halab.embedded.engine.lock import locked
 from halab.errors import HalabError, RefusedError, again
 from halab.host.capacity import free, occupied
 from halab.image import cache
-from halab.snapshot import disks, folders, guests, host, manifest, ram, state, store
+from halab.snapshot import cold, disks, folders, guests, host, manifest, ram, state, store
 from halab.snapshot.live import Live, pool_folder
 from halab.snapshot.live import disks as disks_of
 from halab.snapshot.manifest import Guest, Manifest
@@ -142,6 +142,8 @@ def _reserve(draft: Manifest) -> int:
 def _copy(site: Site, live: Live, draft: Manifest, folder: Path, step: Step, say: Say) -> None:
     """What containers have written, all at one moment; they run on afterwards, also when it fails."""
     nodes = list(draft.guests)
+    if draft.well:
+        asyncio.run(cold.checkpoint(site))
     store.need(folder, intent.file(site.workspace))
     # Nothing of the cloud changes: whoever finds this cut short has only to resume it.
     intent.note(site.workspace, Intent("save", str(folder), Phase.RESUMING, {}))

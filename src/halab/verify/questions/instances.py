@@ -86,8 +86,12 @@ class User:
 
     async def named(self, api: Api, kind: str, name: str) -> str:
         """The id of what is there for everyone (components/services/cloud.py)."""
-        found = (await self.get(api, "GET", f"/{kind}s"))[f"{kind}s"]
-        return next(str(one["id"]) for one in found if one["name"] == name)
+        # By name, since a list comes in pages. Nova has no such filter for flavors, and pages of a thousand.
+        query = "" if api is _NOVA else f"?name={name}"
+        for found in (await self.get(api, "GET", f"/{kind}s{query}"))[f"{kind}s"]:
+            if found["name"] == name:
+                return str(found["id"])
+        raise Refused(f"{api.user} has no {kind} named {name}; ./halab up --fresh builds a cloud that has")
 
     async def status(self, api: Api, kind: str, id_: str, wanted: str, limit: float) -> None:
         """Until it has the status. Raises Refused where it failed, or at the limit."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import secrets as random
 
 import amqp  # type: ignore[import-untyped]
@@ -89,4 +90,15 @@ async def members(context: Context) -> list[Finding]:
     return [all_of("rabbitmq: every member runs in one cluster", problems, ", ".join(sorted(wanted)))]
 
 
-QUESTIONS = (quorum_queue, members)
+async def replicas(context: Context) -> list[Finding]:
+    """Every quorum queue has a replica on every member."""
+    nodes = context.topology.voters(Service.RABBITMQ)
+    expression = "[length(rabbit_amqqueue:get_quorum_nodes(Q)) || Q <- rabbit_amqqueue:list_by_type(quorum)]"
+    text = await context.run(nodes[0].name, f"""rabbitmqctl --quiet eval 'io:format("~w", [{expression}]).'\n""")
+    counts = [int(count) for count in re.findall(r"\d+", text)]
+    short = sum(count < len(nodes) for count in counts)
+    problems = [f"{short} of {len(counts)} queues have fewer than {len(nodes)}"] if short else []
+    return [all_of("rabbitmq: every queue has a replica on every member", problems, f"{len(counts)} queues")]
+
+
+QUESTIONS = (quorum_queue, members, replicas)
