@@ -50,7 +50,7 @@ def _unfenced(topology: Topology) -> Iterator[str]:
         role = topology.running(Service.HAPROXY)[0].role
         yield (
             "Without a Pacemaker cluster nobody turns off a node that hangs or is cut off: it keeps its addresses "
-            f"while another node takes them too. Set cluster and membership: full in roles.{role} (docs/clusters.md)."
+            f"while another node takes them too. Set cluster and membership: full in roles.{role}."
         )
 
 

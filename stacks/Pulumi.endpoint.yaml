@@ -1,4 +1,4 @@
-# Endpoint nodes balance self-sufficient computes; two controllers hold queue and database (docs/endpoint.md).
+# Endpoint nodes balance self-sufficient computes; two controllers hold queue and database (docs/architectures.md).
 config:
   halab:stack:
     variant: endpoint

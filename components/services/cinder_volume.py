@@ -1,6 +1,6 @@
 """cinder-volume on the storage node's NFS export: ready on every node that has it, at work on one.
 
-Two at a time could change one volume (ha-openstack.md, "Cinder"): Pacemaker runs one and moves it; elsewhere it is on
+Two at a time could change one volume: Pacemaker runs one and moves it; elsewhere it is on
 the first node until someone starts it on another.
 """
 

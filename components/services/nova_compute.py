@@ -123,7 +123,7 @@ def agent(topology: Topology) -> str:
 
 
 def _stopped(topology: Topology, node: Node) -> str:
-    """Its cluster fences a compute whose nova-compute did not stop (ha-openstack.md, "Compute Nodes").
+    """Its cluster fences a compute whose nova-compute did not stop.
 
     systemd gives the command MAINPID only where not even SIGKILL has ended the process (systemd.exec(5)).
     """

@@ -158,7 +158,7 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
             ),
             "computes": (
                 Whole(1, 488, "computes"),
-                "if more are lost within the window, none of their instances moves",
+                "if more are lost within the window, their instances move only when it has passed",
             ),
             "window": (Whole(60, 86_400, "seconds"), "for how long a lost compute counts"),
         },

@@ -162,7 +162,7 @@ class RoleSpec:
 class Networks:
     """`cloud` joins all nodes; `outer` is the outside, where only gateways have a foot. None: derived from the name.
 
-    `open`: what of the cloud the outside reaches, where it runs (ha-openstack.md, "Overall Design").
+    `open`: what of the cloud the outside reaches, where it runs.
     """
 
     cloud: IPv4Network | None = None

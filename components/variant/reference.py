@@ -55,9 +55,13 @@ def _roles() -> Iterator[str]:
     yield from _table("roles.ROLE.", rows)
     yield f"| role | most nodes | {' | '.join(f'default {name}' for name in differing)} |"
     yield "|---|---|" + "---|" * len(differing)
+    alike: dict[str, list[str]] = {}
     for role in Role:
         most = str(keys[role]["count"].rule).split(" to ")[1].split()[0]
-        yield f"| `{role}` | {most} | {' | '.join(_default(keys[role][name]) for name in differing)} |"
+        alike.setdefault(" | ".join([most, *(_default(keys[role][name]) for name in differing)]), []).append(
+            f"`{role}`"
+        )
+    yield from (f"| {', '.join(roles)} | {values} |" for values, roles in alike.items())
     yield ""
 
 

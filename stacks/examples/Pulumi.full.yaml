@@ -34,6 +34,7 @@ config:
           - aodh
           - octavia
           - trove
+          - barbican
       compute: {count: 2, memory: 1792, cluster: core, membership: remote, services: [nova-compute, ceilometer-compute]}
       storage: {count: 1, services: [nfs]}
       gateway: {count: 1, services: [gateway]}

@@ -1,4 +1,4 @@
-# The collapsed architecture with instances: nova, neutron over OVN, cinder on NFS, heat.
+# The collapsed architecture with instances: nova, neutron over OVN, cinder on NFS, heat, barbican.
 config:
   halab:stack:
     variant: collapsed
@@ -27,6 +27,7 @@ config:
           - evacuator
           - swift-proxy
           - swift-storage
+          - barbican
       compute: {count: 2, memory: 1536, cluster: core, membership: remote, services: [nova-compute]}
       storage: {count: 1, services: [nfs]}
       gateway: {count: 1, services: [gateway]}

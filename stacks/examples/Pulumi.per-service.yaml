@@ -1,4 +1,4 @@
-# A cluster for each of the 17 components that the reference implementation of seeds/ha-openstack.md has in its
+# A cluster for each of the 17 components that "Highly Available Openstack Deployments" has in its
 # segregated layout: 51 members. alarming stands for its qpid, which nobody runs any more; metrics for its mongodb.
 config:
   halab:stack:

@@ -34,6 +34,7 @@ config:
           - aodh
           - octavia
           - trove
+          - barbican
       compute: {count: 2, memory: 1792, cluster: core, membership: remote, services: [nova-compute, ceilometer-compute]}
       cache: {count: 3, memory: 704, services: [redis, swift-storage]}
       storage: {count: 1, services: [nfs]}

@@ -103,8 +103,8 @@ def test_what_is_no_description_is_refused_by_name(run: Run, checkout: Path) -> 
         run("pulumi preview --stack any", checkout)
 
 
-def test_the_readmes_commands_leave_the_checkout_as_it_was(run: Run, checkout: Path, state: Path) -> None:
-    section = (ROOT / "README.md").read_text().partition("## With the Pulumi CLI")[2]
+def test_the_manuals_commands_leave_the_checkout_as_it_was(run: Run, checkout: Path, state: Path) -> None:
+    section = (ROOT / "docs" / "first-up.md").read_text().partition("## With the Pulumi CLI")[2]
     block = section.split("```")[1].replace("/var/lib/halab", str(state))
     assert "pulumi up " in block
     # no image, no libvirtd: what is left writes as much into the checkout

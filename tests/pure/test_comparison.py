@@ -18,7 +18,7 @@ from components.topology import Topology, derive
 from components.variant import Variant, load
 from halab.errors import RefusedError
 from halab.fault import compare as action
-from halab.fault import comparison, figures, result
+from halab.fault import comparison, figures, headline, result
 from halab.fault import display as display_fault
 from halab.fault import pages as display
 from halab.fault.comparison import Comparison, baseline, compare, mixed, reason
@@ -148,7 +148,7 @@ def on(project: Path, machine: str, topologies: dict[str, Topology]) -> list[Wor
 
 
 def documents(project: Path) -> dict[str, str]:
-    return {path.name: path.read_text() for path in (project / "docs").iterdir()}
+    return {path.name: path.read_text() for path in (project / "docs").glob("comparison.*")}
 
 
 def cell(found: Comparison, fault: str, measure: str, stack: str) -> Any:
@@ -360,6 +360,7 @@ def test_the_table_and_the_chart_in_docs_are_those_of_the_figures_kept_there() -
     table = display.markdown(found).partition("![chart]")[0]
     assert (docs / "comparison.md").read_text().startswith(table), "./halab compare --write"
     assert (docs / "comparison.svg").read_text() == display.chart(found) + "\n"
+    assert (docs / "headline.svg").read_text() == headline.chart(found)
     assert figures.write(comparison.to_keep(found, kept)) == (docs / "comparison.json").read_text()
 
 

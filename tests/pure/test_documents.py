@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from components.topology import derive
-from components.variant import Service, Variant, load
-from tests.pure.test_scale import example
+from components.variant import load
+from tests import manual
 
 ROOT = Path(__file__).parents[2]
 PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
@@ -32,23 +32,6 @@ def test_the_picture_shows_the_default_stack_as_it_is() -> None:
         assert f">{vip.ip}<" in picture
 
 
-def test_the_table_of_services_says_what_runs_each_and_in_bold_what_pacemaker_starts() -> None:
-    stacks = {"instances": example("instances")} | {str(name): derive(load(ROOT, name)) for name in Variant}
-    header: list[str] = []
-    rows: dict[str, dict[str, str]] = {}
-    for line in re.findall(r"^\| (.*) \|$", (ROOT / "docs" / "services.md").read_text(), re.MULTILINE):
-        cells = line.split(" | ")
-        if cells[0].startswith("`"):
-            rows[cells[0].strip("`")] = dict(zip(header, cells, strict=True))
-        header = cells if cells[0] == "service" else header
-    assert rows.keys() == set(Service)
-    for service in Service:
-        for name in rows[service].keys() & stacks.keys() | set(Variant):
-            role = next((str(node.role) for node in stacks[name].running(service)), "-")
-            runs = f"**{role}**" if stacks[name].managed(service) else role
-            assert rows[service].get(name, "-") == runs, (service, name)
-
-
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
 def test_every_command_and_option_that_a_page_shows_exists(page: Path) -> None:
     from typer.main import get_command
@@ -62,3 +45,8 @@ def test_every_command_and_option_that_a_page_shows_exists(page: Path) -> None:
         command = getattr(known[name], "commands", {}).get(said.strip().partition(" ")[0], known[name])
         options = {option for one in command.params for option in (*one.opts, *one.secondary_opts)}
         assert set(re.findall(r"(?<!\S)--?[a-z][a-z-]*", said)) <= options, f"{name} {rest}"
+
+
+def test_the_generated_tables_are_today_s() -> None:
+    for name, content in manual.pages().items():
+        assert (manual.DOCS / f"{name}.md").read_text() == content, "python -m tests.manual"

@@ -50,15 +50,13 @@ def test_a_trial_has_one_controller_and_says_what_that_means() -> None:
         parse("trial", raw | {"trial": False})
 
 
-@pytest.mark.parametrize(
-    ("name", "docs"), [("keepalived", "keepalived"), ("endpoint", "keepalived"), ("cloned", "cloned")]
-)
-def test_verify_tells_each_with_its_seed_and_docs_name_the_section(name: str, docs: str) -> None:
+@pytest.mark.parametrize("name", ["keepalived", "endpoint", "cloned"])
+def test_verify_tells_each_with_its_source_and_the_manual_names_it(name: str) -> None:
     class Asked:
         topology, containers = stack(name), False
 
     found = asyncio.run(design.design(Asked()))  # type: ignore[arg-type]
-    page = (PROJECT / "docs" / f"{docs}.md").read_text()
+    page = (PROJECT / "docs" / "architectures.md").read_text()
     assert [one.by_design for one in found] == [one.source for one in limits(Asked.topology)]
-    assert all(one.section in page for one in limits(Asked.topology))
+    assert all(one.name in page for one in limits(Asked.topology))
     assert design.design in QUESTIONS

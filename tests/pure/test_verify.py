@@ -140,14 +140,14 @@ def test_junit_counts_failures_and_survives_control_characters() -> None:
 
 
 def test_what_an_architecture_does_not_do_by_design_is_told_and_fails_nothing() -> None:
-    aside = Finding("a revoked token is refused everywhere", True, "accepted by b", by_design="plumgrid-2016.md")
+    aside = Finding("a revoked token is refused everywhere", True, "accepted by b", by_design="Keystone HA")
     report = Report("cloned", (Finding("a", True, "fine"), aside))
     assert report.ok
     suite = etree.fromstring(report.junit())
     assert (suite.get("failures"), suite.get("skipped")) == ("0", "1")
     (skipped,) = suite.findall("testcase/skipped")
-    assert skipped.get("message") == "by design: plumgrid-2016.md"
-    assert "by design (plumgrid-2016.md): accepted by b" in line(aside).plain
+    assert skipped.get("message") == "by design: Keystone HA"
+    assert "by design (Keystone HA): accepted by b" in line(aside).plain
 
 
 def fencing_answers(topology: Topology, tmp_path: Path, foreign: str = "") -> list[Finding]:

@@ -17,7 +17,7 @@ from components.variant.model import (
     image,
 )
 
-#: Corosync's documented limit of full members (ha-openstack.md, "Overall Design").
+#: Corosync's documented limit of full members.
 MAX_MEMBERS = 16
 #: corosync.conf(5): token_coefficient in milliseconds per member above two; consensus is 1.2 token.
 _TOKEN_COEFFICIENT, _CONSENSUS = 650, 1.2

@@ -35,7 +35,7 @@ EPILOG = """Examples:
 
 ./halab bench preview --repeat 20 --json | jq '.results[].figure.median'
 
-Every bench is kept as JSON below $HALAB_STATE/bench. What the figures mean: docs/bench.md."""
+Every bench is kept as JSON below $HALAB_STATE/bench. What the figures mean: docs/measured.md."""
 
 
 def register(app: typer.Typer) -> None:
@@ -45,7 +45,7 @@ def register(app: typer.Typer) -> None:
 def bench(
     what: Annotated[list[str] | None, typer.Argument(metavar="WHAT")] = None,
     repeat: Annotated[
-        int | None, typer.Option(min=1, max=1000, metavar="N", help="How often each is taken; the median counts.")
+        int | None, typer.Option(min=1, max=1000, metavar="N", help="Take each figure N times; the median counts.")
     ] = None,
     baseline: Annotated[
         Literal["serial", "computed", "core", "emulated", "none"],

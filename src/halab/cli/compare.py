@@ -33,13 +33,13 @@ def register(app: typer.Typer) -> None:
 
 def compare(
     stack: Annotated[
-        list[str] | None, typer.Option("--stack", "-s", metavar="NAME", help="Stacks; the five architectures if none.")
+        list[str] | None, typer.Option("--stack", "-s", metavar="NAME", help="Compare this stack; default: all five.")
     ] = None,
     fault: Annotated[
-        list[str] | None, typer.Option(metavar="NAME", help="With --run: only this one; may be repeated.")
+        list[str] | None, typer.Option(metavar="NAME", help="Run only this fault; may be repeated.")
     ] = None,
     carry_out: Annotated[bool, typer.Option("--run", help="Carry out every fault first.")] = False,
-    write: Annotated[bool, typer.Option("--write", help="Write docs/comparison.md, .html, .svg and .json.")] = False,
+    write: Annotated[bool, typer.Option("--write", help="Write docs/comparison.* and docs/headline.svg.")] = False,
     as_json: options.Json = False,
 ) -> int:
     from components.variant import Variant

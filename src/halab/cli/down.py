@@ -7,9 +7,9 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """Take a stack down and prove that nothing of it is left on this host.
+    """Take a stack down and check that none of its nodes, networks or keys is left.
 
-Works on a stack that is up, half up, already down, or whose state is lost. Images stay, and so do the logs and step
+Works on a stack that is up, half up, already down, or whose state is lost. Images and snapshots stay, as do the logs and
 times of runs."""
 )
 

@@ -20,7 +20,7 @@ app = typer.Typer(
     help=HELP,
     no_args_is_help=True,
     epilog="Examples: ./halab fault list · ./halab fault run vip-owner-off · "
-    "./halab fault run all-off --seed 7 --no-restore · docs: docs/faults.md",
+    "./halab fault run all-reset --seed 7 --no-restore · docs: docs/faults.md",
 )
 
 
@@ -40,11 +40,13 @@ def run(
     names: Annotated[list[str], typer.Argument(metavar="NAME", help="Of ./halab fault list.")],
     stack: options.Stack = options.DEFAULT_STACK,
     restore: Annotated[
-        bool, typer.Option("--restore/--no-restore", help="Begin with ./halab snapshot restore.")
+        bool, typer.Option("--restore/--no-restore", help="Restore a snapshot first; later changes are lost.")
     ] = True,
-    snapshot: Annotated[str, typer.Option("--from", metavar="NAME", help="The snapshot to restore.")] = "golden",
-    seed: Annotated[int | None, typer.Option(help="What is left to chance (an order), repeated.")] = None,
-    limit: Annotated[int, typer.Option(min=60, metavar="SECONDS", help="Until then all must be well again.")] = 1800,
+    snapshot: Annotated[str, typer.Option("--from", metavar="NAME", help="Restore this snapshot first.")] = "golden",
+    seed: Annotated[int | None, typer.Option(help="Repeat the random order of an earlier run.")] = None,
+    limit: Annotated[
+        int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not well by then.")
+    ] = 1800,
     as_json: options.Json = False,
     confirmed: Annotated[str, typer.Option(hidden=True, help="The blow that the dashboard asked about.")] = "",
 ) -> int:
@@ -65,7 +67,9 @@ def run(
 def watch(
     command: Annotated[list[str], typer.Argument(metavar="COMMAND", help="What is to be watched.")],
     stack: options.Stack = options.DEFAULT_STACK,
-    limit: Annotated[int, typer.Option(min=60, metavar="SECONDS", help="Until then all must be well again.")] = 3600,
+    limit: Annotated[
+        int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not well by then.")
+    ] = 3600,
     as_json: options.Json = False,
 ) -> int:
     """What clients notice of any command: of a replacement, an up after an edit, one of your own."""

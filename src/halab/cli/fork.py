@@ -32,14 +32,12 @@ def register(app: typer.Typer) -> None:
 
 
 def fork(
-    origin: Annotated[str, typer.Argument(metavar="STACK", help="The stack whose cloud is to be had twice.")],
+    origin: Annotated[str, typer.Argument(metavar="STACK", help="The stack to copy.")],
     name: Annotated[str, typer.Argument(metavar="NAME", help="What the second stack is called.")],
     snapshot: Annotated[
-        str | None, typer.Option(metavar="NAME", help="A snapshot of STACK instead of its golden cloud.")
+        str | None, typer.Option(metavar="NAME", help="Copy this snapshot instead of the golden cloud.")
     ] = None,
-    overcommit: Annotated[
-        bool, typer.Option("--overcommit", help="Also where memory or disk of all stacks together are short.")
-    ] = False,
+    overcommit: Annotated[bool, typer.Option("--overcommit", help="Go on even if memory or disk is short.")] = False,
     as_json: options.Json = False,
 ) -> int:
     from halab.snapshot.fork import run

@@ -37,11 +37,11 @@ def register(app: typer.Typer) -> None:
 
 
 def graph(
-    kind: Annotated[
-        Literal["topology", "steps", "constraints", "times"], typer.Option(help="What to draw.")
-    ] = "topology",
-    constraints: Annotated[bool, typer.Option("--constraints", help="Short for --kind constraints.")] = False,
-    format_: Annotated[Literal["text", "dot", "svg"], typer.Option("--format", help="How.")] = "text",
+    kind: Annotated[Literal["topology", "steps", "constraints", "times"], typer.Option(help="Draw this.")] = "topology",
+    constraints: Annotated[bool, typer.Option("--constraints", help="Draw the constraints, as --kind does.")] = False,
+    format_: Annotated[
+        Literal["text", "dot", "svg"], typer.Option("--format", help="Print it in this format.")
+    ] = "text",
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
     found = options.workspace(stack)

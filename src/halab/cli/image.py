@@ -22,7 +22,9 @@ Names = Annotated[list[str] | None, typer.Argument(metavar="NAME", help="Images;
 @app.command("build", epilog="An image whose lists and scripts have not changed is not built again; --rebuild does.")
 def build(
     names: Names = None,
-    rebuild: Annotated[bool, typer.Option("--rebuild", help="Also those that are in the cache.")] = False,
+    rebuild: Annotated[
+        bool, typer.Option("--rebuild", help="Build cached images again, from today's packages.")
+    ] = False,
     disks: Annotated[
         bool, typer.Option("--disks", help="Build what VMs boot, also where nodes are containers.")
     ] = False,

@@ -35,9 +35,9 @@ def register(app: typer.Typer) -> None:
 
 def new(
     name: Annotated[str, typer.Argument(metavar="NAME", help="The stack's name: a-z, 0-9 and -.")],
-    variant: Annotated[Variant, typer.Option(help="The architecture to start from.")] = Variant.COLLAPSED,
+    variant: Annotated[Variant, typer.Option(help="Start from this architecture.")] = Variant.COLLAPSED,
     settings: Annotated[
-        list[str] | None, typer.Option("--set", metavar="KEY=VALUE", help="Another value for a key; may be repeated.")
+        list[str] | None, typer.Option("--set", metavar="KEY=VALUE", help="Give a key another value; may be repeated.")
     ] = None,
 ) -> int:
     from halab.admission.new import run

@@ -18,10 +18,10 @@ if TYPE_CHECKING:
 DEFAULT_STACK = "collapsed"
 Stack = Annotated[
     str,
-    typer.Option("--stack", "-s", metavar="NAME", envvar="HALAB_STACK", help="The stack: stacks/Pulumi.NAME.yaml."),
+    typer.Option("--stack", "-s", metavar="NAME", envvar="HALAB_STACK", help="Use stacks/Pulumi.NAME.yaml."),
 ]
-Json = Annotated[bool, typer.Option("--json", help="One JSON document on stdout, for programs.")]
-Verbose = Annotated[bool, typer.Option("--verbose", "-v", help="Every line that a step writes, as it comes.")]
+Json = Annotated[bool, typer.Option("--json", help="Print JSON on stdout, for programs.")]
+Verbose = Annotated[bool, typer.Option("--verbose", "-v", help="Print every line that a step writes.")]
 
 
 def _writable(context: typer.Context, parameter: typer.CallbackParam, value: Path | None) -> Path | None:

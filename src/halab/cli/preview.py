@@ -34,7 +34,7 @@ def register(app: typer.Typer) -> None:
 
 def preview(
     stack: options.Stack = options.DEFAULT_STACK,
-    model: Annotated[bool, typer.Option("--model", help="Only VMs and steps.")] = False,
+    model: Annotated[bool, typer.Option("--model", help="Show only nodes and steps.")] = False,
     as_json: options.Json = False,
 ) -> int:
     found = options.workspace(stack)

@@ -34,9 +34,11 @@ def register(app: typer.Typer) -> None:
 
 
 def prune(
-    older_than: Annotated[str, typer.Option(metavar="AGE", help="90m, 12h, 7d, 2w.")] = "7d",
+    older_than: Annotated[
+        str, typer.Option(metavar="AGE", help="Take stacks older than this: 90m, 12h, 7d, 2w.")
+    ] = "7d",
     files: Annotated[bool, typer.Option("--files", help="Delete developers' stack files too.")] = False,
-    yes: Annotated[bool, typer.Option("--yes", "-y", help="Without asking.")] = False,
+    yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask.")] = False,
     as_json: options.Json = False,
 ) -> int:
     from halab.up.prune import run

@@ -36,7 +36,7 @@ def register(app: typer.Typer) -> None:
 def recover(
     stack: options.Stack = options.DEFAULT_STACK,
     trust: Annotated[
-        str, typer.Option(metavar="NODE", help="Whose data counts where the members disagree; the others' is lost.")
+        str, typer.Option(metavar="NODE", help="Keep this member's data, and lose newer data elsewhere.")
     ] = "",
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what is seen and decided; change nothing.")] = False,
     as_json: options.Json = False,

@@ -35,9 +35,9 @@ def register(app: typer.Typer) -> None:
 def replace(
     node: Annotated[list[str], typer.Argument(metavar="NODE", help="Names of nodes (./halab status lists them).")],
     stack: options.Stack = options.DEFAULT_STACK,
-    engine: Annotated[Literal["auto", "cli", "embedded"], typer.Option(help="As for up.")] = "auto",
+    engine: Annotated[Literal["auto", "cli", "embedded"], typer.Option(help="Use this engine, as up does.")] = "auto",
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Do it without asking.")] = False,
-    verify: Annotated[bool, typer.Option("--verify/--no-verify", help="Ask the cloud afterwards.")] = True,
+    verify: Annotated[bool, typer.Option("--verify/--no-verify", help="Verify the cloud afterwards.")] = True,
     as_json: options.Json = False,
 ) -> int:
     found = options.workspace(stack)

@@ -26,7 +26,7 @@ back."""
 
 ./halab snapshot list
 
-More: docs/snapshots.md""",
+More: docs/stacks.md""",
     no_args_is_help=True,
     context_settings={"help_option_names": ["-h", "--help"]},
 )
@@ -38,7 +38,7 @@ def save(
     name: Annotated[str, typer.Argument(metavar="NAME", help="What to call it: a-z, 0-9, '.', '_', '-'.")],
     stack: options.Stack = options.DEFAULT_STACK,
     as_it_is: Annotated[
-        bool, typer.Option("--as-it-is", help="Without asking whether it is well: to come back to a fault.")
+        bool, typer.Option("--as-it-is", help="Save it even if it is not healthy, to study a fault later.")
     ] = False,
     as_json: options.Json = False,
 ) -> int:
@@ -55,9 +55,7 @@ def restore(
         str, typer.Argument(metavar="NAME", help="A snapshot's name, or golden: what ./halab up would bring back.")
     ],
     stack: options.Stack = options.DEFAULT_STACK,
-    overcommit: Annotated[
-        bool, typer.Option("--overcommit", help="Also where memory or disk of all stacks together are short.")
-    ] = False,
+    overcommit: Annotated[bool, typer.Option("--overcommit", help="Go on even if memory or disk is short.")] = False,
     as_json: options.Json = False,
 ) -> int:
     """Bring a cloud back. What runs of the stack is lost; a damaged snapshot is refused before that."""
@@ -96,8 +94,10 @@ def remove(name: Name, stack: options.Stack = options.DEFAULT_STACK) -> int:
 
 @app.command("prune")
 def prune(
-    older_than: Annotated[str, typer.Option(metavar="AGE", help="Unused for so long: 90m, 12h, 7d, 2w.")] = "7d",
-    named: Annotated[bool, typer.Option("--named", help="Named snapshots too, not only golden clouds.")] = False,
+    older_than: Annotated[
+        str, typer.Option(metavar="AGE", help="Take those unused for so long: 90m, 12h, 7d, 2w.")
+    ] = "7d",
+    named: Annotated[bool, typer.Option("--named", help="Take named snapshots too, not only golden clouds.")] = False,
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Remove what is shown.")] = False,
 ) -> int:
     """Show golden clouds nobody needed lately, and what dead saves left; with --yes, remove them."""

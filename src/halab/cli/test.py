@@ -36,15 +36,15 @@ def register(app: typer.Typer) -> None:
 
 
 def run_tests(
-    fast: Annotated[bool, typer.Option("--fast", help="Without the lab tier.")] = False,
+    fast: Annotated[bool, typer.Option("--fast", help="Skip the lab tier.")] = False,
     install: Annotated[
         bool, typer.Option("--install/--no-install", help="Install the programs that tests need, or skip those tests.")
     ] = True,
     _yes: Annotated[bool, typer.Option("--yes", "-y", help="Change nothing: test asks no question.")] = False,
     all_variants: Annotated[
-        bool, typer.Option("--all-variants", help="Only the lab, with every architecture: up, verify, a fault, down.")
+        bool, typer.Option("--all-variants", help="Run only the five architectures: up, a fault, verify, down.")
     ] = False,
-    tier: Annotated[list[str] | None, typer.Option(metavar="TIER", help="Only this tier.")] = None,
+    tier: Annotated[list[str] | None, typer.Option(metavar="TIER", help="Run only this tier.")] = None,
 ) -> int:
     found = options.workspace(options.DEFAULT_STACK)
     from halab.selftest import run

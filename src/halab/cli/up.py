@@ -43,16 +43,14 @@ def up(
     stack: options.Stack = options.DEFAULT_STACK,
     engine: Annotated[
         Literal["auto", "cli", "embedded"],
-        typer.Option(
-            help="The Pulumi CLI, halab's own engine, or the CLI where it is installed at the pinned versions."
-        ),
+        typer.Option(help="Use the Pulumi CLI or halab's own engine; auto takes an installed CLI for VMs."),
     ] = "auto",
     until: Annotated[
-        list[str] | None, typer.Option(metavar="STEP", help="Only this step and what it needs; may be repeated.")
+        list[str] | None, typer.Option(metavar="STEP", help="Run only this step and what it needs; may be repeated.")
     ] = None,
-    verify: Annotated[bool, typer.Option("--verify/--no-verify", help="Ask the cloud whether it works.")] = True,
+    verify: Annotated[bool, typer.Option("--verify/--no-verify", help="Check that the cloud works.")] = True,
     fence_proof: Annotated[
-        bool, typer.Option("--fence-proof/--no-fence-proof", help="Have each VM fenced once, the first time.")
+        bool, typer.Option("--fence-proof/--no-fence-proof", help="Have each node fenced once, the first time.")
     ] = True,
     install: Annotated[
         bool, typer.Option("--install/--no-install", help="Install the packages that the host lacks, or refuse.")
@@ -60,31 +58,25 @@ def up(
     _yes: Annotated[bool, typer.Option("--yes", "-y", help="Change nothing: up asks no question.")] = False,
     checks: Annotated[bool, typer.Option("--doctor/--no-doctor", help="Check the host first.")] = True,
     refresh: Annotated[
-        bool, typer.Option("--refresh", help="First look at what is really there, and mend what differs.")
+        bool, typer.Option("--refresh", help="Compare the state with libvirt first, and repair what differs.")
     ] = False,
     every_step: Annotated[
-        bool, typer.Option("--all-times", help="The table shows every step, not the slowest.")
+        bool, typer.Option("--all-times", help="Show the time of every step, not only the slowest.")
     ] = False,
-    parallel: Annotated[
-        int, typer.Option(min=1, metavar="N", help="Operations at once; 1 does the steps one after another.")
-    ] = 64,
-    overcommit: Annotated[
-        bool, typer.Option("--overcommit", help="Also where memory or disk of all stacks together are short.")
-    ] = False,
+    parallel: Annotated[int, typer.Option(min=1, metavar="N", help="Run this many operations at once.")] = 64,
+    overcommit: Annotated[bool, typer.Option("--overcommit", help="Go on even if memory or disk is short.")] = False,
     at_once: Annotated[
         bool,
-        typer.Option("--at-once", help="Also where more nodes are rebuilt or go at once than a quorum survives."),
+        typer.Option("--at-once", help="Go on even if a quorum is lost, with the rebuilt nodes' data."),
     ] = False,
     keep: Annotated[
         bool,
         typer.Option(
             "--golden/--no-golden",
-            help="Keep the verified cloud, for later ups, and this one's fence proof, to bring it back.",
+            help="Keep a copy of the verified cloud, which later ups restore.",
         ),
     ] = True,
-    fresh: Annotated[
-        bool, typer.Option("--fresh", help="Build it also where a golden cloud could be brought back.")
-    ] = False,
+    fresh: Annotated[bool, typer.Option("--fresh", help="Build from scratch even if a golden cloud exists.")] = False,
     verbose: options.Verbose = False,
     as_json: options.Json = False,
 ) -> int:

@@ -43,12 +43,12 @@ def register(app: typer.Typer) -> None:
 def verify(
     stack: options.Stack = options.DEFAULT_STACK,
     only: Annotated[
-        list[str] | None, typer.Option(metavar="SUBJECT", help="Ask about this alone; may be repeated.")
+        list[str] | None, typer.Option(metavar="SUBJECT", help="Check only this subject; may be repeated.")
     ] = None,
     junit: Annotated[Path | None, options.output("Write JUnit XML there.")] = None,
-    tempest: Annotated[bool, typer.Option("--tempest", help="Also run tempest's smoke tests.")] = False,
+    tempest: Annotated[bool, typer.Option("--tempest", help="Run tempest's smoke tests too.")] = False,
     tests: Annotated[
-        str | None, typer.Option("--tempest-tests", metavar="REGEX", help="Run those of them with such a name.")
+        str | None, typer.Option("--tempest-tests", metavar="REGEX", help="Run tempest's smoke tests with such a name.")
     ] = None,
     as_json: options.Json = False,
 ) -> int:

@@ -151,7 +151,7 @@ def _restore(workspace: Workspace, snapshot: str, console: Console) -> None:
     command = [str(workspace.project / "halab"), "snapshot", "restore", snapshot, "--stack", workspace.stack]
     done = children.run(command, stdout=sys.stderr)
     if done.returncode:
-        raise HalabError(
+        raise (RefusedError if done.returncode == RefusedError.code else HalabError)(
             f"{workspace.stack}: no fault, since the restore of {snapshot} before it ended with {done.returncode}; "
             "a verified ./halab up keeps a golden cloud, and --no-restore takes the cloud as it is"
         )

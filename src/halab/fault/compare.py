@@ -14,7 +14,7 @@ from rich.console import Console
 
 from halab import children
 from halab.errors import DONE, FAILED, RefusedError
-from halab.fault import comparison, figures, result
+from halab.fault import comparison, figures, headline, result
 from halab.fault import pages as display
 from halab.fault.comparison import Comparison
 from halab.fault.faults import FAULTS, find
@@ -43,7 +43,7 @@ def run(
             find(name)
         except KeyError:
             raise RefusedError(f"--fault {name}: see ./halab fault list") from None
-    docs = workspaces[0].project / "docs"
+    docs = (workspaces[0].project / "stacks").resolve().with_name("docs")
     kept = _kept(docs / "comparison.json")
     problems = _all(workspaces, faults, console) if carry_out else []
     found = _found(workspaces, kept)
@@ -111,7 +111,12 @@ def _write(folder: Path, found: Comparison, kept: Figures, written: Sequence[Wor
         raise RefusedError("--write: no fault was carried out on these stacks yet; add --run")
     keep = comparison.to_keep(found, kept)
     shown = _beside(written, [], {}, keep)
+    folder.mkdir(exist_ok=True)
+    picture = headline.chart(shown)
+    if picture is None:
+        console.print(f"headline.svg stays: it needs {headline.FAULT} on every stack, from one machine and commit")
     for name, content in (
+        *([("headline.svg", picture)] if picture else []),
         ("comparison.json", figures.write(keep)),
         ("comparison.md", display.markdown(shown)),
         ("comparison.html", display.page(shown)),
@@ -128,7 +133,7 @@ def _all(workspaces: Sequence[Workspace], faults: Sequence[str], console: Consol
         if workspace.record() is not None:
             raise RefusedError(f"{workspace.stack} is up: ./halab down --stack {workspace.stack} first")
     for workspace in workspaces:
-        if not _halab(workspace, console, "up", "--yes"):
+        if not _halab(workspace, console, "up", "--no-fence-proof"):
             problems.append(f"{workspace.stack}: did not come up; ./halab logs --stack {workspace.stack}")
         else:
             problems += [

@@ -117,7 +117,7 @@ FAULTS = (
     Fault(
         "vip-owner-off",
         "hard power-off of the node that holds the database's VIP",
-        "the VIPs move, the database answers from another node; a cluster fences the node and takes it back",
+        "the VIPs move, the database answers from another node; Pacemaker, where it runs, fences the node",
         _owner_off,
         _OWNER_LOST,
         heal=unfenced("switched on", lambda power, node: power.on(node)),
@@ -125,7 +125,7 @@ FAULTS = (
     Fault(
         "member-off",
         "hard power-off of a database member that holds no VIP and takes no writes",
-        "reads hardly notice, writes pause until Galera drops the member; a cluster fences it and takes it back",
+        "reads hardly notice, writes pause until Galera drops the member; Pacemaker, where it runs, fences it",
         _member_off,
         lambda topology: {"ping": 5, "api": 5, "token": 5, "database": 15},
         heal=unfenced("switched on", lambda power, node: power.on(node)),
@@ -169,7 +169,7 @@ FAULTS = (
     Fault(
         "network-cut",
         "all network cables of the node that holds the database's VIP pulled",
-        "a cluster fences the node before anything is started elsewhere; nowhere are there two owners of a VIP",
+        "the VIPs move; Pacemaker, where it runs, fences the node first, so that no VIP has two owners",
         _cut,
         _OWNER_LOST,
         heal=unfenced("connected again", lambda power, node: power.link(node, up=True)),

@@ -17,7 +17,7 @@ from halab.screen.text import duration
 TITLE = "The architectures compared"
 INTRODUCTION = (
     "Seconds of the longest outage that a client noticed (ping, api, token, database), or until the cluster was as "
-    "before (well): the worst of all runs. Beside it the goal; a ✗ is one that was missed."
+    "before (well). Of several runs the worst. Beside it the goal; a ✗ is one that was missed."
 )
 _SLOW = (
     "Where guests are emulated, a CPU second of theirs takes ten to twenty of a real one. Goals are for real machines; "
@@ -182,7 +182,7 @@ def _costs(comparison: Comparison) -> Iterator[tuple[str, list[str]]]:
         return "" if value is None else str(value)
 
     costs = comparison.costs
-    yield "VMs", [each(cost.vms) for cost in costs]
+    yield "nodes", [each(cost.vms) for cost in costs]
     yield "memory", [f"{cost.memory / 1024:.1f} GiB" for cost in costs]
     yield "steps", [each(cost.steps) for cost in costs]
     yield "makespan", ["not run" if cost.seconds is None else duration(cost.seconds) for cost in costs]

@@ -16,7 +16,7 @@ def _word(word: str, well: bool) -> Text:
 
 def screen(report: Report) -> RenderableType:
     """Words and colour: what is well is green, what is not red."""
-    nodes = table("node", "VM", "cluster", "up", "")
+    nodes = table("node", "power", "cluster", "up", "")
     for node in report.nodes:
         nodes.add_row(
             node.name,
@@ -45,7 +45,7 @@ def screen(report: Report) -> RenderableType:
         parts += ["", fencing]
     parts += ["", *(Text(f"cluster {line}") for line in report.clusters)]
     parts += [Text(problem, style="bold red") for problem in report.problems]
-    parts += [Text(f"by design, {one.name}: {one.text} ({one.source})", style="dim") for one in report.limits]
+    parts += [Text(f"by design, {one.name}: {one.text}", style="dim") for one in report.limits]
     parts.append(_word(f"{report.stack} is well" if report.well else f"{report.stack} is not well", report.well))
     return Group(*parts)
 

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from components.topology import TIE_BREAKERS, Topology
 from components.variant import CacheScope, Role, Service, VipManager
 
-_PACEMAKER, _KEEPALIVED = "ha-openstack.md", "ha-keepalived.md"
-_PLUMGRID, _MIRANTIS = "plumgrid-2016.md", "mirantis-2012.md"
+_PACEMAKER, _KEEPALIVED = "Highly Available Openstack Deployments", "osp-ha-deploy, HA-keepalived"
+_PLUMGRID, _MIRANTIS = "OpenStack Service High Availability", "Towards a highly available (HA) open cloud"
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,6 +1,6 @@
 """Which member of a database or queue cluster comes first when all have stopped. Pure but for the recipe's text.
 
-Seeds: ha-keepalived.md, "Manual recovery after a full cluster restart". Galera writes how far it came, and who was the
+Galera writes how far it came, and who was the
 last to leave, to grastate.dat; RabbitMQ writes which members still ran when it stopped, and waits at its start for one
 that stopped after it.
 """

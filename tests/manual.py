@@ -1,0 +1,40 @@
+"""The manual's generated tables: `python -m tests.manual` renews them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from components.variant import Service, reference
+from halab.fault.faults import FAULTS
+
+DOCS = Path(__file__).parents[1] / "docs"
+
+
+def _with_table(page: str, head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    table = "".join(f"|{'|'.join(cells)}|\n" for cells in (head, ["---"] * len(head), *rows))
+    text = (DOCS / f"{page}.md").read_text()
+    return re.sub(rf"(?s)(?<=<!-- {page} -->\n).*?(?=<!-- end -->)", lambda _: f"\n{table}\n", text)
+
+
+def _service(service: Service) -> tuple[str, ...]:
+    facts = service.facts
+    needs = [f"{name}'s nodes" if name == facts.beside else name for name in facts.needs]
+    needs += [f"{facts.least} nodes"] * (facts.least > 1)
+    return f"`{service}`", str(facts.memory or ""), "yes" * facts.proxied, "can" * facts.managed, ", ".join(needs)
+
+
+def pages() -> dict[str, str]:
+    """Each page that has a generated table, as it should be."""
+    faults = ((f"`{fault.name}`", fault.does + " (VMs only)" * bool(fault.needs_vms)) for fault in FAULTS)
+    return {
+        "services": _with_table("services", ("service", "MiB", "VIP", "Pacemaker", "needs"), map(_service, Service)),
+        "faults": _with_table("faults", ("fault", "what happens"), faults),
+        "stack-file": reference.renewed(reference.PAGE.read_text()),
+    }
+
+
+if __name__ == "__main__":
+    for name, content in pages().items():
+        (DOCS / f"{name}.md").write_text(content)
