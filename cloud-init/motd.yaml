@@ -5,7 +5,7 @@ compute: "halab compute node. Steps of halab: /var/log/halab/."
 controller:
   "halab controller. Failed services: systemctl --failed; a cluster's: crm_mon -1rf. Steps of halab: /var/log/halab/."
 dashboard: "halab dashboard node. Cluster: crm_mon -1rf. Steps of halab: /var/log/halab/."
-database: "halab database node. Galera: mysql -e "SHOW STATUS LIKE 'wsrep%'". Steps of halab: /var/log/halab/."
+database: "halab database node. Galera: mysql -e \"SHOW STATUS LIKE 'wsrep%'\". Steps of halab: /var/log/halab/."
 endpoint:
   "halab endpoint node. VIPs: ip address; proxies: socat - /run/haproxy/admin.sock. Steps of halab: /var/log/halab/."
 gateway: "halab gateway: the only way in from outside. Rules: nft list ruleset. Steps of halab: /var/log/halab/."

@@ -18,10 +18,10 @@ from halab.stack.hypervisors import Choice
 from halab.stack.timing import RunTimes
 from halab.stack.workspace import Workspace
 from halab.up import fencing
-from halab.up.acceptance import Accepted, accept
+from halab.up.acceptance import accept
 from halab.up.fence_proof import targets
-from halab.up.report import Built, Parts
-from halab.up.up import UpOptions
+from halab.up.options import UpOptions
+from halab.up.report import Accepted, Built, Parts
 from halab.verify import Finding, Report
 from halab.verify import command as verify
 

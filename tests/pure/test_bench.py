@@ -259,7 +259,7 @@ def bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> lab.Lab:
     halab.chmod(0o755)
     (checkout / "src").mkdir()
     (checkout / "stacks").mkdir()
-    monkeypatch.setattr(lab, "CHECKOUT", checkout)
+    monkeypatch.setattr(lab, "own", lambda: checkout)
     monkeypatch.setattr(lab, "meminfo", lambda _: 1 << 20)
     return lab.Lab("bench-x", lab.described(cluster.DESCRIPTION), tmp_path / "state" / "bench")
 
@@ -300,7 +300,7 @@ def test_a_host_without_the_memory_is_refused_with_the_shortfall_before_any_up(
 
 def test_a_command_that_fails_names_its_last_words_and_the_log(bench: lab.Lab) -> None:
     with bench.session():
-        (lab.CHECKOUT / "halab").write_text("#!/bin/sh\n[ $1 = down ] || { echo disk full >&2; exit 3; }\n")
+        Path(bench.command("up")[0]).write_text("#!/bin/sh\n[ $1 = down ] || { echo disk full >&2; exit 3; }\n")
         with pytest.raises(HalabError, match=r"up --stack bench-x ended with 3: disk full \(log: "):
             bench.run("up")
 

@@ -80,7 +80,7 @@ def test_memory_is_the_sum_that_an_up_is_refused_by(collapsed: Topology, emulate
 
 def test_a_vm_wider_than_the_host_is_a_warning_that_names_the_key(collapsed: Topology) -> None:
     wide = sized(collapsed, Role.COMPUTE, vcpus=4)
-    check = needs.processors(wide, cores=2)
+    check = needs.processors(wide, cores=2, emulated=False)
     assert (check.verdict, check.mend.split(":")[0]) == (Verdict.WARN, "roles.compute.vcpus")
     assert needs.processors(wide, cores=4, emulated=False).verdict is Verdict.OK
 

@@ -22,8 +22,8 @@ def host(state: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A host without state and images, on which nothing is chosen yet."""
     monkeypatch.setenv("HALAB_STATE", str(state / "state"))
     monkeypatch.setenv("HALAB_CACHE", str(state / "cache"))
-    monkeypatch.delenv(program.URI, raising=False)
-    monkeypatch.delenv(program.DOMAIN_TYPE, raising=False)
+    monkeypatch.delenv(hypervisors.URI, raising=False)
+    monkeypatch.delenv(hypervisors.DOMAIN_TYPE, raising=False)
     return state
 
 
@@ -32,8 +32,8 @@ def on(topology: Topology, uri: str, domain_type: str) -> Topology:
 
 
 def test_what_halab_chose_is_taken(collapsed: Topology, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(program.URI, "qemu+unix:///system?socket=/x")
-    monkeypatch.setenv(program.DOMAIN_TYPE, "qemu")
+    monkeypatch.setenv(hypervisors.URI, "qemu+unix:///system?socket=/x")
+    monkeypatch.setenv(hypervisors.DOMAIN_TYPE, "qemu")
     asked = on(collapsed, "qemu+ssh://root@far/system", "kvm")
     assert program.hypervisor(asked, preview=False) == ("qemu+unix:///system?socket=/x", "qemu")
 

@@ -9,8 +9,8 @@ from halab.cli import options
 HELP = options.prose(
     """Take a stack down and check that none of its nodes, networks or keys is left.
 
-Works on a stack that is up, half up, already down, or whose state is lost. Images and snapshots stay, as do the logs and
-times of runs."""
+Works on a stack that is up, half up, already down, or whose state is lost. Images and snapshots stay, as do the logs
+and times of runs."""
 )
 
 EPILOG = """Examples:

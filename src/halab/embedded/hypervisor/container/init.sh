@@ -36,4 +36,7 @@ After=systemd-journald.service
 ExecStart=journalctl --follow --no-tail _PID=1
 StandardOutput=append:/var/log/console.log
 END
+# libvirt switches a container off with a TERM for each of its processes, the oldest first. Pacemaker must get no time
+# to announce a shutdown: its peers would hold it to that after the next boot.
+sh -c 'trap "kill -KILL -1" TERM; sleep infinity & wait' power-switch </dev/null >/dev/null 2>&1 &
 exec /sbin/init

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import secrets
+import time
 from typing import Any, ClassVar
 
 from lxml import etree
@@ -170,6 +171,9 @@ def switch_off(domain: Any) -> None:
     try:
         if domain.OSType() == "exe":
             domain.sendProcessSignal(1, libvirt.VIR_DOMAIN_PROCESS_SIGNAL_KILL)
+            deadline = time.monotonic() + 2
+            while domain.isActive() and time.monotonic() < deadline:
+                time.sleep(0.02)
     except libvirt.libvirtError:
         pass  # it has ended already
     try:
