@@ -3,7 +3,7 @@
 The shape follows Pulumi's provider protocol (CheckConfig, Configure, Check, Diff, Create, Read, Update, Delete),
 in process and synchronous: the engine calls from many threads at once, so a provider guards what it shares.
 Property maps are plain JSON-like values with camelCase keys. An unknown value is `UNKNOWN`; a secret is `Secret(value)`
-in `diff` only, elsewhere the engine has already unwrapped secrets. Assets and archives are `Asset` / `Archive`.
+in `diff` only, elsewhere the engine has already unwrapped secrets.
 """
 
 from __future__ import annotations
@@ -42,24 +42,6 @@ def unwrap(value: Any) -> Any:
     if isinstance(value, list):
         return [unwrap(item) for item in value]
     return value
-
-
-@dataclass(frozen=True, slots=True)
-class Asset:
-    """A file's content: exactly one of text, path; `hash` is the SHA-256 hex digest of the bytes."""
-
-    hash: str
-    text: str | None = None
-    path: str | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class Archive:
-    """A directory or archive file (`path`), or named assets and archives; `hash` is a SHA-256 hex digest."""
-
-    hash: str
-    path: str | None = None
-    assets: Mapping[str, Asset | Archive] | None = None
 
 
 class DiffKind(StrEnum):

@@ -105,7 +105,7 @@ class Counting:
             Resource(root, "pulumi:pulumi:Stack", False),
             Resource(urn, "command:local:Command", True, id="f1", inputs=fencing, outputs=fencing, parent=root),
         )
-        store = Store(workspace.checkpoint, f"organization/halab/{self.stack}", self.project)
+        store = Store(workspace.checkpoint, f"organization/halab/{self.stack}")
         store.write(Sealer(Cipher.new("tiny")), resources, ())
 
     def _machines(self, workspace: Workspace) -> None:

@@ -10,7 +10,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from halab.embedded.hypervisor.waiting import wait_for
+from halab.host.waiting import wait_for
 from halab.snapshot import store
 from tests.engine.counting_vms import Counting
 from tests.engine.test_crash_snapshots import check, run, spread

@@ -24,8 +24,9 @@ from typing import Any
 from unittest.mock import patch
 
 from components.stylesheet import stylesheet
-from halab.embedded.engine import Engine, checkpoint, cipher, engine, state
+from halab.embedded.engine import checkpoint, cipher, engine, state
 from halab.embedded.engine.deployment import Deployment
+from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.goal import Goal
 from halab.embedded.engine.operations import Outcome
 from halab.embedded.providers import providers

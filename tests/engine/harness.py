@@ -10,7 +10,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from halab.embedded.engine import Engine, Event, Planned, Summary
+from halab.embedded.engine.engine import Engine
+from halab.embedded.engine.events import Event, Planned, Summary
 from halab.provider import Provider
 from tests.engine.local_command import LocalCommand
 

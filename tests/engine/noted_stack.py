@@ -10,7 +10,7 @@ import yaml
 
 from components.topology import Topology, derive
 from components.variant import load
-from halab.embedded.engine import Engine
+from halab.embedded.engine.engine import Engine
 from halab.image import cache, spec
 from halab.stack.engines.cli import PulumiCli
 from halab.stack.workspace import Workspace

@@ -8,7 +8,7 @@ import sys
 import time
 from pathlib import Path
 
-from halab.embedded.engine import Engine
+from halab.embedded.engine.engine import Engine
 from tests.engine.local_command import LocalCommand
 
 

@@ -121,12 +121,7 @@ def test_a_local_command_gives_both_outputs_without_the_last_newline(provider: C
 
 
 def test_a_local_command_runs_where_and_how_it_is_told(provider: CommandProvider, tmp_path: Path) -> None:
-    inputs = {
-        "create": "import os; print(os.getcwd(), os.environ['WHO'])",
-        "dir": str(tmp_path),
-        "interpreter": ["python3", "-c"],
-        "environment": {"WHO": "me"},
-    }
+    inputs = {"create": "echo $PWD $WHO", "dir": str(tmp_path), "environment": {"WHO": "me"}}
     assert create(provider, LOCAL, inputs)["stdout"] == f"{tmp_path} me"
 
 
@@ -289,14 +284,6 @@ def test_a_remote_failure_names_the_host_and_shows_the_output(provider: CommandP
     inputs = {"connection": to(server), "create": "echo broken; exit 3 # sesame", "stdin": "sesame"}
     with pytest.raises(ProviderError, match=r"^root@127\.0\.0\.1:\d+: exit status 3: broken$") as raised:
         create(provider, REMOTE, inputs)
-    assert "sesame" not in str(raised.value)
-
-
-def test_an_environment_reaches_the_command_or_fails_it(provider: CommandProvider, server: Server) -> None:
-    inputs = {"connection": to(server), "create": "echo $HALAB_A", "environment": {"HALAB_A": "a=b c"}}
-    assert create(provider, REMOTE, inputs)["stdout"] == "a=b c"
-    with pytest.raises(ProviderError, match="name SECRET in AcceptEnv") as raised:
-        create(provider, REMOTE, inputs | {"environment": {"SECRET": "sesame"}})
     assert "sesame" not in str(raised.value)
 
 

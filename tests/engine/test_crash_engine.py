@@ -25,7 +25,7 @@ import libvirt  # type: ignore[import-untyped]
 import pytest
 
 from halab.embedded.hypervisor import Hypervisor
-from halab.embedded.hypervisor.waiting import wait_for
+from halab.host.waiting import wait_for
 from tests.engine import inventory
 from tests.engine.crash_world import MACHINES, POOL, PROJECT, STACK
 from tests.engine.private_libvirt import needs_libvirt

@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 
 from halab.embedded.hypervisor import Hypervisor
-from halab.embedded.hypervisor.processes import end
-from halab.embedded.hypervisor.waiting import wait_for
+from halab.host.processes import end
+from halab.host.waiting import wait_for
 from tests.engine import inventory
 from tests.engine.test_crash_engine import ROOT, SEED, pytestmark
 

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from halab.embedded.hypervisor import Hypervisor
-from halab.embedded.hypervisor.waiting import wait_for
+from halab.host.waiting import wait_for
 from halab.snapshot import disks, store
 from halab.stack import intent
 from tests.engine.counting_vms import NODES, ROOT, Counting

@@ -165,7 +165,7 @@ def known_state(workspace: Workspace, uri: str) -> str:
         Resource(provider, "pulumi:providers:libvirt", True, id="p1", inputs={"uri": uri}, parent=root),
     )
     cipher = Cipher.new(workspace.passphrase())
-    Store(workspace.checkpoint, f"organization/halab/{workspace.stack}", ROOT).write(Sealer(cipher), resources, ())
+    Store(workspace.checkpoint, f"organization/halab/{workspace.stack}").write(Sealer(cipher), resources, ())
     return workspace.checkpoint.read_text()
 
 

@@ -11,8 +11,9 @@ from typing import Any
 
 import pytest
 
-from halab.embedded.engine import Event, LockedError, ResourceStarted
 from halab.embedded.engine.cipher import Cipher
+from halab.embedded.engine.errors import LockedError
+from halab.embedded.engine.events import Event, ResourceStarted
 from halab.embedded.providers.command import CommandProvider
 from tests.engine import random_graphs
 from tests.engine.cli import build
@@ -304,7 +305,7 @@ def test_a_half_done_replacement_is_finished_by_the_other_engine(pair: tuple[Lab
     assert "delete vm" not in shared.log()
 
 
-def test_secret_configuration_and_assets_make_the_same_state(tmp_path: Path) -> None:
+def test_secret_configuration_makes_the_same_state(tmp_path: Path) -> None:
     ours = Lab(tmp_path / "lab", program="secrets", factory=CommandProvider)
     theirs = Lab(tmp_path / "cli", program="secrets")
     cli = Cli(theirs)
@@ -312,7 +313,6 @@ def test_secret_configuration_and_assets_make_the_same_state(tmp_path: Path) -> 
     for lab in (ours, theirs):
         lab.salt = cipher.salt
         lab.configure({"token": {"secure": cipher.encrypt("hunter2")}, "nodes": [{"ram": 2048}], "mode": True})
-        (lab.directory / "asset.txt").write_text("first")
     for phase in ("plain", "secret"):
         for lab in (ours, theirs):
             (lab.directory / "phase").write_text(phase)

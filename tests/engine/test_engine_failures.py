@@ -15,7 +15,10 @@ from typing import Any
 
 import pytest
 
-from halab.embedded.engine import Diagnostic, Engine, LockedError, ResourceStarted, StateError, checkpoint, journal
+from halab.embedded.engine import checkpoint, journal
+from halab.embedded.engine.engine import Engine
+from halab.embedded.engine.errors import LockedError, StateError
+from halab.embedded.engine.events import Diagnostic, ResourceStarted
 from halab.provider import Call, Created, Props, ProviderError
 from tests.engine.harness import PASSPHRASE, STACK, Lab, ops
 from tests.engine.local_command import LocalCommand
@@ -249,7 +252,8 @@ def test_a_killed_engine_leaves_a_pending_operation_and_a_lock_that_is_taken_ove
     lab.write({"name": "first"}, {"name": "slow", "depends_on": ["first"], "run": "sleep 600"})
     code = (
         "import sys; from pathlib import Path; from tests.engine.harness import Lab\n"
-        "from halab.embedded.engine import Engine; from tests.engine.local_command import LocalCommand\n"
+        "from halab.embedded.engine.engine import Engine\n"
+        "from tests.engine.local_command import LocalCommand\n"
         "d = Path(sys.argv[1]); f = lambda: LocalCommand(d)\n"
         f"Engine(d, {STACK!r}, d / 'state', {PASSPHRASE!r}, {{'command': f}}).up()\n"
     )
@@ -382,7 +386,7 @@ def lab_with_real_keys(lab: Lab) -> Any:
 
 
 def test_every_finished_step_is_on_disk_before_it_is_reported(lab: Lab) -> None:
-    from halab.embedded.engine import ResourceFinished
+    from halab.embedded.engine.events import ResourceFinished
 
     missing: list[str] = []
 

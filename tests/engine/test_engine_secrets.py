@@ -8,9 +8,11 @@ from typing import Any
 
 import pytest
 
-from halab.embedded.engine import MASK, ConfigError, Engine, PassphraseError, Planned
 from halab.embedded.engine import config as config_module
 from halab.embedded.engine.cipher import Cipher
+from halab.embedded.engine.engine import Engine
+from halab.embedded.engine.errors import ConfigError, PassphraseError
+from halab.embedded.engine.events import MASK, Planned
 from tests.engine.harness import PASSPHRASE, Lab, ops
 
 SECRET = "hunter2-is-the-token"
@@ -29,7 +31,6 @@ def secret_lab(make_lab: Callable[..., Lab]) -> Lab:
         config={"token": {"secure": cipher.encrypt(SECRET)}, "nodes": [{"name": "one", "ram": 2048}], "mode": True},
     )
     (lab.directory / "phase").write_text("plain")
-    (lab.directory / "asset.txt").write_text("first")
     return lab
 
 
@@ -78,17 +79,10 @@ def test_a_plain_value_that_becomes_secret_is_an_update(secret_lab: Lab) -> None
     assert "was-plain" not in (secret_lab.directory / "state" / "lab" / "test.json").read_text()
 
 
-def test_a_changed_file_asset_is_seen_by_its_hash(secret_lab: Lab) -> None:
-    secret_lab.up()
-    assert not secret_lab.up().changed
-    (secret_lab.directory / "asset.txt").write_text("second")
-    assert ops(secret_lab.up()) == {"assets": "replace"}
-
-
 def test_unchanged_secrets_keep_their_ciphertext(secret_lab: Lab) -> None:
     secret_lab.up()
     before = secret_lab.resource("in")
-    (secret_lab.directory / "asset.txt").write_text("second")
+    (secret_lab.directory / "phase").write_text("secret")
     secret_lab.up()
     assert secret_lab.resource("in") == before
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from halab.embedded.engine import Change, Planned, ResourceFinished, ResourceStarted
+from halab.embedded.engine.events import Change, Planned, ResourceFinished, ResourceStarted
 from tests.engine.harness import Lab, counted, ops, planned
 
 Item = dict[str, Any]

@@ -8,15 +8,15 @@ from typing import Any
 import pytest
 from google.protobuf import json_format  # type: ignore[import-untyped]
 
-from halab.embedded.engine import StateError, UnsupportedError, paths, state, values
+from halab.embedded.engine import paths, state, values
+from halab.embedded.engine.errors import StateError, UnsupportedError
 from halab.embedded.engine.paths import compare, covers, parse, render
 from halab.embedded.engine.references import check_integrity, in_order
 from halab.embedded.engine.state import Resource
 from halab.embedded.engine.values import Ref
-from halab.provider import UNKNOWN, Archive, Asset, DiffKind, Secret
+from halab.provider import UNKNOWN, DiffKind, Secret
 
 SIG = values.SIG
-HELLO = "2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824"
 
 # What Pulumi's Python SDK 3.272 puts on the wire, and what it stands for.
 WIRE: dict[str, tuple[Any, Any]] = {
@@ -30,22 +30,6 @@ WIRE: dict[str, tuple[Any, Any]] = {
         Secret(UNKNOWN),
     ),
     "reference": ({SIG: "5cf8f73096256a8f31e491e813e4eb8e", "urn": "u", "id": "i"}, Ref("u", "i")),
-    "text asset": (
-        {SIG: "c44067f5952c0a294b673a41bacd8c17", "text": "hello", "hash": HELLO},
-        Asset(HELLO, text="hello"),
-    ),
-    "file asset": (
-        {SIG: "c44067f5952c0a294b673a41bacd8c17", "path": "f", "hash": HELLO},
-        Asset(HELLO, path="f"),
-    ),
-    "archive": (
-        {
-            SIG: "0def7320c3a5731c473e5ecbe6d01bc7",
-            "hash": "h",
-            "assets": {"a": {SIG: "c44067f5952c0a294b673a41bacd8c17", "text": "hello", "hash": HELLO}},
-        },
-        Archive("h", assets={"a": Asset(HELLO, text="hello")}),
-    ),
     "tree": ([{"a": [1.0, "x"]}, []], [{"a": [1, "x"]}, []]),
 }
 
@@ -54,21 +38,14 @@ WIRE: dict[str, tuple[Any, Any]] = {
 def test_wire_values_are_read_and_written_as_the_sdk_does(name: str, tmp_path: Path) -> None:
     wire, value = WIRE[name]
     message = json_format.ParseDict({"v": wire}, values.encode({}))
-    assert values.decode(message, tmp_path) == {"v": value}
+    assert values.decode(message) == {"v": value}
     assert json_format.MessageToDict(values.encode({"v": value})) == {"v": wire}
 
 
-def test_an_assets_hash_comes_from_its_content(tmp_path: Path) -> None:
-    (tmp_path / "f").write_text("hello")
-    bare = {SIG: "c44067f5952c0a294b673a41bacd8c17", "path": "f"}
-    message = json_format.ParseDict({"v": bare, "none": None}, values.encode({}))
-    assert values.decode(message, tmp_path) == {"v": Asset(HELLO, path="f")}
-
-
-def test_unknown_markers_and_remote_assets_are_refused(tmp_path: Path) -> None:
-    for odd in ({SIG: "something"}, {SIG: "c44067f5952c0a294b673a41bacd8c17", "uri": "http://x"}):
+def test_unknown_markers_and_assets_are_refused(tmp_path: Path) -> None:
+    for odd in ({SIG: "something"}, {SIG: "c44067f5952c0a294b673a41bacd8c17", "text": "x"}):
         with pytest.raises(UnsupportedError):
-            values.decode(json_format.ParseDict({"v": odd}, values.encode({})), tmp_path)
+            values.decode(json_format.ParseDict({"v": odd}, values.encode({})))
 
 
 def test_state_values_survive_a_round_trip_with_secrets_closed(tmp_path: Path) -> None:
@@ -76,12 +53,12 @@ def test_state_values_survive_a_round_trip_with_secrets_closed(tmp_path: Path) -
     stored = values.to_state(tree, lambda text: {"ciphertext": f"v1:{text[::-1]}"})
     assert stored["secret"] == {SIG: "1b47061264138c4ac30d75fd1eb44270", "ciphertext": 'v1:}"h":"tsoh"{'}
     assert stored["reference"]["packageVersion"] == ""
-    assert values.from_state(stored, tmp_path, lambda text: text[:2:-1]) == tree
+    assert values.from_state(stored, lambda text: text[:2:-1]) == tree
 
 
 def test_what_a_provider_returns_keeps_the_inputs_secrets_and_references() -> None:
     inputs = {"c": Secret({"host": "h"}), "e": {"K": Secret("s"), "L": "l"}, "r": Ref("u", "i"), "l": [Secret("x")]}
-    plain = values.for_provider(inputs, Path("/"))
+    plain = values.for_provider(inputs)
     assert plain == {"c": {"host": "h"}, "e": {"K": "s", "L": "l"}, "r": "i", "l": ["x"]}
     returned = {**plain, "stdout": "out", "l": ["x", "y"]}
     assert values.restore(returned, inputs) == {**inputs, "stdout": "out", "l": Secret(["x", "y"])}

@@ -26,9 +26,9 @@ from halab.embedded.hypervisor import (
     Paths,
     Process,
 )
-from halab.embedded.hypervisor.waiting import wait_for
 from halab.embedded.providers.libvirt.host import define
 from halab.host.install import exists
+from halab.host.waiting import wait_for
 from tests.engine.private_libvirt import needs_libvirt
 
 pytestmark = needs_libvirt

@@ -190,7 +190,14 @@ FILLING = {"allocation": 0, "available": 0}  # moves with the pool's contents
 
 
 def a_network(**more: Any) -> Props:
-    return {"name": "n", "mode": "none", "bridge": "hb0", "addresses": ["10.9.0.0/24"], **more}
+    return {
+        "name": "n",
+        "mode": "none",
+        "bridge": "hb0",
+        "addresses": ["10.9.0.0/24"],
+        "dhcp": {"enabled": False},
+        **more,
+    }
 
 
 def a_domain(**more: Any) -> Props:
@@ -202,7 +209,7 @@ def test_what_was_made_reads_back_unchanged_and_goes_without_trace(fake: Driver)
     pool = fake.create(POOL, pool_inputs)
     volume_inputs = {"name": "v", "pool": "p", "size": 1 << 30}
     volume = fake.create(VOLUME, volume_inputs)
-    network_inputs = a_network(mtu=1450, autostart=True, dhcp={"enabled": False}, dns={"enabled": False})
+    network_inputs = a_network(autostart=True, dhcp={"enabled": False})
     network = fake.create(NETWORK, network_inputs)
     domain_inputs = a_domain(
         disks=[{"volumeId": volume.id}],
@@ -287,7 +294,7 @@ def test_an_overlay_smaller_than_its_base_is_refused(fake: Driver) -> None:
     base = fake.create(VOLUME, {"name": "base", "pool": "taken", "size": 1 << 20})
     with pytest.raises(ProviderError, match="size 1024 is below its base's 1048576 bytes"):
         fake.create(VOLUME, {"name": "v", "pool": "taken", "size": 1024, "baseVolumeId": base.id})
-    overlay = fake.create(VOLUME, {"name": "v", "pool": "taken", "baseVolumeName": "base"})
+    overlay = fake.create(VOLUME, {"name": "v", "pool": "taken", "baseVolumeId": base.id})
     assert overlay.outputs["size"] == 1 << 20
     with pytest.raises(ProviderError, match="its base volume /gone is not at test:"):
         fake.create(VOLUME, {"name": "w", "pool": "taken", "baseVolumeId": "/gone"})
@@ -361,7 +368,7 @@ def test_a_machine_is_built_read_changed_and_removed(
     overlay = qemu.create(VOLUME, overlay_inputs)
     seed_inputs = {"name": "seed.iso", "pool": "p", "userData": "#cloud-config\n", "metaData": "instance-id: i\n"}
     seed = qemu.create(SEED, seed_inputs)
-    network_inputs = a_network(bridge="hlprov0", autostart=True, dhcp={"enabled": False}, dns={"enabled": False})
+    network_inputs = a_network(bridge="hlprov0", autostart=True, dhcp={"enabled": False})
     network = qemu.create(NETWORK, network_inputs)
     domain_inputs = a_domain(
         type="qemu",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from pathlib import Path
 
 from halab.embedded.engine.values import SIG, SIG_SECRET, from_state, to_state
 from halab.provider import Secret
@@ -24,4 +23,4 @@ def test_the_inner_text_is_not_encrypted_again() -> None:
 
 def test_what_is_stored_is_read_back() -> None:
     stored = to_state({"connection": CONNECTION}, seal)
-    assert from_state(stored, Path("/"), lambda text: text.removeprefix("v1:")) == {"connection": CONNECTION}
+    assert from_state(stored, lambda text: text.removeprefix("v1:")) == {"connection": CONNECTION}

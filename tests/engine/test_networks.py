@@ -18,9 +18,9 @@ import pytest
 from components.topology import derive
 from components.variant import load
 from halab.embedded.hypervisor import FenceConfig, FenceGroup, Hypervisor
-from halab.embedded.hypervisor.waiting import wait_for
 from halab.errors import HalabError, RefusedError
 from halab.host.install import exists
+from halab.host.waiting import wait_for
 from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Workspace, write_json
 from halab.up import networks

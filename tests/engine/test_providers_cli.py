@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from halab.embedded.engine import Engine
+from halab.embedded.engine.engine import Engine
 from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers import providers
 from tests.engine.cli import build

@@ -21,7 +21,7 @@ import libvirt  # type: ignore[import-untyped]
 import libvirt_qemu  # type: ignore[import-untyped]
 import pytest
 
-from halab.embedded.hypervisor.waiting import wait_for
+from halab.host.waiting import wait_for
 from halab.snapshot import disks, store
 from halab.snapshot.live import Live
 from halab.stack import intent

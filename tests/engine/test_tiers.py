@@ -10,7 +10,7 @@ from threading import Thread
 
 import pytest
 
-from halab.embedded.hypervisor.waiting import wait_for
+from halab.host.waiting import wait_for
 from halab.selftest import _tiers
 
 #: Stands for ./halab: a build of images that does not end by itself.

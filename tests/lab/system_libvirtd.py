@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from halab.embedded.hypervisor.processes import namespace_processes
-from halab.embedded.hypervisor.waiting import wait_for
+from halab.host.processes import namespace_processes
+from halab.host.waiting import wait_for
 
 INIT = Path(__file__).with_suffix(".sh")
 #: Seconds for all that runs there to end: emulated VMs on a busy host.

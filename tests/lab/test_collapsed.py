@@ -12,7 +12,7 @@ import pytest
 
 from components.secrets import NAMED
 from halab import children
-from halab.embedded.hypervisor.waiting import wait_for
+from halab.host.waiting import wait_for
 from halab.stack.keys import Keys
 from tests.lab.cloud import LIMIT, ROOT, Cloud, described, shipped
 

@@ -19,7 +19,7 @@ from typing import Any
 import pytest
 
 from halab.embedded.hypervisor import Hypervisor, state_folder
-from halab.embedded.hypervisor.waiting import wait_for
+from halab.host.waiting import wait_for
 from tests.engine import inventory
 
 ROOT = Path(__file__).parents[2]

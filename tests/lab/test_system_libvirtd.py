@@ -20,10 +20,10 @@ from components.topology import derive
 from components.variant import load
 from halab.embedded.hypervisor import state_folder
 from halab.embedded.hypervisor.links import links
-from halab.embedded.hypervisor.waiting import wait_for
 from halab.host.install import exists
 from halab.host.probe import virt_type
 from halab.host.requirements import Need, missing
+from halab.host.waiting import wait_for
 from tests.engine.cli import build, home
 from tests.lab.system_libvirtd import system_libvirtd
 from tests.lab.test_resilience import ALL, LIMIT, ROOT, STACK, UP, Trial, hand_on

@@ -137,7 +137,7 @@ def test_the_engine_s_own_word_for_a_newer_state_is_not_damaged(tmp_path: Path) 
     file = tmp_path / "mine.json"
     file.write_text(json.dumps({"checkpoint": {"latest": {}}, "version": STATE_VERSION + 1}))
     with pytest.raises(NewerStateError, match=r"mine.json: made by a newer halab \(version 5"):
-        checkpoint.Store(file, "mine", tmp_path).read()
+        checkpoint.Store(file, "mine").read()
 
 
 def test_a_snapshot_of_a_newer_halab_is_not_called_damaged(tmp_path: Path) -> None:

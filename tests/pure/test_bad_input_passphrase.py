@@ -26,7 +26,7 @@ def standing(monkeypatch: pytest.MonkeyPatch) -> Iterator[Workspace]:
         for name in ("HALAB_STACK", "PULUMI_CONFIG_PASSPHRASE", "PULUMI_CONFIG_PASSPHRASE_FILE"):
             monkeypatch.delenv(name, raising=False)
         workspace = Workspace.load(ROOT, "collapsed")
-        store = Store(workspace.checkpoint, "organization/halab/collapsed", ROOT)
+        store = Store(workspace.checkpoint, "organization/halab/collapsed")
         store.write(Sealer(Cipher.new("right")), [], [])
         yield workspace
 

@@ -8,9 +8,9 @@ import pytest
 
 from components.topology import Topology
 from halab.admission.machines import root_of, sizes
-from halab.embedded.hypervisor.processes import parse_mountinfo
 from halab.host import budget
 from halab.host.budget import Use, short_of_disk, short_of_memory
+from halab.host.processes import parse_mountinfo
 
 GIB = 1024**3
 

@@ -58,18 +58,9 @@ MACHINE: Props = {
     "kernel": "/pool/vmlinuz",
     "initrd": "/pool/initrd",
     "cmdlines": [{"root": "/dev/vda", "console": "tty0"}, {"console": "ttyS0"}, {"_": "quiet ro"}],
-    "bootDevices": [{"devs": ["hd", "network"]}],
-    "disks": [{"volumeId": "/pool/root"}, {"volumeId": "/pool/data", "scsi": True, "wwn": "05abcd"}],
-    "networkInterfaces": [
-        {"networkId": "uuid-1", "mac": "52:54:00:aa:bb:01"},
-        {"bridge": "br0", "mac": "52:54:00:aa:bb:02"},
-    ],
-    "consoles": [
-        {"type": "pty", "targetType": "serial", "targetPort": "0"},
-        {"type": "tcp", "targetType": "serial", "targetPort": "1", "sourceService": "4555"},
-    ],
-    "graphics": {"type": "vnc", "listenType": "address"},
-    "video": {"type": "none"},
+    "disks": [{"volumeId": "/pool/root"}, {"volumeId": "/pool/data"}],
+    "networkInterfaces": [{"networkId": "uuid-1", "mac": "52:54:00:aa:bb:01"}],
+    "consoles": [{"type": "pty", "targetType": "serial", "targetPort": "0"}],
 }
 WHOLE = """
 <domain type="qemu">
@@ -82,7 +73,6 @@ WHOLE = """
     <kernel>/pool/vmlinuz</kernel>
     <initrd>/pool/initrd</initrd>
     <cmdline>console=tty0 console=ttyS0 quiet ro root=/dev/vda</cmdline>
-    <boot dev="hd"/><boot dev="network"/>
   </os>
   <features><pae/><acpi/><apic/></features>
   <cpu mode="maximum"/>
@@ -91,26 +81,18 @@ WHOLE = """
       <driver name="qemu" type="qcow2"/><source pool="p" volume="root"/><target dev="vda" bus="virtio"/>
     </disk>
     <disk type="volume" device="disk">
-      <driver name="qemu" type="raw"/><source pool="p" volume="data"/><target dev="sda" bus="scsi"/><wwn>05abcd</wwn>
+      <driver name="qemu" type="raw"/><source pool="p" volume="data"/><target dev="vdb" bus="virtio"/>
     </disk>
     <disk type="file" device="cdrom">
       <driver name="qemu" type="raw"/><source file="/pool/seed.iso"/><target dev="hdd" bus="ide"/>
       <serial>cloudinit</serial>
     </disk>
-    <controller type="scsi" model="virtio-scsi"/>
     <interface type="network">
       <mac address="52:54:00:AA:BB:01"/><source network="lab"/><model type="virtio"/>
     </interface>
-    <interface type="bridge">
-      <mac address="52:54:00:AA:BB:02"/><source bridge="br0"/><model type="virtio"/>
-    </interface>
     <console><target type="serial" port="0"/></console>
-    <console type="tcp">
-      <source mode="bind" host="127.0.0.1" service="4555"/><protocol type="telnet"/><target type="serial" port="1"/>
-    </console>
     <channel type="unix"><target type="virtio" name="org.qemu.guest_agent.0"/></channel>
-    <graphics type="vnc" autoport="yes"><listen type="address" address="127.0.0.1"/></graphics>
-    <video><model type="none"/></video>
+    <graphics type="spice" autoport="yes"/>
     <rng model="virtio"><backend model="random">/dev/urandom</backend></rng>
   </devices>
 </domain>"""
@@ -130,51 +112,12 @@ def test_everything_a_machine_can_say_is_in_its_xml() -> None:
     assert same(whole(domain(**MACHINE)), WHOLE)
 
 
-def test_a_uefi_domain_has_its_loader_and_nvram() -> None:
-    tree = domain_xml(domain(firmware="/code.fd", nvram={"file": "/vars.fd", "template": "/t.fd"}))
-    found = tree.find("os")
-    assert found is not None
-    golden = """
-    <os>
-      <type>hvm</type>
-      <loader readonly="yes" type="pflash" secure="no">/code.fd</loader><nvram template="/t.fd">/vars.fd</nvram>
-    </os>"""
-    assert same(found, golden)
-
-
 @pytest.mark.parametrize(
-    ("disk", "kind", "device", "driver", "target"),
-    [
-        ({"file": "/a.qcow2"}, "file", "disk", "qcow2", "vda"),
-        ({"file": "/a.img"}, "file", "disk", "raw", "vda"),
-        ({"file": "/a.iso"}, "file", "cdrom", "raw", "hda"),
-        ({"blockDevice": "/dev/sdx"}, "block", "disk", "raw", "vda"),
-    ],
+    "inputs", [{"firmware": "/a.fd"}, {"disks": [{"file": "/a.iso"}]}, {"video": {"type": "none"}}]
 )
-def test_a_disk_that_is_no_volume_says_what_it_is(
-    disk: Props, kind: str, device: str, driver: str, target: str
-) -> None:
-    found = domain_xml(domain(disks=[disk])).find("devices/disk")
-    assert found is not None
-    drivers, targets = found.find("driver"), found.find("target")
-    assert drivers is not None
-    assert targets is not None
-    assert (found.get("type"), found.get("device")) == (kind, device)
-    assert (drivers.get("type"), targets.get("dev")) == (driver, target)
-
-
-def test_the_28th_disk_is_vdab() -> None:
-    tree = domain_xml(domain(disks=[{"file": f"/{number}"} for number in range(28)]))
-    assert [target.get("dev") for target in tree.findall("devices/disk/target")][25:] == ["vdz", "vdaa", "vdab"]
-
-
-def test_what_the_xml_cannot_hold_is_an_error() -> None:
-    with pytest.raises(ProviderError, match="disk 0 has none of volumeId, file, blockDevice"):
-        domain_xml(domain(disks=[{}]))
-    with pytest.raises(ProviderError, match="graphics type sdl is not spice or vnc"):
-        domain_xml(domain(graphics={"type": "sdl"}))
-    with pytest.raises(ProviderError, match="targetPort x is not a number"):
-        domain_xml(domain(consoles=[{"type": "pty", "targetPort": "x"}]))
+def test_what_no_node_has_is_left_to_the_official_plugin(inputs: Props) -> None:
+    with pytest.raises(ProviderError, match=r"does not implement input .*: use --engine cli"):
+        domain(**inputs)
 
 
 @pytest.mark.parametrize(
@@ -213,61 +156,16 @@ def network(**inputs: object) -> Props:
     return check("Network", Network.fields, {"name": "n", **inputs})
 
 
-@pytest.mark.parametrize(
-    ("inputs", "golden"),
-    [
-        ({}, '<network><name>n</name><forward mode="nat"/><bridge stp="on"/></network>'),
-        (
-            {
-                "mode": "none",
-                "bridge": "hb0",
-                "mtu": 1450,
-                "domain": "lab",
-                "addresses": ["10.9.0.0/24"],
-                "dhcp": {"enabled": False},
-                "dns": {"enabled": False, "localOnly": True},
-            },
-            """
-            <network>
-              <name>n</name><bridge name="hb0" stp="on"/><mtu size="1450"/><domain name="lab" localOnly="yes"/>
-              <dns enable="no"/><ip family="ipv4" address="10.9.0.1" prefix="24"/>
-            </network>""",
-        ),
-        (
-            {"mode": "route", "addresses": ["10.9.0.0/24", "fd00:9::/64"]},
-            """
-            <network>
-              <name>n</name><forward mode="route"/><bridge stp="on"/>
-              <ip family="ipv4" address="10.9.0.1" prefix="24">
-                <dhcp><range start="10.9.0.2" end="10.9.0.254"/></dhcp>
-              </ip>
-              <ip family="ipv6" address="fd00:9::1" prefix="64">
-                <dhcp><range start="fd00:9::2" end="fd00:9::ffff:ffff:ffff:fffe"/></dhcp>
-              </ip>
-            </network>""",
-        ),
-        ({"mode": "open"}, '<network><name>n</name><forward mode="open"/><bridge stp="on"/></network>'),
-        (
-            {"mode": "bridge", "bridge": "br0"},
-            '<network><name>n</name><forward mode="bridge"/><bridge name="br0"/></network>',
-        ),
-    ],
-)
-def test_a_network_is_written_as_its_mode_asks(inputs: Props, golden: str) -> None:
-    assert same(network_xml(network(**inputs)), golden)
+def test_the_host_has_the_first_address_of_an_isolated_network() -> None:
+    inputs = network(mode="none", bridge="hb0", addresses=["10.9.0.0/24"], dhcp={"enabled": False})
+    golden = """
+    <network><name>n</name><bridge name="hb0" stp="on"/><ip family="ipv4" address="10.9.0.1" prefix="24"/></network>"""
+    assert same(network_xml(inputs), golden)
 
 
-@pytest.mark.parametrize(
-    ("inputs", "message"),
-    [
-        ({"mode": "vepa"}, "mode vepa is not one of none, nat, route, open, bridge"),
-        ({"mode": "bridge"}, "mode bridge needs the name of a bridge"),
-        ({"addresses": ["10.9.0.0/30"]}, "the subnet must hold 8 addresses or more"),
-        ({"addresses": ["10.9.0/24"]}, "address 10.9.0/24: "),
-    ],
-)
-def test_a_network_that_cannot_be_is_an_error(inputs: Props, message: str) -> None:
-    with pytest.raises(ProviderError, match=message):
+@pytest.mark.parametrize("inputs", [{}, {"mode": "route"}, {"mode": "none", "addresses": ["10.9.0.0/24"]}])
+def test_a_network_with_a_way_out_or_dhcp_is_refused(inputs: Props) -> None:
+    with pytest.raises(ProviderError, match="only mode none, without DHCP"):
         network_xml(network(**inputs))
 
 

@@ -9,7 +9,7 @@ import pytest
 from halab.embedded.hypervisor import FenceGroup, HypervisorError, Paths, state_folder
 from halab.embedded.hypervisor.daemons import libvirtd_conf, qemu_conf
 from halab.embedded.hypervisor.fence import render
-from halab.embedded.hypervisor.processes import Mount, origin_of, parse_mountinfo, role_of
+from halab.host.processes import Mount, origin_of, parse_mountinfo, role_of
 
 MOUNTINFO = r"""22 1 254:0 / / rw,relatime - ext4 /dev/vda rw
 30 22 254:1 /@home /srv/two\040words rw - btrfs /dev/vdb rw

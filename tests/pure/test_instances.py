@@ -145,7 +145,7 @@ class Fake(Apis):
 
     def answer(self, method: str, port: int, path: str, body: Any) -> tuple[int, Any]:
         self.asked.append(f"{method} {path}")
-        kind = path.rpartition("/")[2].removesuffix("s").replace("-", "_")
+        kind = path.partition("?")[0].rpartition("/")[2].removesuffix("s").replace("-", "_")
         if self.refuses and self.refuses in path:
             return 500, "no"
         if path.endswith("/auth/tokens"):

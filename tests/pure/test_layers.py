@@ -40,9 +40,5 @@ def test_the_model_is_pure() -> None:
     assert found == {"__main__.py", *resources}
 
 
-def test_the_model_does_not_know_the_command_line() -> None:
-    assert {path for path in importers("halab.") if path.startswith("components/")} == set()
-
-
 def test_the_program_is_wiring() -> None:
     assert len((PROJECT / "__main__.py").read_text().splitlines()) <= 30

@@ -131,7 +131,7 @@ def test_a_console_on_another_host_says_where_its_log_is(
 
 _ATTACH = """
 import sys
-from halab import hypervisors
+from halab.stack import cloud
 from halab.cli.app import run
 cloud.reach = lambda _: None
 sys.exit(run(["console", "controller-1", "--force"]))

@@ -54,7 +54,7 @@ class Heat(Context):
         name = self.topology.endpoint_host(Service.HEAT)
         if path.endswith("/auth/tokens"):
             return 201, {}
-        if path.endswith("/projects"):
+        if path.endswith("/projects?name=admin"):
             return 200, {"projects": [{"id": "p", "name": "admin"}]}
         if path.endswith("/services"):
             nodes = self.topology.running(Service.HEAT)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-import pytest
 import yaml
 
 from components.secrets import Secrets
@@ -41,9 +40,8 @@ def test_merging_joins_mappings_and_lists_and_prefers_the_later_scalar() -> None
     assert base == {"a": 1, "list": [1], "tree": {"x": 1, "y": [1]}}
 
 
-@pytest.mark.parametrize("role", list(Role))
-def test_there_is_a_file_for_every_role(role: Role) -> None:
-    assert isinstance(yaml.safe_load((PROJECT / "cloud-init" / f"{role}.yaml").read_text()), dict)
+def test_every_role_has_a_login_text() -> None:
+    assert set(yaml.safe_load((PROJECT / "cloud-init" / "motd.yaml").read_text())) == set(Role)
 
 
 def test_every_key_is_one_that_a_module_of_the_image_acts_on(topology: Topology, secrets: Secrets) -> None:

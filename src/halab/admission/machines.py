@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 
-from halab.embedded.hypervisor.processes import Mount, parse_mountinfo, role_of
+from halab.host.processes import Mount, parse_mountinfo, role_of
 
 _PAGE = os.sysconf("SC_PAGE_SIZE")
 _UNITS = {"k": 1 / 1024, "m": 1, "g": 1024}

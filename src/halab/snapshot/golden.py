@@ -11,8 +11,8 @@ from rich.console import Console
 from halab import program
 from halab.embedded.engine.errors import EngineError
 from halab.embedded.hypervisor import HypervisorError
-from halab.embedded.hypervisor.waiting import wait_for
 from halab.errors import HalabError, RefusedError
+from halab.host.waiting import wait_for
 from halab.screen import text
 from halab.screen.steps import Steps
 from halab.snapshot import store

@@ -18,11 +18,11 @@ from lxml import etree
 from components.variant import Role
 from halab.embedded.hypervisor import INSIDE_POOL, Paths
 from halab.embedded.hypervisor.links import links
-from halab.embedded.hypervisor.waiting import wait_for
 from halab.embedded.providers.libvirt.domain import remove, switch_off
 from halab.embedded.providers.libvirt.host import api, define, find
 from halab.embedded.providers.libvirt.network import stop_bridgeless
 from halab.errors import HalabError, again
+from halab.host.waiting import wait_for
 from halab.snapshot import ram
 
 T = TypeVar("T")

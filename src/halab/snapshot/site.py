@@ -8,9 +8,9 @@ from contextlib import AbstractContextManager, contextmanager, suppress
 from urllib.parse import urlsplit
 
 from halab.embedded.hypervisor import Fence, Hypervisor
-from halab.embedded.hypervisor.waiting import wait_for
 from halab.embedded.providers.libvirt.host import api
 from halab.errors import HalabError, RefusedError, again
+from halab.host.waiting import wait_for
 from halab.snapshot.live import Live
 from halab.snapshot.manifest import Manifest
 from halab.stack import cloud, hypervisors, nodes

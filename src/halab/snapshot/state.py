@@ -59,9 +59,9 @@ def load(workspace: Workspace, folder: Path) -> tuple[Loaded, Sealer]:
     opened = Cipher.open(theirs, salt, where) if salt else Cipher.new(mine)
     if theirs == mine:
         sealer = Sealer(opened)
-        return checkpoint.decode(deployment, workspace.project, sealer), sealer
+        return checkpoint.decode(deployment, sealer), sealer
     sealer = Sealer(Cipher.new(mine))
-    return checkpoint.decode(deployment, workspace.project, sealer, opened), sealer
+    return checkpoint.decode(deployment, sealer, opened), sealer
 
 
 def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
@@ -75,7 +75,7 @@ def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
     seed.parent.chmod(0o700)
     described = folder / DESCRIPTION if was.stack == now.stack else workspace.file
     write_text(workspace.description, described.read_text())
-    store = Store(workspace.checkpoint, f"organization/{_PROJECT}/{workspace.stack}", workspace.project)
+    store = Store(workspace.checkpoint, f"organization/{_PROJECT}/{workspace.stack}")
     store.write(sealer, loaded.resources, loaded.pending)
     return loaded
 

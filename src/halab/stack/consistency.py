@@ -33,7 +33,7 @@ class Expected:
 
 def deployment(workspace: Workspace) -> dict[str, Any] | None:
     """What the stack's state has, None without one. Raises StateError when it is damaged."""
-    return Store(workspace.checkpoint, workspace.stack, workspace.project).read()
+    return Store(workspace.checkpoint, workspace.stack).read()
 
 
 def resources(found: Mapping[str, Any]) -> list[dict[str, Any]]:

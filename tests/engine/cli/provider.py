@@ -36,13 +36,13 @@ def made(package: str) -> Provider:
 
 
 def _props(message: struct_pb2.Struct, *, secrets: bool = False) -> Props:
-    found: Props = values.for_provider(values.decode(message, Path.cwd()), Path.cwd(), secrets=secrets)
+    found: Props = values.for_provider(values.decode(message), secrets=secrets)
     return found
 
 
 def _answer(returned: Props, inputs: struct_pb2.Struct) -> struct_pb2.Struct:
     """What the provider returned, as secret as the inputs of the same names."""
-    return values.encode(values.restore(returned, values.decode(inputs, Path.cwd())))
+    return values.encode(values.restore(returned, values.decode(inputs)))
 
 
 def _told(method: Callable[[Any, Any, Any], Any]) -> Callable[[Any, Any, Any], Any]:

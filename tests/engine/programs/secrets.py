@@ -18,11 +18,6 @@ local.Command(
     create="echo from-the-output",
     opts=pulumi.ResourceOptions(additional_secret_outputs=["stdout"]),
 )
-local.Command(
-    "assets",
-    create=pulumi.Output.concat("echo ", str(len(nodes))),
-    triggers=[pulumi.FileAsset("asset.txt"), pulumi.StringAsset("text")],
-)
 pulumi.export("token", token)
 pulumi.export("nodes", nodes)
 pulumi.export("mode", config.get("mode"))

@@ -97,7 +97,7 @@ class Loaded:
     pending: tuple[tuple[Pending, Resource], ...] = ()
 
 
-def decode(deployment: Mapping[str, Any], root: Path, sealer: Sealer, cipher: Cipher | None = None) -> Loaded:
+def decode(deployment: Mapping[str, Any], sealer: Sealer, cipher: Cipher | None = None) -> Loaded:
     """A deployment's resources.
 
     Raises: StateError when a resource is malformed or out of order; PassphraseError when a secret does not open.
@@ -106,7 +106,7 @@ def decode(deployment: Mapping[str, Any], root: Path, sealer: Sealer, cipher: Ci
     def one(tree: Any) -> Resource:
         if not isinstance(tree, dict):
             raise StateError("a resource in the state is not a map")
-        return state.from_json(tree, root, sealer.open(str(tree.get("urn")), cipher))
+        return state.from_json(tree, sealer.open(str(tree.get("urn")), cipher))
 
     resources = tuple(one(tree) for tree in deployment.get("resources") or [])
     check_integrity(resources)
@@ -119,11 +119,10 @@ def decode(deployment: Mapping[str, Any], root: Path, sealer: Sealer, cipher: Ci
 class Store:
     """One stack's state file. `backup` is the state one write earlier: at most the last operation is missing in it."""
 
-    def __init__(self, file: Path, stack: str, root: Path) -> None:
+    def __init__(self, file: Path, stack: str) -> None:
         self.file = file
         self.backup = file.with_name(file.name + ".bak")
         self._stack = stack
-        self._root = root
         self._fragments: weakref.WeakKeyDictionary[Resource, str] = weakref.WeakKeyDictionary()
 
     def read(self) -> dict[str, Any] | None:

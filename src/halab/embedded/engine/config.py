@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +21,6 @@ class Project:
     root: Path
     main: Path
     config_dir: Path
-    defaults: Mapping[str, Any] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,21 +46,7 @@ def read_project(root: Path, config_dir: Path | None = None) -> Project:
         root=root,
         main=root / str(tree.get("main") or "."),
         config_dir=config_dir or root / str(tree.get("stackConfigDir") or "."),
-        defaults=_defaults(tree.get("config") or {}, file),
     )
-
-
-def _defaults(declared: Any, file: Path) -> dict[str, Any]:
-    if not isinstance(declared, dict):
-        raise ConfigError(f"{file}: config must be a map")
-    given: dict[str, Any] = {}
-    for key, rule in declared.items():
-        if isinstance(rule, dict):
-            if (value := rule.get("value", rule.get("default"))) is not None:
-                given[str(key)] = value
-        else:
-            given[str(key)] = rule
-    return given
 
 
 def stack_file(project: Project, stack: str) -> Path:
@@ -76,7 +61,7 @@ def read_salt(project: Project, stack: str) -> str:
 
 
 def read_stack(project: Project, stack: str, decrypt: Callable[[str], str]) -> StackConfig:
-    """The stack's configuration over the project's defaults; `decrypt` opens `secure:` values.
+    """The stack's configuration; `decrypt` opens `secure:` values.
 
     Raises: ConfigError when the file is malformed; whatever `decrypt` raises.
     """
@@ -85,8 +70,7 @@ def read_stack(project: Project, stack: str, decrypt: Callable[[str], str]) -> S
     given = tree.get("config") or {}
     if not isinstance(given, dict):
         raise ConfigError(f"{file}: config must be a map")
-    merged = {_qualified(project, key): value for key, value in project.defaults.items()}
-    merged |= {_qualified(project, str(key)): value for key, value in given.items()}
+    merged = {_qualified(project, str(key)): value for key, value in given.items()}
     values: dict[str, str] = {}
     secret: set[str] = set()
     for key, value in merged.items():

@@ -39,7 +39,7 @@ class Deployment(Operations):
         targets: Targets,
         replaced: Targets,
     ) -> None:
-        planner = Planner(journal, providers, caller.root, targets, replaced, dry_run=dry_run)
+        planner = Planner(journal, providers, targets, replaced, dry_run=dry_run)
         super().__init__(journal, providers, caller, planner=planner, dry_run=dry_run)
         self.stack = stack
         self.project = project

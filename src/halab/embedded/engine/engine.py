@@ -6,9 +6,9 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from halab.embedded.engine import checkpoint, state, values
 from halab.embedded.engine.checkpoint import Loaded, Sealer, Store
@@ -18,7 +18,7 @@ from halab.embedded.engine.deployment import Deployment
 from halab.embedded.engine.errors import StateError
 from halab.embedded.engine.events import Diagnostic, Event, Summary
 from halab.embedded.engine.journal import Journal
-from halab.embedded.engine.lock import Lock, cli_locks
+from halab.embedded.engine.lock import locked
 from halab.embedded.engine.monitor import Server
 from halab.embedded.engine.program import Program
 from halab.embedded.engine.providers import Providers
@@ -27,9 +27,7 @@ from halab.embedded.engine.sweep import Destroy, Refresh
 from halab.embedded.engine.targets import Targets
 from halab.provider import Provider
 
-
-def _ignore(_: Event) -> None:
-    return None
+R = TypeVar("R", Refresh, Destroy)
 
 
 class Engine:
@@ -51,7 +49,7 @@ class Engine:
         providers: Mapping[str, Callable[[], Provider]],
         *,
         parallel: int = 64,
-        on_event: Callable[[Event], None] = _ignore,
+        on_event: Callable[[Event], None] = lambda _: None,
         python: str = sys.executable,
         env: Mapping[str, str] | None = None,
         config_dir: Path | None = None,
@@ -65,14 +63,9 @@ class Engine:
         self._python = python
         self._env = dict(env or {})
         self.state_file = state_dir.resolve() / self._project.name / f"{stack}.json"
-        self._lock = Lock(
-            self.state_file.with_suffix(".lock"),
-            lambda text: on_event(Diagnostic("warning", text)),
-            cli_locks(self.state_file),
-        )
         self._draining = threading.Event()
         self._aborting = threading.Event()
-        self._caller = Caller(on_event, parallel, self._project.root, self._draining, self._aborting)
+        self._caller = Caller(on_event, parallel, self._draining, self._aborting)
         self._program: Program | None = None
 
     def preview(self, *, target: Sequence[str] = (), replace: Sequence[str] = ()) -> Summary:
@@ -95,19 +88,20 @@ class Engine:
 
     def refresh(self) -> Summary:
         """Reads every resource and takes over what is found."""
-        with self._cancellable(), self._lock_held():
-            return self._refresh()
+        return self._sweep(Refresh, Refresh.run)
 
     def destroy(self, *, continue_on_error: bool = True) -> Summary:
         """Deletes every resource in reverse order, without running the program."""
+        return self._sweep(Destroy, lambda run: run.run(continue_on_error=continue_on_error))
+
+    def _sweep(self, kind: type[R], act: Callable[[R], None]) -> Summary:
         with self._cancellable(), self._lock_held():
             started = time.monotonic()
             loaded, sealer, store = self._load()
             providers = self._providers(loaded)
-            journal = Journal(loaded, store, sealer)
-            run = Destroy(journal, providers, self._caller)
+            run = kind(Journal(loaded, store, sealer), providers, self._caller)
             try:
-                run.run(continue_on_error=continue_on_error)
+                act(run)
             finally:
                 self._close(providers)
             return run.summary(started, {})
@@ -150,7 +144,7 @@ class Engine:
                 deployment = checkpoint.deployment_of(checkpoint_)
                 salt = checkpoint.salt_of(deployment)
                 cipher = Cipher.open(self._passphrase, salt, "the imported checkpoint") if salt else None
-                loaded = checkpoint.decode(deployment, self._project.root, sealer, cipher)
+                loaded = checkpoint.decode(deployment, sealer, cipher)
                 self._check_owner(loaded)
             except (StateError, KeyError, TypeError, ValueError) as error:
                 raise StateError(f"the imported checkpoint is refused: {error}") from error
@@ -189,13 +183,8 @@ class Engine:
             self._draining.clear()
             self._aborting.clear()
 
-    @contextmanager
-    def _lock_held(self) -> Iterator[None]:
-        self._lock.acquire()
-        try:
-            yield
-        finally:
-            self._lock.release()
+    def _lock_held(self) -> AbstractContextManager[None]:
+        return locked(self.state_file, lambda text: self._on_event(Diagnostic("warning", text)))
 
     def _deploy(
         self, target: Sequence[str], replace: Sequence[str], *, continue_on_error: bool, dry_run: bool
@@ -248,18 +237,6 @@ class Engine:
             program.kill()
             self._program = None
 
-    def _refresh(self) -> Summary:
-        started = time.monotonic()
-        loaded, sealer, store = self._load()
-        providers = self._providers(loaded)
-        journal = Journal(loaded, store, sealer)
-        run = Refresh(journal, providers, self._caller)
-        try:
-            run.run()
-        finally:
-            self._close(providers)
-        return run.summary(started, {})
-
     # What a run stands on.
 
     def _load(self) -> tuple[Loaded, Sealer, Store]:
@@ -271,13 +248,13 @@ class Engine:
             salt = checkpoint.salt_of(deployment)
             cipher = Cipher.open(self._passphrase, salt, str(self.state_file)) if salt else self._new_cipher()
             sealer = Sealer(cipher)
-            return checkpoint.decode(deployment, self._project.root, sealer), sealer, store
+            return checkpoint.decode(deployment, sealer), sealer, store
         except (StateError, KeyError, TypeError, ValueError) as error:
             raise store.damaged(f"{error}") from error
 
     def _store(self) -> Store:
         qualified = f"organization/{self._project.name}/{self._stack}"
-        return Store(self.state_file, qualified, self._project.root)
+        return Store(self.state_file, qualified)
 
     def _new_cipher(self) -> Cipher:
         """The cipher of the stack's configuration file when it has a salt, else a new one."""
@@ -296,13 +273,10 @@ class Engine:
         return decrypt
 
     def _providers(self, loaded: Loaded) -> Providers:
-        return Providers(self._factories, loaded.resources, self._project.root)
+        return Providers(self._factories, loaded.resources)
 
     def _close(self, providers: Providers) -> None:
         try:
             providers.close()
         except Exception as error:
             self._on_event(Diagnostic("warning", f"closing a provider failed: {error}"))
-
-
-__all__ = ["Engine"]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any
 
 from halab.embedded.engine import state, values
@@ -71,7 +70,7 @@ class Goal:
         )
 
 
-def decode(request: Any, stack: str, project: str, root: Path, goals: Mapping[str, Goal]) -> Goal:
+def decode(request: Any, stack: str, project: str, goals: Mapping[str, Goal]) -> Goal:
     """A RegisterResourceRequest as a Goal; `goals` holds what was registered before, for inheritance from the parent.
 
     Raises: UnsupportedError naming what the embedded engine does not serve; ValueError for a malformed timeout.
@@ -93,7 +92,7 @@ def decode(request: Any, stack: str, project: str, root: Path, goals: Mapping[st
         for name in ("create", "update", "delete", "read")
         if (text := getattr(request.customTimeouts, name))
     }
-    inputs = values.decode(request.object, root)
+    inputs = values.decode(request.object)
     if state.is_provider(request.type):
         if request.version:
             inputs["version"] = request.version
@@ -122,7 +121,7 @@ def decode(request: Any, stack: str, project: str, root: Path, goals: Mapping[st
         deleted_with=request.deletedWith or (parent.deleted_with if parent else ""),
         replace_with=tuple(request.replace_with),
         replacement_trigger=(
-            values.decode_value(request.replacement_trigger, root) if request.HasField("replacement_trigger") else None
+            values.decode_value(request.replacement_trigger) if request.HasField("replacement_trigger") else None
         ),
         ignore_changes=tuple(request.ignoreChanges),
         replace_on_changes=tuple(request.replaceOnChanges),

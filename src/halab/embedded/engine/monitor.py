@@ -105,7 +105,7 @@ class Monitor(resource_pb2_grpc.ResourceMonitorServicer):
     @_guarded
     def RegisterResource(self, request: Any, context: Any) -> Any:
         run = self._deployment
-        goal = goals.decode(request, run.stack, run.project, run.root, run.goals)
+        goal = goals.decode(request, run.stack, run.project, run.goals)
         outcome = run.register(goal)
         return resource_pb2.RegisterResourceResponse(
             urn=outcome.urn,
@@ -117,14 +117,14 @@ class Monitor(resource_pb2_grpc.ResourceMonitorServicer):
 
     @_guarded
     def RegisterResourceOutputs(self, request: Any, context: Any) -> Any:
-        self._deployment.register_outputs(request.urn, values.decode(request.outputs, self._deployment.root))
+        self._deployment.register_outputs(request.urn, values.decode(request.outputs))
         return empty_pb2.Empty()
 
     @_guarded
     def Invoke(self, request: Any, context: Any) -> Any:
         if request.tok != "pulumi:pulumi:getResource":
             raise UnsupportedError(f"the embedded engine does not serve the function {request.tok} (try --engine cli)")
-        found = self._deployment.get_resource(values.decode(request.args, self._deployment.root)["urn"])
+        found = self._deployment.get_resource(values.decode(request.args)["urn"])
         return provider_pb2.InvokeResponse(**{"return": values.encode(found)})
 
     @_guarded
@@ -149,11 +149,10 @@ for _name, _what in _UNSERVED.items():
 
 
 class EngineService(engine_pb2_grpc.EngineServicer):
-    """Engine: the program's log, and the root resource for SDKs that keep it here."""
+    """Engine: the program's log."""
 
     def __init__(self, deployment: Deployment) -> None:
         self._deployment = deployment
-        self._root = ""
 
     def Log(self, request: Any, context: Any) -> Any:
         severity = _SEVERITIES.get(request.severity, "info")
@@ -166,13 +165,6 @@ class EngineService(engine_pb2_grpc.EngineServicer):
             text = request.message
             self._deployment.emit(ResourceLog(urn, severity, text) if urn else Diagnostic(severity, text))
         return empty_pb2.Empty()
-
-    def GetRootResource(self, request: Any, context: Any) -> Any:
-        return engine_pb2.GetRootResourceResponse(urn=self._root)
-
-    def SetRootResource(self, request: Any, context: Any) -> Any:
-        self._root = request.urn
-        return engine_pb2.SetRootResourceResponse()
 
     def RequirePulumiVersion(self, request: Any, context: Any) -> Any:
         return engine_pb2.RequirePulumiVersionResponse()

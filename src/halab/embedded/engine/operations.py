@@ -132,7 +132,7 @@ class Operations(Run):
     def _call_create(self, new: Resource, call: Call) -> Created:
         if self.dry_run and values.has_unknown(self._provider_config(new.provider)):
             return Created("", {})
-        inputs = values.for_provider(new.inputs, self.root)
+        inputs = values.for_provider(new.inputs)
         return self.providers.get(new.provider).create(new.type, call, inputs, preview=self.dry_run)
 
     def _provider_config(self, reference: str) -> Props:
@@ -161,9 +161,9 @@ class Operations(Run):
                 new.type,
                 call,
                 before.id,
-                values.for_provider(before.inputs, self.root),
-                values.for_provider(before.outputs, self.root),
-                values.for_provider(new.inputs, self.root),
+                values.for_provider(before.inputs),
+                values.for_provider(before.outputs),
+                values.for_provider(new.inputs),
                 preview=self.dry_run,
             )
             return self._with_result(new, before.id, outputs, created=before.created)

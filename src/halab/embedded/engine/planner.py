@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 from typing import Literal
 
 from halab.embedded.engine import changes, paths, state, values
@@ -47,14 +46,12 @@ class Planner:
         self,
         journal: Journal,
         providers: Providers,
-        root: Path,
         targets: Targets,
         replaced: Targets,
         *,
         dry_run: bool,
     ) -> None:
         self._providers = providers
-        self._root = root
         self._targets = targets
         self._replaced = replaced
         self._dry_run = dry_run
@@ -133,7 +130,7 @@ class Planner:
     def _check(self, goal: Goal, before: Resource | None, inputs: Props) -> Props:
         if not goal.custom or goal.type == state.BUILTIN_PROVIDER:
             return inputs
-        plain = values.for_provider(inputs, self._root)
+        plain = values.for_provider(inputs)
         if state.is_provider(goal.type):
             checked = self._providers.checker(goal.package).check_config(config_of(plain))
             kept = {k: v for k, v in inputs.items() if k not in config_of(inputs)}
@@ -141,7 +138,7 @@ class Planner:
                 kept = {k: v for k, v in before.inputs.items() if k.startswith("__")} | kept
             restored: Props = values.restore(checked, inputs)
             return restored | kept
-        old = None if before is None else values.for_provider(before.inputs, self._root)
+        old = None if before is None else values.for_provider(before.inputs)
         checked = self._providers.get(goal.provider).check(goal.type, goal.name, old, plain)
         restored = values.restore(checked, inputs)
         return restored
@@ -183,9 +180,9 @@ class Planner:
         return provider.diff(
             before.type,
             before.id,
-            values.for_provider(before.inputs, self._root, secrets=True),
-            values.for_provider(before.outputs, self._root, secrets=True),
-            values.for_provider(inputs, self._root, secrets=True),
+            values.for_provider(before.inputs, secrets=True),
+            values.for_provider(before.outputs, secrets=True),
+            values.for_provider(inputs, secrets=True),
         )
 
     def _replace(

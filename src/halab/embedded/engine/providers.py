@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable, Mapping
-from pathlib import Path
 
 from halab.embedded.engine import state, values
 from halab.embedded.engine.errors import StepError, UnsupportedError
@@ -20,10 +19,9 @@ def config_of(inputs: Props) -> Props:
 class Providers:
     """Makes and configures providers; `known` are the provider resources of the state, loaded when first needed."""
 
-    def __init__(self, factories: Mapping[str, Callable[[], Provider]], known: Iterable[Resource], root: Path) -> None:
+    def __init__(self, factories: Mapping[str, Callable[[], Provider]], known: Iterable[Resource]) -> None:
         self._factories = factories
         self._known = {f"{r.urn}::{r.id}": r for r in known if state.is_provider(r.type)}
-        self._root = root
         self._lock = threading.RLock()
         self._ready: dict[str, Provider] = {}
         self._checkers: dict[str, Provider] = {}
@@ -55,7 +53,7 @@ class Providers:
         made = self.make(package)
         config = config_of(inputs)
         if not values.has_unknown(config):
-            made.configure(values.for_provider(config, self._root))
+            made.configure(values.for_provider(config))
         with self._lock:
             self._ready[reference] = made
         return made

@@ -9,7 +9,6 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any, TypeVar
 
 from halab.embedded.engine import state, values
@@ -41,13 +40,12 @@ T = TypeVar("T")
 class Caller:
     """What a run has of the one who starts it.
 
-    `parallel`: provider operations at once; `root`: the project's folder, which relative paths are from. `draining`
+    `parallel`: provider operations at once. `draining`
     stops new operations, `aborting` also asks those under way to give up.
     """
 
     emit: Callable[[Event], None]
     parallel: int
-    root: Path
     draining: threading.Event
     aborting: threading.Event
 
@@ -58,7 +56,6 @@ class Run:
     def __init__(self, journal: Journal, providers: Providers, caller: Caller) -> None:
         self.journal = journal
         self.providers = providers
-        self.root = caller.root
         self.parallel = max(caller.parallel, 1)
         self.draining = caller.draining
         self.aborting = caller.aborting
@@ -183,8 +180,8 @@ class Run:
                 resource.type,
                 call,
                 resource.id,
-                values.for_provider(resource.inputs, self.root),
-                values.for_provider(resource.outputs, self.root),
+                values.for_provider(resource.inputs),
+                values.for_provider(resource.outputs),
             )
 
         self.operate(op, "deleting", resource, act, settle, resource.timeouts.get("delete"))
@@ -210,7 +207,7 @@ class Run:
         timeout = resource.timeouts.get("delete")
         try:
             provider.take_back(
-                resource.type, Call(urn, timeout, log, self.aborting), values.for_provider(resource.inputs, self.root)
+                resource.type, Call(urn, timeout, log, self.aborting), values.for_provider(resource.inputs)
             )
         except ProviderError as error:
             raise StepError(f"taking back what an interrupted create left: {error}") from error

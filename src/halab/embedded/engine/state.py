@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, fields
-from pathlib import Path
 from typing import Any
 
 from halab.embedded.engine import values
@@ -171,7 +170,7 @@ def to_json(resource: Resource, close_secret: Callable[[str], dict[str, str]]) -
     return tree | {key: value for key, value in resource.extra.items() if key not in tree}
 
 
-def from_json(tree: Mapping[str, Any], root: Path, open_secret: Callable[[str], str]) -> Resource:
+def from_json(tree: Mapping[str, Any], open_secret: Callable[[str], str]) -> Resource:
     """The inverse of `to_json`.
 
     Raises: StateError when a required field is missing.
@@ -187,7 +186,7 @@ def from_json(tree: Mapping[str, Any], root: Path, open_secret: Callable[[str], 
             given[attribute] = tuple(value) if attribute in _TUPLES else value
     for key, attribute in _VALUES.items():
         if (value := tree.get(key)) is not None:
-            given[attribute] = values.from_state(value, root, open_secret)
+            given[attribute] = values.from_state(value, open_secret)
     known = _SIMPLE.keys() | _VALUES.keys() | _OTHER
     return Resource(
         urn=urn,

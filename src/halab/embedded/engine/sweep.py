@@ -66,8 +66,8 @@ class Refresh(Run):
                 resource.type,
                 call,
                 resource.id,
-                values.for_provider(resource.inputs, self.root),
-                values.for_provider(resource.outputs, self.root),
+                values.for_provider(resource.inputs),
+                values.for_provider(resource.outputs),
             )
 
         def settle(outputs: Props | None) -> None:

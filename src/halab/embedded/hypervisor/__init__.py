@@ -3,7 +3,7 @@
 from halab.embedded.hypervisor.fence import Fence, FenceConfig, FenceGroup
 from halab.embedded.hypervisor.hypervisor import Hypervisor, Status
 from halab.embedded.hypervisor.paths import INSIDE_POOL, HypervisorError, Paths, state_folder
-from halab.embedded.hypervisor.processes import Process
+from halab.host.processes import Process
 
 __all__ = [
     "INSIDE_POOL",

@@ -9,7 +9,7 @@ from halab import children
 from halab.embedded.hypervisor.links import links
 from halab.embedded.hypervisor.namespaces import inside
 from halab.embedded.hypervisor.paths import Paths
-from halab.embedded.hypervisor.processes import Process
+from halab.host.processes import Process
 
 
 def forget_unnoted(paths: Paths, holder: Process) -> None:

@@ -15,7 +15,7 @@ from halab import children
 from halab.embedded.hypervisor import container
 from halab.embedded.hypervisor.namespaces import inside, tail
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
-from halab.embedded.hypervisor.processes import Process
+from halab.host.processes import Process
 
 _UUIDS = uuid.UUID("5a0c9a52-6b3f-4bb8-9f0e-0a5d0b0d7c11")
 QEMU_USER = "libvirt-qemu"

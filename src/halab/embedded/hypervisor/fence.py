@@ -13,8 +13,8 @@ from halab import children
 from halab.embedded.hypervisor.daemons import write
 from halab.embedded.hypervisor.namespaces import tail
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
-from halab.embedded.hypervisor.processes import Process, end, processes_with
-from halab.embedded.hypervisor.waiting import wait_for
+from halab.host.processes import Process, end, processes_with
+from halab.host.waiting import wait_for
 
 MULTICAST = "225.0.0.12"
 PORT = 1229

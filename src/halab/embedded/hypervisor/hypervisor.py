@@ -20,9 +20,9 @@ from halab.embedded.hypervisor.leftovers import drop_groups, files, mounts
 from halab.embedded.hypervisor.links import links
 from halab.embedded.hypervisor.namespaces import enter_network, hold, in_network, inside, tail
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
-from halab.embedded.hypervisor.processes import Process, end, namespace_processes, stack_processes
-from halab.embedded.hypervisor.waiting import wait_for
 from halab.host.probe import virt_type
+from halab.host.processes import Process, end, namespace_processes, stack_processes
+from halab.host.waiting import wait_for
 
 _RECORD = "namespaces.json"
 _HUNG = 10.0

@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from halab.embedded.hypervisor.paths import Paths
-from halab.embedded.hypervisor.processes import parse_mountinfo
+from halab.host.processes import parse_mountinfo
 
 _GROUPS = Path("/sys/fs/cgroup")
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from halab import children
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
-from halab.embedded.hypervisor.processes import Process
+from halab.host.processes import Process
 
 SETUP = Path(__file__).with_name("namespace.sh")
 _CLONE_NEWNET = 0x40000000

@@ -27,9 +27,6 @@ class Endpoint:
     port: int = 22
     user: str = "root"
     private_key: str | None = field(default=None, repr=False)
-    private_key_password: str | None = field(default=None, repr=False)
-    password: str | None = field(default=None, repr=False)
-    agent_socket: str | None = None
     host_key: str | None = None
 
     def __str__(self) -> str:
@@ -68,25 +65,20 @@ async def tcp(endpoint: Endpoint) -> socket.socket:
 
 
 def options(endpoint: Endpoint) -> dict[str, Any]:
-    """asyncssh's options. Nothing of the user's own SSH configuration, keys or agent is used unless it is named.
+    """asyncssh's options. Nothing of the user's own SSH configuration, keys or agent is used.
 
     Raises ProviderError for a key that cannot be read.
     """
     try:
-        keys = (
-            [asyncssh.import_private_key(endpoint.private_key, endpoint.private_key_password)]
-            if endpoint.private_key
-            else None
-        )
+        keys = [asyncssh.import_private_key(endpoint.private_key)] if endpoint.private_key else None
         host_key = asyncssh.import_public_key(endpoint.host_key) if endpoint.host_key else None
     except (asyncssh.KeyImportError, asyncssh.KeyEncryptionError, ValueError) as error:
         raise ProviderError(f"ssh {endpoint}: a key cannot be read: {error}") from None
     return {
         "config": None,
         "username": endpoint.user,
-        "client_keys": keys if keys or not endpoint.agent_socket else (),
-        "agent_path": endpoint.agent_socket,
-        "password": endpoint.password,
+        "client_keys": keys,
+        "agent_path": None,
         "known_hosts": None if host_key is None else ([host_key], [], []),
         "kex_algs": KEX,
         "encryption_algs": CIPHERS,

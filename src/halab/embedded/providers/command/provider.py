@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import secrets
-import shlex
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
 
+from halab.embedded.engine import paths
 from halab.embedded.providers import schema
 from halab.embedded.providers.command import local
 from halab.embedded.providers.command.endpoint import Endpoint, Patience
@@ -23,26 +22,21 @@ _CONNECTION = {
     "port": Field(int, default=22),
     "user": Field(str, default="root"),
     "privateKey": Field(str),
-    "privateKeyPassword": Field(str),
-    "password": Field(str),
-    "agentSocketPath": Field(str),
     "hostKey": Field(str),
     "dialErrorLimit": Field(int, default=10),
     "perDialTimeout": Field(int, default=15),
 }
-_SECRET = ("privateKey", "privateKeyPassword", "password")
 _COMMAND = {
     "create": Field(str),
     "update": Field(str),
     "delete": Field(str),
     "triggers": Field(list),
     "stdin": Field(str),
-    "environment": Field(dict),
     "logging": Field(str),
     "addPreviousOutputInEnv": Field(bool),
 }
 FIELDS: Mapping[str, schema.Fields] = {
-    LOCAL: _COMMAND | {"dir": Field(str), "interpreter": Field(list)},
+    LOCAL: _COMMAND | {"dir": Field(str), "environment": Field(dict)},
     REMOTE: _COMMAND | {"connection": Field(dict, required=True, fields=_CONNECTION)},
 }
 LOGGING = ("stdout", "stderr", "stdoutAndStderr", "none")
@@ -78,7 +72,7 @@ class CommandProvider:
         return checked
 
     def diff(self, type_: str, id_: str, old_inputs: Props, old_outputs: Props, new_inputs: Props) -> Diff:
-        changes = _changes("", old_inputs, new_inputs)
+        changes = {paths.render(path): kind for path, kind in paths.compare(old_inputs, new_inputs)}
         if "triggers" in changes:  # as a whole: given, dropped or unknown; single elements are the program's to judge
             changes["triggers"] = DiffKind(f"{changes['triggers']}-replace")
         return Diff(changes)
@@ -134,7 +128,6 @@ class CommandProvider:
         return local.run(
             call,
             command,
-            interpreter=inputs.get("interpreter") or local.SHELL,
             directory=str(self._folder / inputs.get("dir", "")),
             environment={**inputs.get("environment", {}), **told},
             stdin=inputs.get("stdin", ""),
@@ -142,9 +135,6 @@ class CommandProvider:
         )
 
     def _remote(self, call: Call, command: str, inputs: Props, told: Mapping[str, str]) -> Ended:
-        environment = inputs.get("environment", {})
-        if environment:
-            command = f"{_all_set(environment)}\n{command}"
         capture = Capture(inputs.get("logging", "stdoutAndStderr"), lambda line: call.log("info", line))
         status = self._ssh.run(
             call,
@@ -153,16 +143,9 @@ class CommandProvider:
             command,
             capture=capture,
             stdin=inputs.get("stdin", ""),
-            environment={**environment, **told},
+            environment=told,
         )
         return capture.ended(status)
-
-
-def _all_set(names: Mapping[str, str]) -> str:
-    """A line of sh that fails unless sshd let every variable through: it drops what AcceptEnv does not name."""
-    present = "".join(f"${{{name}+x}}" for name in names)
-    message = f"sshd did not accept the environment: name {', '.join(names)} in AcceptEnv, or use stdin"
-    return f'[ "{present}" = {"x" * len(names)} ] || {{ echo {shlex.quote(message)} >&2; exit 126; }}'
 
 
 def _secret_connection(connection: Props) -> Secret:
@@ -171,7 +154,7 @@ def _secret_connection(connection: Props) -> Secret:
     Without the inner marks, the plugin would take a state of this engine for one with changed connections.
     """
     return Secret(
-        {key: Secret(value) if key in _SECRET and value != UNKNOWN else value for key, value in connection.items()}
+        {key: Secret(value) if key == "privateKey" and value != UNKNOWN else value for key, value in connection.items()}
     )
 
 
@@ -181,9 +164,6 @@ def _endpoint(connection: Props) -> Endpoint:
         port=connection.get("port", 22),
         user=connection.get("user", "root"),
         private_key=connection.get("privateKey"),
-        private_key_password=connection.get("privateKeyPassword"),
-        password=connection.get("password"),
-        agent_socket=connection.get("agentSocketPath"),
         host_key=connection.get("hostKey"),
     )
 
@@ -200,35 +180,3 @@ def _fields(type_: str) -> schema.Fields:
 
 def _name(call: Call) -> str:
     return call.urn.rsplit("::", 1)[-1]
-
-
-def _changes(path: str, old: Any, new: Any) -> dict[str, DiffKind]:
-    """Every path whose value differs. A value that became, or stopped being, a secret differs."""
-    if isinstance(old, dict) and isinstance(new, dict):
-        changes: dict[str, DiffKind] = {}
-        for key in [*old, *(key for key in new if key not in old)]:
-            at = f"{path}.{key}" if path and key.isidentifier() else f'{path}["{key}"]' if path else key
-            changes |= _pair(at, old.get(key), new.get(key))
-        return changes
-    if isinstance(old, list) and isinstance(new, list):
-        changes = {}
-        for index in range(max(len(old), len(new))):
-            before = old[index] if index < len(old) else None
-            after = new[index] if index < len(new) else None
-            changes |= _pair(f"{path}[{index}]", before, after)
-        return changes
-    if isinstance(old, Secret) and isinstance(new, Secret):
-        return {path: DiffKind.UPDATE} if _changes("x", {"x": old.value}, {"x": new.value}) else {}
-    if isinstance(old, int | float) and isinstance(new, int | float) and not isinstance(old, bool | type(None)):
-        return {} if old == new and not isinstance(new, bool) else {path: DiffKind.UPDATE}
-    return {} if type(old) is type(new) and old == new else {path: DiffKind.UPDATE}
-
-
-def _pair(path: str, old: Any, new: Any) -> dict[str, DiffKind]:
-    if old is None and new is None:
-        return {}
-    if old is None:
-        return {path: DiffKind.ADD}
-    if new is None:
-        return {path: DiffKind.DELETE}
-    return _changes(path, old, new)

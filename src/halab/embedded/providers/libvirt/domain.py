@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import secrets
-import time
 from typing import Any, ClassVar
 
 from lxml import etree
@@ -16,7 +14,15 @@ from halab.embedded.providers.libvirt.seed import key_of
 from halab.embedded.providers.libvirt.volume import format_of
 from halab.embedded.providers.libvirt.xml import render
 from halab.embedded.providers.schema import Field, Fields, stated
+from halab.host.waiting import wait_for
 from halab.provider import Call, Created, Props, ProviderError
+
+_GRAPHICS = {
+    "type": Field(str, default="spice"),
+    "autoport": Field(bool, default=True),
+    "listenType": Field(str, default="none"),
+    "listenAddress": Field(str, default="127.0.0.1"),
+}
 
 
 def _same_mac(old: str, new: str) -> bool:
@@ -38,25 +44,12 @@ class Domain:
         "machine": Field(str, computed=True),
         "emulator": Field(str, computed=True),
         "cpu": Field(dict, computed=True, fields={"mode": Field(str, computed=True)}),
-        "firmware": Field(str),
-        "nvram": Field(
-            dict, computed=True, fields={"file": Field(str, computed=True), "template": Field(str, computed=True)}
-        ),
         "kernel": Field(str),
         "initrd": Field(str),
         "cmdlines": Field(list, same=_same_command_line),
-        "bootDevices": Field(list, many=True, fields={"devs": Field(list)}),
         "cloudinit": Field(str, replaces=False),
         "disks": Field(
-            list,
-            many=True,
-            fields={
-                "volumeId": Field(str),
-                "file": Field(str),
-                "blockDevice": Field(str),
-                "scsi": Field(bool, default=False),
-                "wwn": Field(str, computed=True),
-            },
+            list, many=True, fields={"volumeId": Field(str, required=True), "scsi": Field(bool, default=False)}
         ),
         "filesystems": Field(
             list,
@@ -71,12 +64,7 @@ class Domain:
         "networkInterfaces": Field(
             list,
             many=True,
-            fields={
-                "networkId": Field(str, computed=True),
-                "networkName": Field(str, computed=True),
-                "bridge": Field(str),
-                "mac": Field(str, computed=True, same=_same_mac),
-            },
+            fields={"networkId": Field(str, required=True), "mac": Field(str, required=True, same=_same_mac)},
         ),
         "consoles": Field(
             list,
@@ -85,22 +73,11 @@ class Domain:
                 "type": Field(str, required=True),
                 "targetPort": Field(str, required=True),
                 "targetType": Field(str),
-                "sourcePath": Field(str),
                 "sourceHost": Field(str, default="127.0.0.1"),
                 "sourceService": Field(str, default="0"),
             },
         ),
-        "graphics": Field(
-            dict,
-            fields={
-                "type": Field(str, default="spice"),
-                "autoport": Field(bool, default=True),
-                "listenType": Field(str, default="none"),
-                "listenAddress": Field(str, default="127.0.0.1"),
-                "websocket": Field(int),
-            },
-        ),
-        "video": Field(dict, fields={"type": Field(str, default="cirrus")}),
+        "graphics": Field(dict, fields=_GRAPHICS),
         "autostart": Field(bool, replaces=False, computed=True),
         "running": Field(bool, replaces=False, default=True),
         "coreosIgnition": Field(str, default=""),
@@ -171,9 +148,7 @@ def switch_off(domain: Any) -> None:
     try:
         if domain.OSType() == "exe":
             domain.sendProcessSignal(1, libvirt.VIR_DOMAIN_PROCESS_SIGNAL_KILL)
-            deadline = time.monotonic() + 2
-            while domain.isActive() and time.monotonic() < deadline:
-                time.sleep(0.02)
+            wait_for(lambda: not domain.isActive(), 2.0)
     except libvirt.libvirtError:
         pass  # it has ended already
     try:
@@ -205,28 +180,19 @@ def remove(domain: Any) -> None:
 
 
 def _rendered(host: Host, inputs: Props) -> str:
-    generated = (f"52:54:00:{secrets.token_hex(1)}:{secrets.token_hex(1)}:{secrets.token_hex(1)}" for _ in iter(int, 1))
-    inputs = inputs | {
-        "networkInterfaces": [{"mac": next(generated)} | nic for nic in inputs.get("networkInterfaces", [])]
-    }
-    for unsupported in ("coreosIgnition", "qemuAgent"):
-        if inputs.get(unsupported):
-            raise ProviderError(
-                f"Domain {inputs['name']}: the embedded engine does not implement {unsupported}: use --engine cli"
-            )
+    name, disks, cards = inputs["name"], inputs.get("disks", []), inputs.get("networkInterfaces", [])
+    for what, asked in (
+        *((key, inputs.get(key)) for key in ("coreosIgnition", "qemuAgent")),
+        ("scsi", any(disk["scsi"] for disk in disks)),
+        ("consoles other than pty", any(console["type"] != "pty" for console in inputs.get("consoles", []))),
+    ):
+        if asked:
+            raise ProviderError(f"Domain {name}: the embedded engine does not implement {what}: use --engine cli")
     tree = domain_xml(
         inputs,
         machine=_canonical(host, inputs),
-        volumes={
-            disk["volumeId"]: _volume_ref(host, inputs["name"], disk["volumeId"])
-            for disk in inputs.get("disks", [])
-            if disk.get("volumeId")
-        },
-        networks={
-            interface["networkId"]: _network_name(host, inputs["name"], interface["networkId"])
-            for interface in inputs.get("networkInterfaces", [])
-            if interface.get("networkId")
-        },
+        volumes={disk["volumeId"]: _volume_ref(host, name, disk["volumeId"]) for disk in disks},
+        networks={card["networkId"]: _network_name(host, name, card["networkId"]) for card in cards},
         seed=_seed_path(host, inputs) if inputs.get("cloudinit") else None,
     )
     return render(tree, inputs)

@@ -38,13 +38,6 @@ def live(host: Host, domain: Any, known: Props) -> Props:
         found["cmdlines"] = split_command_line(cmdline)
     cpu = tree.find("cpu")
     found["cpu"] = {"mode": cpu.get("mode")} if cpu is not None and cpu.get("mode") else {}
-    loader, nvram = tree.findtext("os/loader"), tree.find("os/nvram")
-    if loader:
-        found["firmware"] = loader
-    if nvram is not None:
-        found["nvram"] = {
-            name: value for name, value in (("file", nvram.text), ("template", nvram.get("template"))) if value
-        }
     return found
 
 
@@ -60,29 +53,10 @@ def _disks(host: Host, tree: etree._Element, known: list[Props]) -> list[Props]:
     """The domain's disks without the seed; a volume that cannot be looked up keeps what is known of its place."""
     disks: list[Props] = []
     for disk in tree.findall("devices/disk"):
-        source, target = disk.find("source"), disk.find("target")
-        if disk.findtext("serial") == SEED_SERIAL or source is None:
-            continue
-        scsi = target is not None and target.get("bus") == "scsi"
-        seen: Props = {"scsi": scsi}
-        if scsi and disk.findtext("wwn"):
-            seen["wwn"] = disk.findtext("wwn")
-        if disk.get("type") == "block":
-            seen["blockDevice"] = source.get("dev")
-        elif disk.get("device") == "cdrom":
-            seen["file"] = source.get("file")
-        else:
-            key = _volume_key(host, source)
+        source = disk.find("source")
+        if disk.findtext("serial") != SEED_SERIAL and source is not None:
             before = known[len(disks)] if len(disks) < len(known) else {}
-            if before.get("file") and before["file"] == source.get("file"):
-                seen["file"] = before["file"]
-            elif key is not None:
-                seen["volumeId"] = key
-            elif before.get("volumeId"):
-                seen["volumeId"] = before["volumeId"]
-            else:
-                seen["file"] = source.get("file")
-        disks.append(seen)
+            disks.append({"scsi": False, "volumeId": _volume_key(host, source) or before.get("volumeId", "")})
     return disks
 
 
@@ -114,8 +88,6 @@ def _live_interface(host: Host, nic: etree._Element) -> Props:
         network = find(lambda: host.connection().networkLookupByName(name), "VIR_ERR_NO_NETWORK")
         seen["networkName"] = name
         seen["networkId"] = "" if network is None else network.UUIDString()
-    elif source is not None and nic.get("type") == "bridge":
-        seen["bridge"] = source.get("bridge", "")
     return seen
 
 

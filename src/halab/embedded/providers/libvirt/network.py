@@ -14,20 +14,15 @@ from halab.embedded.providers.libvirt.xml import node, render
 from halab.embedded.providers.schema import Field, Fields, stated
 from halab.provider import Call, Created, Props, ProviderError
 
-MODES = ("none", "nat", "route", "open", "bridge")
-
 
 class Network:
     fields: ClassVar[Fields] = {
         "name": Field(str, required=True),
         "mode": Field(str, default="nat"),
         "bridge": Field(str, computed=True),
-        "mtu": Field(int),
-        "domain": Field(str),
         "addresses": Field(list),
         "autostart": Field(bool, replaces=False, computed=True),
         "dhcp": Field(dict, computed=True, fields={"enabled": Field(bool, computed=True)}),
-        "dns": Field(dict, computed=True, fields={"enabled": Field(bool, default=True), "localOnly": Field(bool)}),
         "xml": XSLT,
     }
     computed: ClassVar[tuple[str, ...]] = ("autostart", "bridge", "dhcp", "dns")
@@ -93,45 +88,16 @@ def stop_bridgeless(network: Any, links: Container[str]) -> bool:
 
 
 def network_xml(inputs: Props) -> etree._Element:
-    """<network>. The host takes the first address of each subnet, DHCP serves the others unless it is off."""
-    name, mode = inputs["name"], inputs["mode"].lower()
-    if mode not in MODES:
-        raise ProviderError(f"Network {name}: mode {mode} is not one of {', '.join(MODES)}")
-    tree = node("network", node("name", name))
-    if mode != "none":
-        tree.append(node("forward", mode=mode))
-    bridge = node("bridge")
-    if inputs.get("bridge"):
-        bridge.set("name", inputs["bridge"])
-    elif mode == "bridge":
-        raise ProviderError(f"Network {name}: mode bridge needs the name of a bridge")
-    if mode != "bridge":
-        bridge.set("stp", "on")
-    tree.append(bridge)
-    if inputs.get("mtu"):
-        tree.append(node("mtu", size=str(inputs["mtu"])))
-    dns = inputs.get("dns") or {}
-    if inputs.get("domain"):
-        tree.append(node("domain", name=inputs["domain"], **({"localOnly": "yes"} if dns.get("localOnly") else {})))
-    if mode != "bridge":
-        if dns:
-            tree.append(node("dns", enable="yes" if dns.get("enabled", True) else "no"))
-        dhcp = (inputs.get("dhcp") or {}).get("enabled", True)
-        tree.extend(_ip(name, address, dhcp=dhcp) for address in inputs.get("addresses", []))
-    return tree
-
-
-def _ip(name: str, address: str, *, dhcp: bool) -> etree._Element:
-    try:
-        subnet = ipaddress.ip_network(address, strict=False)
-    except ValueError as error:
-        raise ProviderError(f"Network {name}: address {address}: {error}") from error
-    if subnet.num_addresses < 8:
-        raise ProviderError(f"Network {name}: address {address}: the subnet must hold 8 addresses or more")
-    tree = node("ip", family=f"ipv{subnet.version}", address=str(subnet[1]), prefix=str(subnet.prefixlen))
-    if dhcp:
-        tree.append(node("dhcp", node("range", start=str(subnet[2]), end=str(subnet[-2]))))
-    return tree
+    """<network>, isolated and without DHCP. The host takes the first address of each subnet."""
+    name, addresses = inputs["name"], inputs.get("addresses", [])
+    if inputs["mode"] != "none" or (addresses and inputs.get("dhcp", {}).get("enabled", True)):
+        raise ProviderError(f"Network {name}: the embedded engine has only mode none, without DHCP: use --engine cli")
+    bridge = node("bridge", **({"name": inputs["bridge"]} if inputs.get("bridge") else {}), stp="on")
+    ips = (
+        node("ip", family=f"ipv{subnet.version}", address=str(subnet[1]), prefix=str(subnet.prefixlen))
+        for subnet in map(ipaddress.ip_network, addresses)
+    )
+    return node("network", node("name", name), bridge, *ips)
 
 
 def _by_id(host: Host, id_: str) -> Any | None:
@@ -140,8 +106,7 @@ def _by_id(host: Host, id_: str) -> Any | None:
 
 def _live(network: Any) -> Props:
     tree = etree.fromstring(network.XMLDesc(0))
-    forward, bridge, mtu = tree.find("forward"), tree.find("bridge"), tree.find("mtu")
-    domain, dns = tree.find("domain"), tree.find("dns")
+    forward, bridge, dns = tree.find("forward"), tree.find("bridge"), tree.find("dns")
     addresses = [
         str(ipaddress.ip_network(f"{ip.get('address')}/{ip.get('prefix') or ip.get('netmask')}", strict=False))
         for ip in tree.findall("ip")
@@ -152,15 +117,6 @@ def _live(network: Any) -> Props:
         "bridge": "" if bridge is None else bridge.get("name", ""),
         "autostart": bool(network.autostart()),
         "dhcp": {"enabled": tree.find("ip/dhcp") is not None},
+        "dns": {"enabled": dns is None or dns.get("enable", "yes") == "yes", "localOnly": False},
     }
-    if mtu is not None:
-        live["mtu"] = int(mtu.get("size", "0"))
-    if addresses:
-        live["addresses"] = addresses
-    if domain is not None:
-        live["domain"] = domain.get("name")
-    live["dns"] = {
-        "enabled": dns is None or dns.get("enable", "yes") == "yes",
-        "localOnly": domain is not None and domain.get("localOnly") == "yes",
-    }
-    return live
+    return live | ({"addresses": addresses} if addresses else {})

@@ -6,7 +6,6 @@ import os
 import shutil
 from collections.abc import Callable
 from typing import Any, ClassVar, TypeVar
-from urllib.parse import unquote, urlsplit
 
 from lxml import etree
 
@@ -31,8 +30,6 @@ class Volume:
         "size": Field(int, computed=True),
         "format": Field(str, computed=True),
         "baseVolumeId": Field(str),
-        "baseVolumeName": Field(str),
-        "baseVolumePool": Field(str),
         "xml": XSLT,
     }
     computed: ClassVar[tuple[str, ...]] = ("format", "size")
@@ -42,7 +39,7 @@ class Volume:
         if "source" in inputs:
             volume = _uploaded(host, call, pool, inputs)
         else:
-            base = _base(host, pool, inputs)
+            base = _base(host, inputs) if "baseVolumeId" in inputs else None
             if base is not None and inputs.get("size", base.capacity) < base.capacity:
                 raise ProviderError(f"Volume {name}: size {inputs['size']} is below its base's {base.capacity} bytes")
             tree = volume_xml(
@@ -150,8 +147,8 @@ def present(look: Callable[[], T]) -> T | None:
 
 
 def _uploaded(host: Host, call: Call, pool: Any, inputs: Props) -> Any:
-    name, path = inputs["name"], _local_path(inputs)
-    for other in ("size", "baseVolumeId", "baseVolumeName"):
+    name, path = inputs["name"], inputs["source"]
+    for other in ("size", "baseVolumeId"):
         if other in inputs:
             raise ProviderError(f"Volume {name}: source and {other} exclude each other")
     try:
@@ -175,27 +172,9 @@ def _uploaded(host: Host, call: Call, pool: Any, inputs: Props) -> Any:
     return volume
 
 
-def _local_path(inputs: Props) -> str:
-    url = urlsplit(inputs["source"])
-    if url.scheme not in {"", "file"}:
-        raise ProviderError(f"Volume {inputs['name']}: source {inputs['source']}: the embedded engine takes files only")
-    return unquote(url.path) if url.scheme else str(inputs["source"])
-
-
-def _base(host: Host, pool: Any, inputs: Props) -> Base | None:
-    name = inputs["name"]
-    if "baseVolumeId" in inputs:
-        if "baseVolumeName" in inputs:
-            raise ProviderError(f"Volume {name}: baseVolumeId and baseVolumeName exclude each other")
-        volume = host.volume(inputs["baseVolumeId"])
-    elif "baseVolumeName" in inputs:
-        base_pool = host.pool(inputs["baseVolumePool"]) if "baseVolumePool" in inputs else pool
-        volume = find(lambda: base_pool.storageVolLookupByName(inputs["baseVolumeName"]), "VIR_ERR_NO_STORAGE_VOL")
-    else:
-        return None
-    if volume is None:
-        base = inputs.get("baseVolumeId") or inputs["baseVolumeName"]
-        raise ProviderError(f"Volume {name}: its base volume {base} is not at {host.uri}")
+def _base(host: Host, inputs: Props) -> Base:
+    if (volume := host.volume(inputs["baseVolumeId"])) is None:
+        raise ProviderError(f"Volume {inputs['name']}: its base volume {inputs['baseVolumeId']} is not at {host.uri}")
     return Base(volume)
 
 
