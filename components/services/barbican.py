@@ -37,6 +37,8 @@ def config(topology: Topology, node: Node) -> str:
                 "enable_proxy_headers_parsing": "true",
                 "max_request_body_size": str(openstack.BODY_LIMIT),
             },
+            # By its older rules a project's members may do nothing without a role `creator`.
+            "oslo_policy": {"enforce_new_defaults": "true", "enforce_scope": "true"},
             "queue": {"enable": "true"},
         }
     )
@@ -61,7 +63,7 @@ PART = replace(
         RECIPE,
         "/etc/barbican/barbican.conf",
         config,
-        probe="/v1/quotas",
+        probe="/v1/",
         start_after=("messaging.ready",),
         environment=(messaging.process(BARBICAN.unit),),
         secrets=frozenset({"BARBICAN_KEK", QUEUE.secret}),

@@ -71,9 +71,8 @@ def take(topology: Topology, described: object, preview: bool) -> Host:
 def _read_whole(stack: str) -> None:
     """Pulumi hands over the stack's description alone: what stands beside it in the file, and is read by nobody, is
     found only there. Raises StackError."""
-    project = ROOT
-    if stack_file(project, stack).exists():
-        load(project, stack)
+    if stack_file(ROOT, stack).exists():
+        load(ROOT, stack)
 
 
 @contextmanager

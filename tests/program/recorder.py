@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import runpy
 from collections.abc import Mapping
@@ -102,6 +103,9 @@ class Recorded:
         return next(one for one in self.registrations if one.urn == urn)
 
 
+_LOOP = asyncio.new_event_loop()
+
+
 def stack_config(stack: str) -> dict[str, Any]:
     document = yaml.safe_load((PROJECT / "stacks" / f"Pulumi.{stack}.yaml").read_text())
     described: dict[str, Any] = document["config"]["halab:stack"]
@@ -110,6 +114,7 @@ def stack_config(stack: str) -> dict[str, Any]:
 
 def record(stack: str, described: Mapping[str, Any] | None = None, preview: bool = True) -> Recorded:
     """Run `__main__.py` for the stack; `described` replaces what its file says under `halab:stack`."""
+    asyncio.set_event_loop(_LOOP)  # a test's asyncio.run() leaves none
     monitor = _Recorder()
     settings.set_root_resource(None)  # type: ignore[arg-type]
     pulumi.runtime.set_all_config({"halab:stack": json.dumps(described or stack_config(stack))})

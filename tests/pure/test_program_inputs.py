@@ -112,10 +112,9 @@ def test_what_pulumi_does_not_hand_over_of_a_stack_file_is_looked_at_too(
     collapsed: Topology, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     """`pulumi up` by hand: a section beside the stack's description would be ignored."""
-    source = tmp_path / "src" / "halab" / "program.py"
     (tmp_path / "stacks").mkdir()
     written = (PROJECT / "stacks" / "Pulumi.collapsed.yaml").read_text()
     (tmp_path / "stacks" / "Pulumi.collapsed.yaml").write_text(f"{written}timers: {{token: 5000}}\n")
-    monkeypatch.setattr(program, "__file__", str(source))
+    monkeypatch.setattr(program, "ROOT", tmp_path)
     with pytest.raises(StackError, match=r"stacks/Pulumi.collapsed.yaml:\d+: timers: unknown key; it belongs below"):
         program.take(collapsed, {}, preview=True)
