@@ -6,6 +6,7 @@ configure() {
     local key
     key=$(secret BARBICAN_KEK | openssl dgst -sha256 -binary | basenc --base64url)
     put_file /etc/barbican/barbican.conf.d/kek.conf root barbican 0640 $'[simple_crypto_plugin]\nkek = '"$key"$'\n'
+    rm -f /etc/barbican/barbican-functional.conf # of barbican's own tests, with their passwords
     configure_api
 }
 

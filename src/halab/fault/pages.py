@@ -188,10 +188,16 @@ def _costs(comparison: Comparison) -> Iterator[tuple[str, list[str]]]:
     yield "makespan", ["not run" if cost.seconds is None else duration(cost.seconds) for cost in costs]
     yield "critical path", ["" if cost.critical is None else duration(cost.critical) for cost in costs]
     yield "efficiency", ["" if cost.efficiency is None else f"{cost.efficiency:.2f}" for cost in costs]
-    yield "built", [cost.built for cost in costs]
-    runs = [comparison.faults[stack].values() for stack in comparison.stacks]
-    yield "faults run", [f"{sum(one.count for one in mine)}, {dates(mine)}" if mine else "none" for mine in runs]
+    if not _of_a_piece(comparison):
+        yield "built", [cost.built for cost in costs]
+        runs = [comparison.faults[stack].values() for stack in comparison.stacks]
+        yield "faults run", [f"{sum(one.count for one in mine)}, {dates(mine)}" if mine else "none" for mine in runs]
     yield f"beside {baseline(comparison)[0]}", list(reasons(comparison))
+
+
+def _of_a_piece(comparison: Comparison) -> bool:
+    """Whether all figures are from one machine and one day: dates then tell nothing."""
+    return len(sources(comparison)) == 1 and not mixed(comparison) and all(cost.built for cost in comparison.costs)
 
 
 def _notes(comparison: Comparison) -> Iterator[str]:
@@ -200,11 +206,15 @@ def _notes(comparison: Comparison) -> Iterator[str]:
         yield "no run yet: ./halab fault run NAME, or ./halab compare --run"
         yield from sources(comparison)
         return
-    yield f"{sum(one.count for one in series)} runs, {dates(series)}; {_writes(series)}"
-    if comparison.left_out:
-        yield f"faults that none of these has gone through: {', '.join(comparison.left_out)}"
-    yield from sources(comparison)
-    yield from mixed(comparison)
+    runs = sum(one.count for one in series)
+    if _of_a_piece(comparison):
+        yield f"{runs} runs on {series[0].machines[0]}; {_writes(series)}"
+    else:
+        yield f"{runs} runs, {dates(series)}; {_writes(series)}"
+        if comparison.left_out:
+            yield f"faults that none of these has gone through: {', '.join(comparison.left_out)}"
+        yield from sources(comparison)
+        yield from mixed(comparison)
     limits = sorted({limit for one in series for limit in one.limits})
     yield f"a question not answered within {' or '.join(f'{limit:.0f}' for limit in limits)} s has failed"
     if any(machine.endswith(EMULATED) for one in series for machine in one.machines):
