@@ -40,7 +40,21 @@ nova_ssh() {
     usermod --shell /bin/sh --password '*' nova
 }
 
+# In a container libvirt can make no device, control group or trusted attribute. It does not take the shared folder for
+# shared, and would give cinder's files to root, which NFS forbids: so QEMU is the node's root, and no owner changes.
+contained_qemu() {
+    grep -q ^namespaces /etc/libvirt/qemu.conf || cat >>/etc/libvirt/qemu.conf <<'END'
+user = "root"
+dynamic_ownership = 0
+remember_owner = 0
+namespaces = []
+cgroup_controllers = []
+shared_filesystems = ["/var/lib/nova"]
+END
+}
+
 configure() {
+    if in_container; then contained_qemu; fi
     nova_ssh
     secret_file CA_PEM "$CA_FILE" root root 0644
     console_pem
