@@ -89,7 +89,7 @@ def config(topology: Topology, node: Node) -> str:
                 "enable_proxy_headers_parsing": "true",
                 "max_request_body_size": str(openstack.BODY_LIMIT),
             },
-            "scheduler": {"workers": "1", "discover_hosts_in_cells_interval": "30"},
+            "scheduler": {"workers": "1", "discover_hosts_in_cells_interval": "10"},
             "vnc": nova_novncproxy.proxying(topology, node),
         }
     )

@@ -15,6 +15,10 @@ mount -t tmpfs -o mode=0755,nosuid,nodev tmpfs /run
 cat /proc/sys/kernel/random/uuid >/run/boot-id
 mount --bind /run/boot-id /proc/sys/kernel/random/boot_id
 
+# `ip netns exec` unmounts /sys to mount another, which the kernel allows only while one is in sight.
+mkdir /run/sysfs
+mount -t sysfs -o ro,nosuid,nodev,noexec sysfs /run/sysfs
+
 units=/run/systemd/system
 extend() { # UNIT TEXT
     mkdir -p "$units/$1.d"
