@@ -47,6 +47,11 @@ def test_root_in_a_node_is_not_root_on_the_host_and_has_no_disk_of_it(cloud: Clo
     assert cloud.ssh("gateway-1", "ls /srv") == ""
 
 
+def test_units_take_none_of_the_kernel_s_keys_which_all_containers_share(cloud: Cloud) -> None:
+    shown = cloud.ssh("controller-1", "systemctl show --value -p KeyringMode keystone var-lib-glance-images.mount")
+    assert shown.split() == ["inherit", "inherit"]
+
+
 def test_openstack_s_own_client_talks_to_the_cloud_from_this_host(cloud: Cloud) -> None:
     assert "glance" in cloud.run("env", "--", "openstack", "catalog", "list")
     cloud.run("env", "--", "openstack", "image", "list")

@@ -221,3 +221,9 @@ def test_the_script_runs_on_a_node_where_nothing_works_and_still_answers_every_s
     assert {"up", "addresses", "units", "failed", "crm", "galera", "rabbitmq", "haproxy"} <= set(
         status.sections(done.stdout)
     )
+
+
+def test_every_service_can_be_told_well_by_its_proxy_its_units_or_its_own_cluster(tmp_path: Path) -> None:
+    shutil.copytree(ROOT / "stacks" / "examples", tmp_path / "stacks")
+    proxied = {service for vip in derive(load(tmp_path, "full")).vips for service in vip.services}
+    assert set(Service) - proxied - set(status.UNITS) <= {Service.RABBITMQ, Service.TIEBREAKER}

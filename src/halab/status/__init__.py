@@ -29,6 +29,7 @@ UNITS: Mapping[Service, tuple[str, ...]] = {
     Service.VOLUME: ("cinder-volume",),
     Service.BACKUP: ("cinder-backup",),
     Service.EVACUATOR: ("evacuator",),
+    Service.SWIFT_STORAGE: ("swift-storage", "swift-upkeep", "swift-rsync"),
     Service.CEILOMETER: ("ceilometer",),
     Service.CEILOMETER_COMPUTE: ("ceilometer-compute",),
 }

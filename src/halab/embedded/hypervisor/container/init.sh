@@ -22,8 +22,12 @@ mount -t sysfs -o ro,nosuid,nodev,noexec sysfs /run/sysfs
 units=/run/systemd/system
 extend() { # UNIT TEXT
     mkdir -p "$units/$1.d"
-    printf '%b\n' "$2" >"$units/$1.d/container.conf"
+    printf '%b\n' "$2" >"$units/$1.d/container-$1.conf"
 }
+# The kernel allows 200 keys to the user that is root in all containers, and systemd would take two for each unit.
+extend service '[Service]\nKeyringMode=inherit'
+extend mount '[Mount]\nKeyringMode=inherit'
+extend socket '[Socket]\nKeyringMode=inherit'
 extend halab-console.service '[Service]\nTTYPath=/dev/console'
 for unit in halab-growfs.service halab-clock.service run-rpc_pipefs.mount proc-fs-nfsd.mount; do
     extend $unit '[Unit]\nConditionVirtualization=vm'
