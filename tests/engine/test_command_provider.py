@@ -311,8 +311,7 @@ def test_a_connection_lost_in_the_middle_fails_and_runs_nothing_twice(
 
 def test_a_timeout_ends_the_remote_command(provider: CommandProvider, server: Server, tmp_path: Path) -> None:
     create(provider, REMOTE, {"connection": to(server), "create": "true"})
-    environment = {"HALAB_MARK": str(tmp_path)}
-    inputs = {"connection": to(server), "create": "sleep 600 & wait", "environment": environment}
+    inputs = {"connection": to(server), "create": f"HALAB_MARK={tmp_path} sleep 600 & wait"}
     with pytest.raises(ProviderError, match="the command did not end: gave up at the limit"):
         create(provider, REMOTE, inputs, call(timeout=5))
     until(lambda: not marked(tmp_path), "the end of the remote processes")
@@ -405,7 +404,6 @@ def test_no_secret_reaches_the_log(provider: CommandProvider, server: Server, ca
         "connection": to(server),
         "create": "true # sesame",
         "stdin": "sesame",
-        "environment": {"HALAB_A": "sesame"},
     }
     create(provider, REMOTE, inputs, call(log=log))
     assert "sesame" not in caplog.text

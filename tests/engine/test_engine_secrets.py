@@ -123,20 +123,14 @@ def test_an_import_with_another_salt_is_encrypted_anew(secret_lab: Lab, make_lab
         other.engine("wrong").import_(tree)
 
 
-def test_configuration_arrives_as_text_with_defaults_and_nested_secrets(lab: Lab) -> None:
+def test_configuration_arrives_as_text_with_nested_secrets(lab: Lab) -> None:
     cipher = Cipher.new(PASSPHRASE)
-    (lab.directory / "Pulumi.yaml").write_text(
-        "name: lab\nruntime: python\nstackConfigDir: stacks\n"
-        "config:\n  size: {type: integer, default: 3}\n  fixed: here\n  lab:other: {value: 1}\n  none: {type: string}\n"
-    )
     given: dict[str, Any] = {"a": {"b": [1, {"secure": cipher.encrypt("deep")}]}, "flag": False, "size": 5}
     lab.configure(given)
     project = config_module.read_project(lab.directory)
     read = config_module.read_stack(project, "test", cipher.decrypt)
     assert read.values == {
         "lab:size": "5",
-        "lab:fixed": "here",
-        "lab:other": "1",
         "lab:a": '{"b":[1,"deep"]}',
         "lab:flag": "false",
     }

@@ -239,7 +239,7 @@ def test_what_was_made_reads_back_unchanged_and_goes_without_trace(fake: Driver)
     ("type_", "inputs"),
     [
         (POOL, {"name": "taken", "type": "dir", "target": {"path": "/x"}}),
-        (NETWORK, {"name": "taken"}),
+        (NETWORK, {"name": "taken", "mode": "none"}),
         (DOMAIN, {"name": "taken", "type": "test"}),
     ],
 )
@@ -441,7 +441,7 @@ def test_an_upload_is_the_file_byte_by_byte_and_as_sparse(
     if way == "streamed":
         monkeypatch.setattr(upload, "daemon_view", lambda _uri, _path: None)
     disk = image(tmp_path / "disk.qcow2", format_, "200M", random.Random(2).randbytes(5 << 20))
-    volume = qemu.create(VOLUME, {"name": "v", "pool": "p", "source": disk.as_uri(), "format": format_})
+    volume = qemu.create(VOLUME, {"name": "v", "pool": "p", "source": str(disk), "format": format_})
     copy = host.paths.pool / "p" / "v"
     subprocess.run(["cmp", disk, copy], check=True)
     assert bool(streams) == (way == "streamed")
