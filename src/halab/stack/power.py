@@ -37,10 +37,11 @@ class Power:
         self._containers = uri.startswith("lxc")
 
     def off(self, node: str) -> None:
-        """At once, as by pulling the plug."""
+        """At once, as by pulling the plug. Call it from the stack's network."""
         if not self._containers:
             self._virsh("destroy", self._domain(node))
             return
+        self.link(node, up=False)  # or the host's kernel would close its connections for it, which tells its peers
         try:
             with closing(Host(self._uri)) as host:
                 switch_off(host.connection().lookupByName(self._domain(node)))
