@@ -52,6 +52,10 @@ def test_units_take_none_of_the_kernel_s_keys_which_all_containers_share(cloud: 
     assert shown.split() == ["inherit", "inherit"]
 
 
+def test_systemd_goes_on_when_nobody_reads_the_console(cloud: Cloud) -> None:
+    assert cloud.ssh("gateway-1", "systemctl show --value -p ShowStatus") == "no"
+
+
 def test_openstack_s_own_client_talks_to_the_cloud_from_this_host(cloud: Cloud) -> None:
     assert "glance" in cloud.run("env", "--", "openstack", "catalog", "list")
     cloud.run("env", "--", "openstack", "image", "list")
