@@ -148,7 +148,7 @@ def test_a_program_that_is_killed_is_named(tmp_path: Path) -> None:
 
 def test_the_passphrase_survives_a_kill_while_it_is_written(tmp_path: Path) -> None:
     code = (
-        "import os, signal, sys; from pathlib import Path; from halab import workspace\n"
+        "import os, signal, sys; from pathlib import Path; from halab.stack import workspace\n"
         "os.link = lambda *_: os.kill(os.getpid(), signal.SIGKILL)\n"
         "workspace.write_text(Path(sys.argv[1]), 'secret', anew=False)\n"
     )

@@ -31,7 +31,16 @@ def test_an_unchanged_up_of_200_resources_is_quick_and_small(tmp_path: Path) -> 
     ]
     lab.write(*items)
     done = subprocess.run(
-        [sys.executable, str(Path(__file__).with_name("run_engine.py")), str(lab.directory)],
+        # By a shell: a process begins with the peak memory of the one that started it.
+        [
+            "sh",
+            "-c",
+            '"$@"; exit',
+            "sh",
+            sys.executable,
+            str(Path(__file__).with_name("run_engine.py")),
+            str(lab.directory),
+        ],
         env={**os.environ, "PYTHONPATH": f"{ROOT}:{ROOT / 'src'}"},
         capture_output=True,
         text=True,

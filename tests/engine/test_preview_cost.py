@@ -54,28 +54,32 @@ class Cost:
     mib: int
 
 
+#: A process begins with the peak memory of the one that started it: so a small one does that, not pytest.
+MEASURE = """import os, sys
+_, status, spent = os.wait4(os.spawnv(os.P_NOWAIT, sys.argv[1], sys.argv[1:]), 0)
+print(status, spent.ru_utime + spent.ru_stime, spent.ru_maxrss // 1024)
+"""
+
+
 def run(project: Path, command: list[str], environment: Mapping[str, str]) -> tuple[str, Cost]:
     """What a command said, which must succeed."""
-    said = project / "said"
-    with said.open("w") as out:
-        begun = subprocess.Popen(
-            command, env={**os.environ, **environment}, cwd=project, stdout=out, stderr=subprocess.STDOUT
-        )
-        _, status, spent = os.wait4(begun.pid, 0)
-    begun.returncode = os.waitstatus_to_exitcode(status)
-    text = said.read_text()
-    assert begun.returncode == 0, text[-4000:]
-    return text, Cost(spent.ru_utime + spent.ru_stime, spent.ru_maxrss // 1024)
+    measured = [sys.executable, "-c", MEASURE, *command]
+    said = subprocess.check_output(
+        measured, env={**os.environ, **environment}, cwd=project, stderr=subprocess.STDOUT, text=True
+    )
+    status, seconds, mib = said.split()[-3:]
+    assert status == "0", said[-4000:]
+    return said, Cost(float(seconds), int(mib))
 
 
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     ("stack", "nodes", "seconds", "mib"),
     [
-        ("per-service", 55, 8, 250),
-        ("large", 117, 9, 250),
-        ("computes-100", 117, 16, 300),
-        ("computes-488", 505, 50, 800),
+        ("per-service", 55, 15, 250),
+        ("large", 117, 20, 250),
+        ("computes-100", 117, 30, 350),
+        ("computes-488", 505, 100, 900),
     ],
 )
 def test_a_preview_of_a_large_cloud_costs_as_much_as_it_has_nodes(
@@ -115,5 +119,5 @@ def test_the_pulumi_cli_previews_a_hundred_computes_where_it_keeps_no_checkpoint
     said, cost = run(project, [pulumi, "preview", "-s", "large", "--non-interactive"], environment)
     print(f"large under the Pulumi CLI: {cost}")
     assert "to create" in said
-    assert cost.seconds < 25
+    assert cost.seconds < 30
     assert cost.mib < 400

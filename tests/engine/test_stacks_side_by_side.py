@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import tempfile
 import time
 from collections.abc import Iterator
@@ -35,6 +36,9 @@ def stand(state: Path, name: str, running: int, cleanup: ExitStack) -> Workspace
     workspace = Workspace(ROOT, derive(replace(load(ROOT, "collapsed"), name=name)), state)
     workspace.note(hypervisor=EMBEDDED, owner="somebody", since=now(), built=now())
     workspace.description.write_text((ROOT / "stacks" / "Pulumi.collapsed.yaml").read_text())
+    workspace.checkpoint.parent.mkdir(parents=True, exist_ok=True)
+    resources = [{"urn": f"urn:pulumi:{name}::halab::pulumi:pulumi:Stack::halab-{name}", "type": "pulumi:pulumi:Stack"}]
+    workspace.checkpoint.write_text(json.dumps({"version": 3, "checkpoint": {"latest": {"resources": resources}}}))
     if running:
         hypervisor = Hypervisor(name, state, kvm=False)
         cleanup.callback(hypervisor.remove)

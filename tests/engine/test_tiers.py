@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from threading import Thread
@@ -13,11 +14,8 @@ import pytest
 from halab.host.waiting import wait_for
 from halab.selftest import _tiers
 
-#: Stands for ./halab: a build of images that does not end by itself.
-HALAB = """#!/bin/sh
-echo $$ >.building && mv .building building
-exec sleep 600
-"""
+#: Stands for the build of the lab's images; it ends by itself only where they are `built`.
+BUILD = "echo $$ >.building && mv .building building; [ -e built ] || exec sleep 600"
 RECIPE = """
 import time
 from pathlib import Path
@@ -48,15 +46,19 @@ def project(folder: Path, result: str) -> Path:
     for tier, text in {"recipe": RECIPE.replace("RESULT", result), "lab": LAB}.items():
         (folder / "tests" / tier).mkdir(parents=True)
         (folder / "tests" / tier / "test_it.py").write_text(text)
-    (folder / "halab").write_text(HALAB)
-    (folder / "halab").chmod(0o755)
     return folder
+
+
+@pytest.fixture(autouse=True)
+def _build(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("halab.selftest._in_background", lambda at, _: subprocess.Popen(["sh", "-c", BUILD], cwd=at))
 
 
 def test_images_are_built_beside_another_tier_and_the_lab_comes_last(
     tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "end").touch()
+    (tmp_path / "built").touch()
     done = _tiers(project(tmp_path, "not Path('up').exists()"), ["recipe", "lab"])
     assert [(tier.name, tier.passed, tier.failed) for tier in done] == [("recipe", 1, 0), ("lab", 1, 0)]
     said = capfd.readouterr().out
@@ -85,6 +87,7 @@ def test_an_interrupted_lab_takes_down_what_it_brought_up(tmp_path: Path) -> Non
         if wait_for((tmp_path / "up").exists, 60):
             os.kill(os.getpid(), signal.SIGINT)
 
+    (tmp_path / "built").touch()
     interrupter = Thread(target=when_up)
     interrupter.start()
     with pytest.raises(KeyboardInterrupt):

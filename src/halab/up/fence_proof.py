@@ -39,7 +39,14 @@ _IDLE = "".join(f"crm_attribute --type crm_config --name {name} --update {value}
 #: Nobody uses a disposable node's next boot: it is spared the APIs, whose loading would be most of it. Not by
 #: systemctl, whose update-rc.d takes a minute; and only this file system is synced, as an NFS server may be away.
 _WANTED = " ".join(f"/etc/systemd/system/multi-user.target.wants/{api.unit}.service" for api in APIS)
-_SPARE = f"rm -f {_WANTED}\nsync --file-system /etc/systemd/system\n"
+#: A container also leaves the ring first: the other members would wait longer for its token than all else takes.
+_SPARE = f"""rm -f {_WANTED}
+if systemd-detect-virt --quiet --container; then
+    timeout 10 systemctl stop corosync.service || true
+else
+    sync --file-system /etc/systemd/system
+fi
+"""
 #: Between two looks at a cluster that recovers: a look costs an emulated guest half a second.
 _PAUSE = 3.0
 #: Seconds that the cluster has for turning one node off and on.
