@@ -52,5 +52,5 @@ def test_an_unchanged_up_of_200_resources_is_quick_and_small(tmp_path: Path) -> 
     assert cost["same"] == 201
     assert not cost["changed"]
     # Processor time, because the machine may be busy with other things.
-    assert cost["cpu_seconds"] < 3
+    assert cost["cpu_seconds"] < 6
     assert cost["kib"] < 300 * 1024

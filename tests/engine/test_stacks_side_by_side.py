@@ -37,7 +37,7 @@ def stand(state: Path, name: str, running: int, cleanup: ExitStack) -> Workspace
     workspace.note(hypervisor=EMBEDDED, owner="somebody", since=now(), built=now())
     workspace.description.write_text((ROOT / "stacks" / "Pulumi.collapsed.yaml").read_text())
     workspace.checkpoint.parent.mkdir(parents=True, exist_ok=True)
-    resources = [{"urn": f"urn:pulumi:{name}::halab::pulumi:pulumi:Stack::halab-{name}", "type": "pulumi:pulumi:Stack"}]
+    resources = [{"urn": f"urn:pulumi:{name}::halab::halab:lab:Lab::{name}", "type": "halab:lab:Lab"}]
     workspace.checkpoint.write_text(json.dumps({"version": 3, "checkpoint": {"latest": {"resources": resources}}}))
     if running:
         hypervisor = Hypervisor(name, state, kvm=False)

@@ -144,3 +144,11 @@ def test_a_snapshot_of_a_newer_halab_is_not_called_damaged(tmp_path: Path) -> No
     (tmp_path / manifest.NAME).write_text(json.dumps({"format": manifest.FORMAT + 1, "snapshot": {}}))
     with pytest.raises(manifest.NewerSnapshotError, match=r"made by a newer halab .* use that halab, or remove it"):
         store.read(store.Place(tmp_path, "mine", False))
+
+
+def test_the_manifest_of_containers_opens_as_it_was_stored(tmp_path: Path) -> None:
+    stored = Path(__file__).parent / "fixtures" / "snapshot-3"
+    read = manifest.read(stored)
+    assert (read.containers, len(read.guests)) == (True, 6)
+    manifest.write(tmp_path, read)
+    assert (tmp_path / "manifest.json").read_text() == (stored / "manifest.json").read_text()
