@@ -8,6 +8,8 @@ import time
 from components.variant import Service
 from halab.errors import HalabError
 from halab.snapshot.site import Site
+from halab.stack import cloud
+from halab.stack.workspace import Workspace
 from halab.status import command as status
 
 _LIMIT = 600.0
@@ -24,11 +26,11 @@ async def checkpoint(site: Site) -> None:
         await asyncio.gather(*asked, return_exceptions=True)
 
 
-async def until_well(site: Site) -> None:
+async def until_well(workspace: Workspace) -> None:
     """Until `status` would say so. Raises HalabError with what was seen last."""
-    workspace, deadline = site.workspace, time.monotonic() + _LIMIT
+    deadline = time.monotonic() + _LIMIT
     running = {node.name: "running" for node in workspace.topology.nodes}
-    async with site.remote() as remote:
+    async with cloud.remote(workspace) as remote:
         while True:
             began = time.monotonic()
             _, report = await status.ask(workspace, remote, running)

@@ -106,7 +106,7 @@ def bring(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> No
     place.touch()
     if found.containers and found.well:
         with step("all services well"):
-            asyncio.run(cold.until_well(site))
+            asyncio.run(cold.until_well(site.workspace))
 
 
 def _objects(live: Live, folder: Path, found: Manifest) -> None:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from contextlib import nullcontext
+import asyncio
+from contextlib import nullcontext, suppress
 
 from rich.console import Console
 
+from halab.errors import HalabError
 from halab.snapshot import golden
 from halab.snapshot.store import Place
 from halab.stack.hypervisors import Choice
@@ -73,6 +75,12 @@ def _verify(workspace: Workspace, built: Built, console: Console) -> tuple[bool,
     if built.times is None and record and record.verified:
         console.print(f"verified {record.verified} and unchanged since; ./halab verify asks again")
         return True, ()
+    if any(op == "update" and "domain:Domain::" in urn for op, urn, _ in built.summary.steps):
+        from halab.snapshot import cold
+
+        console.print("nodes were switched on: waiting for their services (./halab status shows them)")
+        with suppress(HalabError):  # the verification says what is missing
+            asyncio.run(cold.until_well(workspace))
     return _ask(workspace, console)
 
 

@@ -34,9 +34,9 @@ class Refresh(Run):
         self._lasting |= {
             urn
             for entry in self.journal.old
-            for urns in entry.was.property_dependencies.values()
+            for key, urns in entry.was.property_dependencies.items()
             for urn in urns
-            if urn in entry.was.replace_with
+            if urn in entry.was.replace_with or key in entry.was.replace_on_changes
         }
         wanted = [entry for entry in self.journal.old if self._readable(entry)]
         with ThreadPoolExecutor(max_workers=self.parallel, thread_name_prefix="refresh") as pool:

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import os
+import time
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from halab.embedded.hypervisor.paths import Paths
 from halab.host.processes import parse_mountinfo
+from halab.host.waiting import wait_for
 
 _GROUPS = Path("/sys/fs/cgroup")
 
@@ -43,16 +46,22 @@ def drop_groups() -> None:
     """Remove the control groups of containers that ended while no libvirtd was there to see it, and those in a cgroup2
     beside cgroup1, which libvirt does not know (container/start.sh).
     """
+    deadline = time.monotonic() + 30  # killed processes stay in their group until they get a processor to end on
     for groups in (_GROUPS, *_GROUPS.glob("*/")):
         for group in groups.glob("machine/lxc-*-halab-*.libvirt-lxc"):
             # of a process that has ended, and that nobody has waited for yet, the link leads nowhere
             if os.path.exists(f"/proc/{group.name.split('-')[1]}/exe"):
                 continue
-            for folder, _folders, _files in os.walk(group, topdown=False):
-                with suppress(OSError):  # what is not empty is not over
-                    os.rmdir(folder)
+            wait_for(partial(_removed, group), deadline - time.monotonic())
         with suppress(OSError):
             os.rmdir(groups / "machine")
+
+
+def _removed(group: Path) -> bool:
+    for folder, _folders, _files in os.walk(group, topdown=False):
+        with suppress(OSError):
+            os.rmdir(folder)
+    return not group.exists()
 
 
 def mounts(paths: Paths) -> list[str]:
