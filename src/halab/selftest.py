@@ -17,7 +17,7 @@ from components.variant import Variant
 from halab import children
 from halab.admission import doctor as actions
 from halab.errors import DONE, FAILED, RefusedError
-from halab.host import doctor
+from halab.host import capacity, doctor
 from halab.project import INSTALLED
 from halab.screen import text
 from halab.screen.text import duration
@@ -32,6 +32,8 @@ CHOICE = "HALAB_TEST_VARIANT"
 _COUNT = re.compile(r"(\d+) (passed|failed|errors?|skipped|xfailed|xpassed|deselected)\b")
 #: pytest's exit code for a folder without tests.
 _NOTHING = 5
+#: MiB of a host that has room for two of the lab's clouds.
+_TWO_CLOUDS = 20 * 1024
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,16 +168,18 @@ def tracked(project: Path) -> list[str]:
 
 
 def _pytest(project: Path, name: str) -> Tier:
-    """The tier's folder under pytest, its output passed on as it comes; but for the lab on all processors."""
+    """The tier's folder under pytest, its output passed on as it comes."""
     with tempfile.TemporaryDirectory(prefix="hl-") as folder:
         # A test's own folder has to be short enough for a socket's path.
-        spread = ["--numprocesses=auto", "--dist=loadfile", f"--basetemp={folder}/t"]
-        return _under_pytest(project, name, ["-s"] if name in ("lab", VARIANTS) else spread)
+        spread = ["--dist=loadfile", f"--basetemp={folder}/t"]
+        if name == "lab" and capacity.memory() >= _TWO_CLOUDS:  # one computes while the other waits for a timer
+            return _under_pytest(project, name, [*spread, "--numprocesses=2", "--no-loadscope-reorder", "-vv"])
+        return _under_pytest(project, name, ["-s"] if name in ("lab", VARIANTS) else [*spread, "--numprocesses=auto"])
 
 
 def _under_pytest(project: Path, name: str, options: Sequence[str]) -> Tier:
     began = time.monotonic()
-    path = "tests/lab/test_variants.py" if name == VARIANTS else f"tests/{name}"
+    path = "tests/lab/test_architectures.py" if name == VARIANTS else f"tests/{name}"
     # A test that hangs ends, and on a host so busy that a second of work takes a minute no other does.
     command = [sys.executable, "-m", "pytest", path, "-q", "--timeout=600", "--durations=12", *options]
     programs = f"{Path(sys.executable).parent}{os.pathsep}{children.search()}"

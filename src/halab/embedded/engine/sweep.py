@@ -31,12 +31,14 @@ class Refresh(Run):
         # An interrupted create has no id to read: the next up or destroy takes it back.
         self.journal.settle(("updating", "deleting", "reading"))
         self._gone: set[str] = set()
+        # What has a trigger is more than its inputs: a disk that is made again is another, a kernel is the same.
+        unique = {entry.urn for entry in self.journal.old if entry.was.replacement_trigger is not None}
         self._lasting |= {
             urn
             for entry in self.journal.old
             for key, urns in entry.was.property_dependencies.items()
             for urn in urns
-            if urn in entry.was.replace_with or key in entry.was.replace_on_changes
+            if urn in entry.was.replace_with or (urn in unique and key in entry.was.replace_on_changes)
         }
         wanted = [entry for entry in self.journal.old if self._readable(entry)]
         with ThreadPoolExecutor(max_workers=self.parallel, thread_name_prefix="refresh") as pool:

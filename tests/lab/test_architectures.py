@@ -18,7 +18,9 @@ def test_an_architecture_survives_the_loss_of_the_node_that_holds_its_database_s
         built = cloud.json("up", "--no-fence-proof", "--overcommit")
         assert built["checks"]
         assert built["golden"]["kept"]
-        result = cloud.json("fault", "run", "vip-owner-off", "--limit", "400")
+        # Pacemaker's cold start is in test_collapsed.py.
+        start = "--no-restore" if cloud.workspace.topology.clusters else "--restore"
+        result = cloud.json("fault", "run", "vip-owner-off", start, "--limit", "400")
         assert (result["accelerator"], result["lost"]) == ("lxc", 0)
         assert result["acknowledged"] > 0
         assert result["probes"]["database"]["outage"] > 0
