@@ -118,7 +118,6 @@ def test_what_bears_a_name_of_the_stack_s_is_an_error_and_nothing_is_made(stack:
     stack.define(NAMESAKE)
     before = stack.kept()
     said = stack.run(*UP, code=2)
-    assert "hypervisor: qemu:///system (it answers)" in said
     assert "domain halab-bare-controller-2: exists on qemu:///system and is not this stack's" in said
     assert "nothing was created" in said
     assert stack.kept() == before
@@ -152,6 +151,7 @@ def test_networks_that_were_taken_away_come_back_under_the_vms_that_run(stack: S
     stack.virsh("net-undefine", "halab-bare-outer")
     stack.virsh("net-destroy", "halab-bare-outer")
     said = stack.run(*UP)
+    assert "hypervisor: qemu:///system" in said
     assert "network halab-bare-cloud had lost its bridge, had 3 of its VMs' interfaces off its bridge: it is" in said
     assert "network halab-bare-outer was undefined, was stopped: it is again as it was made" in said
     assert stack.ids() == before
