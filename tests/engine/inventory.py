@@ -41,7 +41,7 @@ def real(hypervisor: Hypervisor) -> set[str]:
     inside = {str(INSIDE_POOL / path.relative_to(hypervisor.paths.pool)) for path in _files(hypervisor.paths.pool)}
     assert {line.split()[2] for line in volumes} == inside
     roles = [one.role for one in hypervisor.processes()]
-    assert sorted(one for one in roles if one.startswith("qemu")) == sorted(f"qemu:{name}" for name in running)
+    assert sorted(one for one in roles if one.startswith("qemu")) == sorted(f"qemu:{name}" for name in running), roles
     assert [roles.count(one) for one in ("holder", "libvirtd", "virtlogd")] == [1, 1, 1], roles
     links = {line.split()[1] for line in hypervisor.leftovers() if line.startswith("link ")}
     assert {link for link in links if not link.startswith("vnet")} == bridges

@@ -232,6 +232,7 @@ class Hypervisor:
             if answers(self.paths.socket, _HUNG):
                 return False
             self._end("libvirtd", grace=0.0)
+        end(self._unnoted, grace=0.0)
         bridges.forget_unnoted(self.paths, holder)
         start_daemon(self.paths, holder, "libvirtd", lock)
         if not wait_for(lambda: answers(self.paths.socket, _HUNG), START_LIMIT):
@@ -266,6 +267,11 @@ class Hypervisor:
     def _asked(self) -> list[Process]:
         """The QEMUs that libvirtd started for a question, which have no machine."""
         return [one for one in self.processes() if any(part.startswith(_NO_MACHINE) for part in one.argv)]
+
+    def _unnoted(self) -> list[Process]:
+        """The QEMUs that a libvirtd started just before it was killed: the next one would never know of them."""
+        notes = "".join(status.read_text() for status in (self.paths.run / "libvirt" / "qemu").glob("*.xml"))
+        return [one for one in self.processes() if one.role.startswith("qemu") and f"pid='{one.pid}'" not in notes]
 
     def _noted_dead(self) -> list[str]:
         """The VMs in libvirt's notes on active ones (run/libvirt/qemu/<name>.xml) that have no process."""
