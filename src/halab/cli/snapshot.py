@@ -10,7 +10,7 @@ from halab.cli import options
 
 app = typer.Typer(
     help=options.prose(
-        """Save a cloud as it is, RAM and disks and the engine's state, and bring it back in seconds.
+        """Save a cloud as it is (disks, the engine's state, the RAM of VMs) and bring it back.
 
 All VMs are suspended together, so a saved cloud is one moment of it: clusters, databases and queues go on from there.
 A verified [bold]./halab up[/bold] leaves one by itself, the golden cloud, from which the next up of the same comes

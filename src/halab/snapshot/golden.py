@@ -108,7 +108,7 @@ def keep(workspace: Workspace, choice: Choice, console: Console, *, anew: bool) 
         if not anew and _is_readable(place):
             return None
         store.remove(place)
-    console.print("keeping it as a golden cloud: the next up of the same is a matter of seconds (--no-golden: do not)")
+    console.print("keeping it as a golden cloud: the next up of the same brings it back (--no-golden: do not)")
     steps = Steps(console)
     try:
         save(site, place, steps, steps.say)
