@@ -1,12 +1,21 @@
 # shellcheck shell=bash
 # A node as such: booted and configured by cloud-init; holding its secrets.
 
+# A client that awaits an answer from a VIP whose holder has died sends nothing, so nobody tells it. The kernel's first
+# probe does, by default after two hours.
+keepalive() {
+    local file=/etc/sysctl.d/60-halab-keepalive.conf
+    put_file $file root root 0644 $'net.ipv4.tcp_keepalive_time = 5\nnet.ipv4.tcp_keepalive_intvl = 5\nnet.ipv4.tcp_keepalive_probes = 60\n'
+    sysctl -q -p $file
+}
+
 ready() {
     local result=/run/cloud-init/result.json
     retry_until 600 "cloud-init's result" test -e "$result"
     if ! tr -d ' \n' <"$result" | grep -q '"errors":\[\]'; then
         fail "cloud-init met errors: $(tr -d '\n' <"$result"); see /var/log/cloud-init.log"
     fi
+    keepalive
     say "machine: up for $(($(ps -o etimes= -p 1))) s"
 }
 

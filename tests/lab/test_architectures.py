@@ -25,5 +25,7 @@ def test_an_architecture_survives_the_loss_of_the_node_that_holds_its_database_s
         assert result["acknowledged"] > 0
         assert result["probes"]["database"]["outage"] > 0
         assert list(result["fenced"]) == result["victims"]
+        # or a query that was under way would hold its API for two hours
+        assert cloud.ssh(result["victims"][0], "cat /proc/sys/net/ipv4/tcp_keepalive_time") == "5"
         cloud.run("verify")
         cloud.down()
