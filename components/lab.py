@@ -70,6 +70,7 @@ class Lab(pulumi.ComponentResource):
         config = {
             "uri": self._uri,
             "bridge": topology.cloud.bridge,
+            "port": fencing.port(topology),
             "key": self._secrets.value(fencing.KEY),
             "groups": [
                 {

@@ -5,10 +5,12 @@
 set -eu
 umask 022
 . "$(dirname "$0")/tree.sh"
+. "$(dirname "$0")/apt.sh"
 root=$OUT/root
 archives=$root/var/cache/apt/archives
 clone_tree "$BELOW" "$root"
 enter_tree "$root"
+reach_archives "$root"
 find "$DEBS" -name '*.deb' -exec cp -l -t "$archives" {} +
 printf '#!/bin/sh\nexit 101\n' | install -m 0755 /dev/stdin "$root/usr/sbin/policy-rc.d"
 # Each of 300 packages would start two Pythons to compile its modules, tests and all: finish.sh compiles them at once.

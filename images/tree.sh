@@ -23,13 +23,15 @@ enter_tree() { # ROOT
 }
 
 leave_tree() { # ROOT
-	for node in null zero full random urandom tty; do umount "$1/dev/$node"; done
-	umount "$1/dev" "$1/tmp" "$1/run" "$1/proc"
+	umount --lazy "$1/dev" "$1/tmp" "$1/run" "$1/proc"
 }
 
-in_tree() { # ROOT COMMAND...
+# in_tree ROOT COMMAND...: of the caller's environment only the proxies stay. They may hold passwords, so they are
+# no arguments.
+in_tree() {
 	tree=$1
 	shift
-	chroot "$tree" env -i PATH=/usr/sbin:/usr/bin HOME=/root LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive \
-		${http_proxy:+"http_proxy=$http_proxy"} ${https_proxy:+"https_proxy=$https_proxy"} ${no_proxy:+"no_proxy=$no_proxy"} "$@"
+	others=$(env | sed -nE -e '/^(https?_proxy|no_proxy|APT_CONFIG)=/d' -e 's/^([A-Za-z0-9_%]+)=.*/-u \1/p')
+	# shellcheck disable=SC2086
+	chroot "$tree" /usr/bin/env $others PATH=/usr/sbin:/usr/bin HOME=/root LC_ALL=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"
 }

@@ -81,6 +81,7 @@ def _fence_devices(parent: ET.Element, topology: Topology, cluster: Cluster) -> 
     for id_ in fencing.DEVICES:
         parameters = {
             "key_file": fencing.KEY_FILE,
+            "ipport": str(fencing.port(topology)),
             "timeout": "20",
             "pcmk_host_map": fencing.host_map(topology, cluster),
             "pcmk_host_check": "static-list",

@@ -6,11 +6,18 @@ devices in a level Pacemaker turns off by both, then on by both.
 
 from __future__ import annotations
 
-from components.topology import Cluster, Node, Topology
+from components.topology import Cluster, Node, Topology, digest
 
 KEY, KEY_FILE = "FENCE_KEY", "/etc/cluster/fence_xvm.key"
 #: The ids of the fence devices of a cluster.
 DEVICES = ("fence-a", "fence-b")
+#: Below the ports that the kernel hands out, and none of a service's: a node listens on the same for the answer.
+PORTS = range(12000, 15000)
+
+
+def port(topology: Topology) -> int:
+    """The fence daemon's. It binds on all of the host's addresses, so each cloud there needs another."""
+    return PORTS[int.from_bytes(digest("fencing", str(topology.cloud.cidr))) % len(PORTS)]
 
 
 def targets(topology: Topology, cluster: Cluster) -> tuple[Node, ...]:

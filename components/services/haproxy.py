@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from components.parts import UNIT_AGENT, Listener, Operation, Resource, ServicePart
@@ -13,7 +13,7 @@ from components.services import (
 )
 from components.services.registry import declared
 from components.steps import Step, configured, starts
-from components.topology import Topology
+from components.topology import Node, Topology
 from components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
@@ -70,44 +70,54 @@ def listeners(topology: Topology) -> tuple[Listener, ...]:
 
 def _proxy(topology: Topology, listener: Listener) -> str:
     vip = topology.vip(listener.service)
-    inter = topology.stack.timers.haproxy_check
     tls = f" ssl crt {CERTIFICATE} alpn http/1.1" if listener.tls else ""
-    lines = [
-        f"listen {listener.proxy}",
-        f"    bind {vip.ip}:{listener.port}{tls}",
-        f"    mode {listener.mode}",
-        "    option httpchk",
-        f"    http-check send meth GET uri {listener.check}",
-        "    http-check expect status 200",
-    ]
-    nodes = topology.running(listener.service)
-    # Nobody takes over from the only one: while it is slow its clients wait, and are not refused.
-    fall = 3 if len(nodes) > 1 else 20
-    server = (
-        f"    default-server port {listener.check_port} inter {inter}s fastinter 1s downinter 1s fall {fall}"
-        " observe layer4 error-limit 1 on-error fastinter"
-    )
-    if listener.single:
-        # A database client may sleep for long between two statements; all clients stay with one writer, and none
-        # stays with a writer that is down.
-        lines += [
-            "    timeout client 90m",
-            "    timeout server 90m",
-            "    stick-table type ip size 1 peers reload",
-            "    stick on dst",
-            f"{server} rise 1 on-marked-down shutdown-sessions",
-        ]
-    else:
-        lines += ["    balance roundrobin"]
-        if listener.mode == "http":
-            lines += ["    option forwardfor", "    http-request set-header X-Forwarded-Proto https"]
-            # A screen on which nothing happens.
-            lines += ["    timeout tunnel 90m"]
-        lines += [f"{server} rise 2" + (f" maxconn {listener.at_once}" if listener.at_once else "")]
-    for index, node in enumerate(nodes):
-        backup = " backup" if listener.single and index else ""
-        lines.append(f"    server {node.name} {node.ip}:{listener.backend_port} check{backup}")
+    lines = [f"listen {listener.proxy}", f"    bind {vip.ip}:{listener.port}{tls}", f"    mode {listener.mode}"]
+    lines += _single(topology, listener) if listener.single else _balanced(topology, listener)
     return "\n".join(lines) + "\n"
+
+
+def _balanced(topology: Topology, listener: Listener) -> Iterator[str]:
+    yield "    balance roundrobin"
+    if listener.mode == "http":
+        yield from ("    option forwardfor", "    http-request set-header X-Forwarded-Proto https")
+        # A screen on which nothing happens.
+        yield "    timeout tunnel 90m"
+    options = "rise 2" + (f" maxconn {listener.at_once}" if listener.at_once else "")
+    yield from _servers(topology, listener, topology.running(listener.service), options)
+
+
+def _single(topology: Topology, listener: Listener) -> Iterator[str]:
+    """All clients stay with one writer, and none stays with a writer that is down.
+
+    HAProxy 3.0 leaves a client waiting for ever if it shuts a session down that is still connecting. So the sessions
+    that it shuts down go to a local relay for each member, which connects at once.
+    """
+    relays = {node: f"{listener.proxy}-{node.name}" for node in topology.running(listener.service)}
+    # A database client may sleep for long between two statements.
+    patient = ("    timeout client 90m", "    timeout server 90m")
+    yield from (*patient, "    stick-table type ip size 1 peers reload", "    stick on dst")
+    yield "    default-server on-marked-down shutdown-sessions"
+    for index, (node, relay) in enumerate(relays.items()):
+        yield f"    server {node.name} abns@{relay} track {relay}/{node.name}{' backup' if index else ''}"
+    for node, relay in relays.items():
+        yield from (f"\nlisten {relay}", f"    bind abns@{relay}", *patient)
+        # A member that is gone closes nothing.
+        yield from ("    timeout server-fin 1s", "    retries 0")
+        yield from _servers(topology, listener, (node,), "rise 1")
+
+
+def _servers(topology: Topology, listener: Listener, nodes: Iterable[Node], options: str) -> Iterator[str]:
+    yield "    option httpchk"
+    yield f"    http-check send meth GET uri {listener.check}"
+    yield "    http-check expect status 200"
+    # Nobody takes over from the only one: while it is slow its clients wait, and are not refused.
+    fall = 3 if len(topology.running(listener.service)) > 1 else 20
+    yield (
+        f"    default-server port {listener.check_port} inter {topology.stack.timers.haproxy_check}s fastinter 1s"
+        f" downinter 1s fall {fall} observe layer4 error-limit 1 on-error fastinter {options}"
+    )
+    for node in nodes:
+        yield f"    server {node.name} {node.ip}:{listener.backend_port} check"
 
 
 def config(topology: Topology) -> str:

@@ -12,6 +12,7 @@ from typing import Any
 
 import yaml
 
+from components.variant import layout
 from components.variant.problems import Odd, Path, Problem, shown
 
 #: Bytes; the stack files that come with halab have less than one thousand.
@@ -58,7 +59,7 @@ def read(data: bytes) -> Document:
     """Never raises for what a file can hold."""
     found = Document()
     try:
-        text = data.decode("utf-8-sig")
+        text = layout.spaced(data.decode("utf-8-sig"))
     except UnicodeDecodeError as error:
         line = data.count(b"\n", 0, error.start) + 1
         byte = f"byte 0x{data[error.start]:02x}"
@@ -66,9 +67,7 @@ def read(data: bytes) -> Document:
     try:
         _Builder(found).build(text)
     except yaml.MarkedYAMLError as error:
-        mark = error.problem_mark or error.context_mark
-        assert mark is not None, "the parser marks what it stops at"
-        found.problems.append(Problem((), f"column {mark.column + 1}", f"not YAML: {_reason(error)}", mark.line + 1))
+        return Document(problems=[*found.problems, layout.explained(text, error)])
     except yaml.reader.ReaderError as error:
         line = text.count("\n", 0, error.position) + 1
         character = f"character 0x{ord(text[error.position]):04x}"
@@ -76,11 +75,15 @@ def read(data: bytes) -> Document:
     return found
 
 
-def _reason(error: yaml.MarkedYAMLError) -> str:
-    if error.problem and "'\\t'" in error.problem:
-        return "a tab: indent with spaces"
-    told = "; ".join(part for part in (error.context, error.problem) if part)
-    return "".join(one if one.isprintable() else " " for one in told)
+def tree(data: bytes) -> dict[str, Any]:
+    """A file that was accepted once, as plain values. Raises ValueError for what is no YAML mapping."""
+    try:
+        found = yaml.safe_load(layout.spaced(data.decode("utf-8-sig")))
+    except yaml.YAMLError as error:
+        raise ValueError(error) from None
+    if not isinstance(found, dict):
+        raise ValueError("no mapping")
+    return found
 
 
 class _Builder:

@@ -41,7 +41,7 @@ AGENT_LIMIT = 20
 _CLUSTER_NAME = re.compile(r"[a-z][a-z0-9-]{0,14}")
 _URI = re.compile(
     r"auto|embedded|system"
-    r"|qemu(\+(unix|ssh|tls|libssh2?))?://([A-Za-z0-9_.-]+@)?[A-Za-z0-9.-]*(:[0-9]{1,5})?/system"
+    r"|qemu(\+(unix|ssh|tls|libssh2?))?://([A-Za-z0-9_.-]+@)?(localhost|127\.0\.0\.1)?(:[0-9]{1,5})?/system"
     r"(\?(?!.*(no_verify|known_hosts_verify|no_sanity|command))[A-Za-z0-9_.=&/,:-]+)?"
 )
 
@@ -58,6 +58,8 @@ class Key:
 
 
 def _uri_hint(text: str) -> str:
+    if re.search(r"://([^/@]*@)?(?!localhost|127\.0\.0\.1)[^/@]+/", text):
+        return "steps and fencing cannot reach the bridges of another host: run halab there"
     if re.search(r"://[^/@]*:[^/@]*@", text):
         return "without the password: the login is by key or by agent"
     if "verify" in text:
@@ -194,7 +196,7 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
             "uri": (
                 Text(
                     _URI,
-                    "auto, embedded, system or a libvirt URI like qemu+ssh://root@host/system",
+                    "auto, embedded, system or the URI of a libvirtd on this host, like qemu:///system,",
                     _uri_hint,
                 ),
                 "where the VMs run: the system's libvirtd, one of the stack's own, or a named one; auto finds out",

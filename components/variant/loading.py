@@ -8,8 +8,6 @@ import stat
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-import yaml
-
 from components.variant import document
 from components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from components.variant.model import Stack
@@ -64,9 +62,9 @@ def standing(name: str, file: Path) -> Stack | None:
     if not STACK_NAME.fullmatch(name):
         return None
     try:
-        tree = yaml.safe_load(file.read_bytes())
+        tree = document.tree(file.read_bytes())
         stack = recall(name, tree["config"][CONFIG_KEY])
-    except (OSError, ValueError, yaml.YAMLError, KeyError, TypeError):
+    except (OSError, ValueError, KeyError, TypeError):
         return None
     return stack if stack.roles else None
 

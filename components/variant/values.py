@@ -120,7 +120,7 @@ class Choice:
 
 @dataclass(frozen=True, slots=True)
 class Choices:
-    """A list of different words."""
+    """A list of different words. Their order means nothing: they are read in that of `words`."""
 
     words: tuple[str, ...]
     kind: Callable[[str], Any]
@@ -141,14 +141,14 @@ class Choices:
                 faults.append((item, "is listed twice; once is enough"))
         if faults:
             raise Wrong(*faults)
-        return self.into(self.kind(item) for item in value)
+        return self.into(self.kind(word) for word in self.words if word in value)
 
     def recall(self, value: object) -> Collection[Any]:
         found = []
         for item in _of_kind(value, list):
             with suppress(ValueError):
                 found.append(self.kind(item))
-        return self.into(dict.fromkeys(found))
+        return self.into(dict.fromkeys((*(self.kind(word) for word in self.words if word in found), *found)))
 
 
 @dataclass(frozen=True, slots=True)

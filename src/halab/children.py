@@ -6,6 +6,7 @@ Pythons among them find their own modules. SIGTERM is to halab what Ctrl-C is.
 
 from __future__ import annotations
 
+import itertools
 import os
 import re
 import shutil
@@ -28,6 +29,7 @@ _CALLERS = re.compile(
     r"LANG|LANGUAGE|LC_.*|PYTHON.*|GIT_(DIR|WORK_TREE|INDEX_FILE)|BASH_ENV|ENV|CDPATH|POSIXLY_CORRECT"
 )
 _SBIN = ("/usr/local/sbin", "/usr/sbin", "/sbin")
+_GRACE = 30
 
 _running: list[subprocess.Popen[str]] = []
 
@@ -121,9 +123,15 @@ def pass_on(number: signal.Signals) -> None:
 
 
 def terminable() -> None:
-    """From now on SIGTERM does what Ctrl-C does, also where SIGINT is ignored, as it is in a shell's background."""
+    """From now on SIGTERM does what Ctrl-C does, also where SIGINT is ignored, as it is in a shell's background.
+
+    After the second, halab has _GRACE seconds to end by itself.
+    """
+    received = itertools.count(1)
 
     def terminate(number: int, frame: FrameType | None) -> None:
+        if next(received) == 2:
+            signal.alarm(_GRACE)
         pass_on(signal.SIGTERM)
         interrupt = signal.getsignal(signal.SIGINT)
         if not callable(interrupt):

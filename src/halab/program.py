@@ -50,6 +50,8 @@ def take(topology: Topology, described: object, preview: bool) -> Host:
     if not os.environ.get(URI):
         _read_whole(topology.stack.name)
     uri, domain_type = hypervisor(topology, preview)
+    if not os.environ.get(URI) and not preview:
+        _require_host(topology, uri)
     built = trees(topology, preview) if domain_type == "lxc" else images(topology, preview)
     own = keys(topology, preview)
     if preview or os.environ.get(URI):
@@ -66,6 +68,15 @@ def take(topology: Topology, described: object, preview: bool) -> Host:
         raise RefusedError(f"{topology.stack.name}: {error}") from None
     atexit.register(until_the_end.close)
     return Host(uri, domain_type, built, own, workspace)
+
+
+def _require_host(topology: Topology, uri: str) -> None:
+    """Raises RefusedError for what would fail only once the VMs are there."""
+    from halab.admission import sharing
+
+    sharing.require(_workspace(topology), uri, "cli")
+    if (agent := os.environ.get("SSH_AUTH_SOCK")) and not os.path.exists(agent):
+        raise RefusedError(f"SSH_AUTH_SOCK: {agent!r}: no agent is there, and Pulumi's steps would ask it: unset it")
 
 
 def _read_whole(stack: str) -> None:

@@ -22,7 +22,7 @@ MODULES = (_PACKAGE.parent,) if INSTALLED else (ROOT, _PACKAGE.parent)
 def cache_root() -> Path:
     """$HALAB_CACHE, else /var/cache/halab for root and ~/.cache/halab for others."""
     if configured := os.environ.get("HALAB_CACHE"):
-        return Path(configured).absolute()
+        return Path(os.path.expanduser(configured)).absolute()
     return Path("/var/cache/halab") if os.geteuid() == 0 else Path.home() / ".cache" / "halab"
 
 

@@ -17,7 +17,7 @@ from components.variant import Variant
 from halab import children
 from halab.admission import doctor as actions
 from halab.errors import DONE, FAILED, RefusedError
-from halab.host import capacity, doctor
+from halab.host import capacity, doctor, owner
 from halab.project import INSTALLED
 from halab.screen import text
 from halab.screen.text import duration
@@ -107,6 +107,8 @@ def _tiers(project: Path, chosen: Sequence[str]) -> list[Tier]:
         for begun in builds.values():
             begun.terminate()
             begun.wait()
+        for made in (*project.glob(".*_cache"), *sorted(project.glob(".*_cache/**/*"))):
+            owner.hand_back(made)
     return done
 
 

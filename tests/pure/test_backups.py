@@ -17,7 +17,7 @@ from components.services import cinder_backup, cinder_volume, nova_compute
 from components.topology import Topology
 from components.variant import Service
 from halab.verify import Finding
-from halab.verify.questions import backups, instances
+from halab.verify.questions import backups
 from tests.pure.apis import Apis
 from tests.pure.test_scale import example
 
@@ -77,7 +77,7 @@ def ask(cloud: Topology, secrets: Secrets, tmp_path: Path, monkeypatch: pytest.M
         context = Cinder(cloud, run, secrets, Path("/nowhere"), folder=tmp_path, **values)
         return context, asyncio.run(backups.backup(context))
 
-    monkeypatch.setattr(instances, "_PAUSE", 0.0)
+    monkeypatch.setattr("halab.verify.client._PAUSE", 0.0)
     monkeypatch.setattr(backups, "_SIZE", SIZE)
     monkeypatch.setattr(cinder_volume, "EXPORT", str(tmp_path))
     return ask

@@ -76,7 +76,7 @@ def ask(cloud: Topology, secrets: Secrets, monkeypatch: pytest.MonkeyPatch) -> A
             assert not await user.leave()
             assert not context.there
 
-    monkeypatch.setattr(instances, "_PAUSE", 0.0)
+    monkeypatch.setattr("halab.verify.client._PAUSE", 0.0)
     return lambda **values: asyncio.run(balanced(Balancer(cloud, never, secrets, Path("/nowhere"), **values)))
 
 

@@ -16,7 +16,7 @@ from components.services.openstack import GLANCE, TROVE
 from components.topology import Topology
 from components.variant import Service
 from halab.verify import Finding
-from halab.verify.questions import datastores, instances
+from halab.verify.questions import datastores
 from tests.pure.apis import Apis
 from tests.pure.test_scale import example
 
@@ -62,7 +62,7 @@ def ask(cloud: Topology, secrets: Secrets, monkeypatch: pytest.MonkeyPatch) -> A
         context = Offered(cloud, never, secrets, Path("/nowhere"), **values)
         return context, asyncio.run(question(context))
 
-    monkeypatch.setattr(instances, "_PAUSE", 0.0)
+    monkeypatch.setattr("halab.verify.client._PAUSE", 0.0)
     return ask
 
 

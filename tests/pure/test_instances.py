@@ -179,7 +179,7 @@ def ask(cloud: Topology, secrets: Secrets, refuses: str) -> Fake:
 def test_what_was_made_for_an_instance_goes_though_it_never_came(
     cloud: Topology, secrets: Secrets, refuses: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(instances, "_PAUSE", 0.0)
+    monkeypatch.setattr("halab.verify.client._PAUSE", 0.0)
     context = ask(cloud, secrets, refuses)
     assert context.there == {}
     removed = [line for line in context.asked if line.startswith("DELETE /v2.0/")]

@@ -21,7 +21,7 @@ from components.variant import CONFIG_KEY, Service, Variant, parse
 from halab.errors import HalabError
 from halab.verify import Context, Finding
 from halab.verify.context import Response
-from halab.verify.questions import instances, orchestration
+from halab.verify.questions import orchestration
 from tests.pure.test_scale import PROJECT, example
 
 SIGNAL = "/cfn/v1/waitcondition/arn?Signature=s%3D"
@@ -92,7 +92,7 @@ def ask(cloud: Topology, secrets: Secrets, monkeypatch: pytest.MonkeyPatch) -> A
         context = Heat(cloud, run, secrets, Path("/nowhere"), **values)
         return context, asyncio.run(question(context))
 
-    monkeypatch.setattr(instances, "_PAUSE", 0.0)
+    monkeypatch.setattr("halab.verify.client._PAUSE", 0.0)
     return ask
 
 

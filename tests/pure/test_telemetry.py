@@ -20,7 +20,7 @@ from components.services.openstack import AODH, GLANCE, GNOCCHI, KEYSTONE
 from components.topology import Topology, derive
 from components.variant import CONFIG_KEY, Service, Variant, parse
 from halab.verify import Finding
-from halab.verify.questions import instances, telemetry
+from halab.verify.questions import telemetry
 from tests.pure.apis import Apis
 from tests.pure.test_scale import PROJECT, example
 
@@ -74,7 +74,7 @@ def ask(cloud: Topology, secrets: Secrets, monkeypatch: pytest.MonkeyPatch) -> A
         context = Measured(cloud, never, secrets, Path("/nowhere"), **values)
         return context, asyncio.run(telemetry.metric(context))
 
-    monkeypatch.setattr(instances, "_PAUSE", 0.0)
+    monkeypatch.setattr("halab.verify.client._PAUSE", 0.0)
     return ask
 
 

@@ -11,8 +11,8 @@ import pytest
 
 from components.secrets import Secrets
 from components.services.openstack import KEYSTONE, NOVA
+from halab.verify.client import Refused, User
 from halab.verify.context import Context, Response
-from halab.verify.questions.instances import Refused, User
 from tests.pure.test_scale import example
 
 

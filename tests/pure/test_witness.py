@@ -14,8 +14,8 @@ from components.secrets import Secrets
 from halab.errors import HalabError
 from halab.fault.witness import Witness
 from halab.stack.power import Vm
+from halab.verify.client import User
 from halab.verify.context import Context, Response
-from halab.verify.questions.instances import User
 from tests.pure.test_scale import example
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import json
 import ssl
 import sys
+import urllib.error
 import urllib.request
 from pathlib import Path
 from typing import Any
@@ -116,10 +117,13 @@ def guest(cloud: Cloud, wanted: dict[str, Any]) -> None:
 
 
 def flavor(cloud: Cloud, wanted: dict[str, Any]) -> None:
-    url = f"{cloud.urls['compute']}/flavors"
-    if wanted["name"] not in {one["name"] for one in cloud.ask("GET", url)[0]["flavors"]}:
-        cloud.ask("POST", url, {"flavor": wanted})
+    """Nova cannot be asked for one by name, and refuses a second of the same."""
+    try:
+        cloud.ask("POST", f"{cloud.urls['compute']}/flavors", {"flavor": wanted})
         print(f"flavor {wanted['name']}: made")
+    except urllib.error.HTTPError as error:
+        if error.code != 409:
+            raise
 
 
 def network(cloud: Cloud, wanted: dict[str, Any], subnet: dict[str, Any]) -> None:

@@ -74,14 +74,15 @@ def emulates(workspace: Workspace) -> bool:
 def refuse(workspace: Workspace, at: str, emulated: bool, *, overcommit: bool) -> list[str]:
     """Raises RefusedError for what stands against it; what is let pass is returned, a line each.
 
-    Let pass are shortages with `overcommit`, and of a stack whose networks are there already all clashes but with
-    strangers.
+    Let pass are shortages and the host's routes with `overcommit`, and of a stack whose networks are there already all
+    clashes but with strangers.
     """
     try:
         found = look(workspace, at, emulated)
     except ProviderError as error:
         raise RefusedError(f"{workspace.stack}: {error}; nothing was created") from error
     hard = [line for line in found.clashes if not workspace.made or line in found.strangers]
+    hard = [line for line in hard if not (overcommit and routes.ROUTE in line)]
     fatal = [f"{line}; nothing was created{_instead(workspace, at, line)}" for line in hard]
     if not overcommit:
         room = "make room (./halab list, ./halab prune) or add --overcommit"
@@ -243,7 +244,7 @@ def _instead(workspace: Workspace, at: str, clash: str) -> str:
     networks = workspace.topology.networks
     taken = _not({network.bridge for network in networks}, in_use(at))
     free = ", ".join(f"{key}: {network}" for key, network in claims.moved(networks, taken).items())
-    return f"; free is, for {workspace.file.name}: networks: {{{free}}}" if free else ""
+    return f"; free is, for {workspace.file.name}: networks: {{{free}}}" if free else "; add --overcommit"
 
 
 def _was_let_in(wanted: Topology, mine: Known) -> bool:

@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from rich.console import Console, RenderableType
 from rich.text import Text
 
-from halab.admission import admission, needs
+from halab.admission import admission, needs, sharing
 from halab.embedded.hypervisor import INSIDE_POOL
 from halab.errors import DONE, REFUSED, RefusedError
 from halab.host import budget, pulumi_cli
@@ -18,7 +18,7 @@ from halab.host.doctor import Check, Demand, Verdict
 from halab.provider import ProviderError
 from halab.screen import text
 from halab.screen.model import table
-from halab.stack import hypervisors
+from halab.stack import engines, hypervisors
 from halab.stack.workspace import Workspace
 
 _ROOM = frozenset({"memory", "cgroup", "disk"})
@@ -32,7 +32,8 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
         packages(workspace, embedded, yes, console, test=True)
         _pulumi(yes, console)
     about_host = host.examine(demand(workspace, embedded))
-    about_stack = [*needs.rows(workspace), *_beside_others(workspace)]
+    supported = not host.failed(about_host[:1])
+    about_stack = [*needs.rows(workspace), *_beside_others(workspace)] if supported else []
     bad = host.failed([*about_host, *about_stack])
     if as_json:
         rows = [
@@ -41,6 +42,8 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
         print(json.dumps({"ok": not bad, "stack": workspace.stack, "checks": rows}, indent=1))
     else:
         for title, checks in (("this host", about_host), (f"what {workspace.stack} needs of it", about_stack)):
+            if not checks:
+                continue
             console.print(Text(title, style="bold underline"))
             console.print(findings(checks))
             console.print()
@@ -60,6 +63,8 @@ def require(workspace: Workspace, hypervisor: hypervisors.Choice, install: bool,
     if install:
         packages(workspace, hypervisor.embedded, True, console)
     checks = host.examine(demand(workspace, hypervisor.embedded))
+    if unsupported := [check for check in host.failed(checks) if check.name == "system"]:
+        raise RefusedError(f"this system is {unsupported[0].seen}; --no-doctor tries nevertheless")
     first = not workspace.checkpoint.exists()
     if first:
         for check in checks:
@@ -88,7 +93,8 @@ def _beside_others(workspace: Workspace) -> list[Check]:
         return [Check("other stacks", Verdict.FAIL, str(error), "see above")]
     bad = [Check("networks and names", Verdict.FAIL, line, "./halab list") for line in found.clashes]
     bad += [Check("room", Verdict.FAIL, line, "./halab prune, or up --overcommit") for line in found.shortages]
-    return bad or [Check("other stacks", Verdict.OK, "it fits beside them")]
+    shared = () if at == hypervisors.EMBEDDED else sharing.checks(workspace, at, engines.choose("auto").name)
+    return [*shared, *(bad or [Check("other stacks", Verdict.OK, "it fits beside them")])]
 
 
 def demand(workspace: Workspace, embedded: bool) -> Demand:

@@ -8,12 +8,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby
 from pathlib import Path
 
+from components.cluster import fencing
 from components.services import gateway
 from components.topology import Topology
 from components.variant import Service
-from halab.embedded.hypervisor.fence import MULTICAST, PORT
+from halab.embedded.hypervisor.fence import MULTICAST
 from halab.errors import RefusedError
-from halab.host import budget
+from halab.host import budget, rootless
 from halab.host.doctor import Check, Verdict
 from halab.image import cache, spec
 from halab.screen.text import counted, duration
@@ -26,6 +27,7 @@ def rows(workspace: Workspace) -> list[Check]:
     """Nothing is changed."""
     topology, domain_type = workspace.topology, nodes.expected(workspace)
     emulated, containers = domain_type == nodes.EMULATED, domain_type == nodes.CONTAINERS
+    of_images = list(images(topology, cache.cache_root(), containers=containers))
     return [
         _described(workspace),
         Check("engine", Verdict.OK, str(engines.choose("auto", domain_type)).removeprefix("engine: ")),
@@ -35,7 +37,8 @@ def rows(workspace: Workspace) -> list[Check]:
         memory(topology, emulated),
         disk(topology),
         processors(topology, len(os.sched_getaffinity(0)), emulated),
-        *images(topology, cache.cache_root(), containers=containers),
+        *of_images,
+        *_builder(of_images),
         duration_of_up(workspace, domain_type),
         *addresses(topology),
         ports(topology),
@@ -126,6 +129,13 @@ def images(topology: Topology, root: Path, *, containers: bool = False) -> Itera
         yield Check(f"image {name}", Verdict.WARN, state, mend)
 
 
+def _builder(images: Iterable[Check]) -> Iterator[Check]:
+    """What keeps this user from building images: a failure where one is still to be built."""
+    if lacking := rootless.lacking():
+        verdict = Verdict.WARN if all(one.verdict is Verdict.OK for one in images) else Verdict.FAIL
+        yield Check("image build", verdict, lacking[0], f"ask the admin for: {lacking[1]}")
+
+
 def duration_of_up(workspace: Workspace, domain_type: str) -> Check:
     """By what earlier ups took on this host, of this stack, or else of any."""
     names = [step.name for step in workspace.plan.steps]
@@ -172,5 +182,5 @@ def ports(topology: Topology) -> Check:
         outside = next((nic.ip for nic in node.nics if nic.network == topology.outer.key), node.ip)
         seen.append(f"TCP {', '.join(map(str, gateway.ports(topology))) or 'none'} on {outside} ({node.name})")
     if topology.clusters:
-        seen.append(f"UDP {PORT} to {MULTICAST} on bridge {topology.cloud.bridge} (fencing)")
+        seen.append(f"UDP {fencing.port(topology)} to {MULTICAST} on bridge {topology.cloud.bridge} (fencing)")
     return Check("ports", Verdict.OK, "; ".join(seen) or "none")

@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 import yaml
 
 from components.topology import Topology, derive
-from components.variant import CONFIG_KEY, Variant, parse, stack_file
+from components.variant import CONFIG_KEY, Variant, document, layout, load, parse, stack_file
+from components.variant.problems import Odd
 from halab.admission import admission, edit, routes
 from halab.admission.known import known
 from halab.admission.machines import running
 from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE, RefusedError
-from halab.host import budget
+from halab.host import budget, owner
 from halab.provider import ProviderError
 from halab.screen import text
 from halab.stack import claims, hypervisors
@@ -38,10 +39,20 @@ class Setting:
         path = tuple(key.strip().split("."))
         if not equals or not all(path):
             raise RefusedError(f"--set: {argument!r}: a key and a value like roles.compute.count=2 are needed")
-        try:
-            return cls(path, yaml.safe_load(value))
-        except yaml.YAMLError:
-            raise RefusedError(f"--set {key}: {value!r}: a YAML value on one line is needed") from None
+        found = document.read(value.encode(errors="replace"))
+        if found.problems:
+            raise RefusedError(f"--set {key}: {value!r}: a YAML value on one line is needed; {found.problems[0].rule}")
+        for odd in _odd(found.root):
+            raise RefusedError(f"--set {key}: {value!r}: {odd.rule}")
+        return cls(path, found.root)
+
+
+def _odd(value: object) -> Iterator[Odd]:
+    if isinstance(value, Odd):
+        yield value
+    elif isinstance(value, dict | list):
+        for one in value.values() if isinstance(value, dict) else value:
+            yield from _odd(one)
 
 
 def run(project: Path, name: str, variant: Variant, settings: Sequence[str]) -> int:
@@ -50,6 +61,7 @@ def run(project: Path, name: str, variant: Variant, settings: Sequence[str]) -> 
     source = str(path.relative_to(project))
     if path.exists():
         raise RefusedError(f"{name}: {source} is there already: edit it, or choose another name")
+    owner.require_writable(path)
     written = _described(project, variant, [Setting.read(one) for one in settings])
     topology = _topology(name, written, source)
     taken = _taken(project, name)
@@ -62,17 +74,18 @@ def run(project: Path, name: str, variant: Variant, settings: Sequence[str]) -> 
     for key, network in moved.items():
         written = edit.put(written, (*_TOP, "networks", key), str(network))
     topology = _topology(name, written, source)
-    if left := claims.clashes(Claim.of(topology, hypervisors.SYSTEM), (), taken):
-        raise RefusedError("\n".join(f"{name}: {line}; no other is free" for line in left))
-    path.parent.resolve().mkdir(exist_ok=True)
-    with path.open("x") as file:
-        file.write(written)
-    _tell(topology, source, variant, reasons)
+    left = claims.clashes(Claim.of(topology, hypervisors.SYSTEM), (), taken)
+    owner.write(path, written)
+    _tell(topology, source, variant, [line for line in reasons if line not in left])
+    for line in left:
+        way = "the embedded hypervisor does not mind, a system libvirtd needs up --overcommit"
+        text.console().print(f"  note: {line}, and no other is free: {way}")
     return DONE
 
 
 def _described(project: Path, variant: Variant, settings: Sequence[Setting]) -> str:
-    written = stack_file(project, variant).read_text()
+    load(project, variant)
+    written = layout.spaced(stack_file(project, variant).read_text(encoding="utf-8-sig"))
     for setting in settings:
         try:
             written = edit.put(written, (*_TOP, *setting.path), setting.value)

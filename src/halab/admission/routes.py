@@ -7,8 +7,12 @@ from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import IPv4Network
 from typing import Any
 
+from components.variant.values import PRIVATE
 from halab import children
 from halab.stack.claims import Taken
+
+#: How a clash names a route.
+ROUTE = "the route to"
 
 
 def routes() -> list[Taken]:
@@ -21,12 +25,14 @@ def routes() -> list[Taken]:
 
 
 def parse_routes(found: Iterable[Mapping[str, Any]]) -> Iterator[Taken]:
-    """The answer of `ip -json route`. Half of the address space is a default route in two pieces, as VPNs make them."""
+    """The answer of `ip -json route`. A route that leads nowhere takes nothing, nor does one that covers a whole
+    private range, as VPNs make them, unless the host has its own address there."""
     for route in found:
         destination = str(route.get("dst", "default"))
-        if destination == "default":
+        if destination == "default" or route.get("type") in ("blackhole", "unreachable", "prohibit", "throw"):
             continue
         cidr = IPv4Network(destination, strict=False)
-        if cidr.prefixlen > 1 and not cidr.is_loopback:
+        covers = any(map(cidr.supernet_of, PRIVATE)) and route.get("protocol") != "kernel"
+        if not covers and not cidr.is_loopback:
             device = str(route.get("dev", ""))
-            yield Taken(cidr, f"the route to {cidr}{f' ({device})' if device else ''}", device)
+            yield Taken(cidr, f"{ROUTE} {cidr}{f' ({device})' if device else ''}", device)

@@ -16,6 +16,7 @@ import yaml
 
 from components.topology import Topology, derive
 from components.variant import CONFIG_KEY, parse
+from components.variant.document import tree
 from halab import children
 from halab.admission import machines
 from halab.errors import HalabError, RefusedError
@@ -158,7 +159,7 @@ def described(path: Path) -> dict[str, Any]:
     """A stack file's own part, its addresses left to follow from the bench's name. Raises RefusedError."""
     document: Any = None
     with suppress(OSError, yaml.YAMLError):
-        document = yaml.safe_load(path.read_text())
+        document = tree(path.read_bytes())
     try:
         found = dict(document["config"][CONFIG_KEY])
     except (KeyError, TypeError, ValueError):

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import os
 import sys
 
 
 def main(arguments: list[str] | None = None) -> None:
     """Run one command and exit: 0 done, 1 failed, 2 bad input or a missing requirement."""
     from halab.children import terminable
+    from halab.cli import process, settings
     from halab.cli.app import run
 
+    os.environ.update(settings.paths(os.environ))
+    process.prepare()
     terminable()
     sys.exit(run(sys.argv[1:] if arguments is None else arguments))

@@ -26,6 +26,7 @@ from halab.cli import (
     logs,
     new,
     preview,
+    process,
     prune,
     recover,
     replace,
@@ -139,12 +140,16 @@ def run(arguments: list[str]) -> int:
     except HalabError as error:
         _say(str(error))
         return error.code
-    except OSError as error:
-        if error.errno not in _FULL:
-            raise
-        _say(f"{error.filename or 'a file'}: {error.strerror}: make room (df -h), then run it again")
-        return FAILED
     except Exception as error:
+        if process.is_short(error):
+            _say(process.SHORT)
+            return FAILED
+        if isinstance(error, OSError) and error.errno in _FULL:
+            _say(f"{error.filename or 'a file'}: {error.strerror}: make room (df -h), then run it again")
+            return FAILED
+        if isinstance(error, PermissionError) and error.filename:
+            _say(f"{error.filename}: {error.strerror}: run it as the file's owner, or in a folder of your own")
+            return REFUSED
         if not _expected(error):
             raise
         _say(str(error))

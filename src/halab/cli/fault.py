@@ -12,8 +12,8 @@ HELP = options.prose(
     """Break a cloud on purpose and measure, from outside, what its clients notice.
 
 Clients ask every half second: a ping of the database's VIP, a GET of keystone's API, a new token, a row written and
-read, an instance where there are any. An outage lasts from the first question that failed to the first of three that
-were answered."""
+read, a message through RabbitMQ, an instance where there are any. An outage lasts from the first question that failed
+to the first of three that were answered."""
 )
 
 app = typer.Typer(
@@ -34,7 +34,8 @@ def list_(stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = 
 
 
 @app.command(
-    "run", epilog="Exit code 1 when the cloud is not well again within the limit, or a confirmed write is lost."
+    "run",
+    epilog="Exit code 1 when the cloud is not well again in time, loses a write or a message, or repeats a message.",
 )
 def run(
     names: Annotated[list[str], typer.Argument(metavar="NAME", help="Of ./halab fault list.")],

@@ -7,12 +7,26 @@ import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from components.variant.keys import DOMAIN_TYPES
 from components.variant.problems import Problem, shown
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
 
 #: What a path may have in it: it goes into URIs, sockets' names and the configuration of libvirt's and fencing daemons.
 _PATH = re.compile(r"[A-Za-z0-9/._@+~,=:-]+")
 _MIRROR = re.compile(r"(https?|file|copy)://?[A-Za-z0-9/._@+~,=:%\[\]-]+")
+_PATHS = ("HALAB_STATE", "HALAB_CACHE", "HALAB_PROJECT", "PULUMI_HOME", "PULUMI_CONFIG_PASSPHRASE_FILE")
+_FORMS = {
+    "HALAB_MIRROR": (_MIRROR, "the address of a Debian mirror is needed: http://…, file:/…"),
+    "HALAB_SNAPSHOT_LIMIT": (re.compile(r"[0-9]{1,9}"), "a whole number of GiB is needed, 0 for no golden clouds"),
+    "HALAB_DOMAIN_TYPE": (re.compile("|".join(DOMAIN_TYPES)), f"one of {', '.join(DOMAIN_TYPES)} is needed"),
+}
+
+
+def paths(environ: Mapping[str, str]) -> dict[str, str]:
+    """The paths among the settings, absolute: what halab starts runs in other folders, and neither a unit file nor
+    quotes expand a ~. One of an unknown user's stays, to be refused."""
+    expanded = {name: os.path.expanduser(environ[name]) for name in _PATHS if environ.get(name)}
+    return {name: str(Path(path).absolute()) for name, path in expanded.items() if not path.startswith("~")}
 
 
 def problems(environ: Mapping[str, str]) -> list[str]:
@@ -30,16 +44,17 @@ def _problems(given: Mapping[str, str]) -> Iterator[Problem]:
     if project and not (Path(project) / "stacks").is_dir():
         rule = "the folder of a checkout is needed, with stacks/ in it; leave it out for the one ./halab is in"
         yield Problem(("HALAB_PROJECT",), shown(project, 200), rule)
-    mirror = given.get("HALAB_MIRROR")
-    if mirror and _MIRROR.fullmatch(mirror) is None:
-        rule = "the address of a Debian mirror is needed: http://…, file:/…"
-        yield Problem(("HALAB_MIRROR",), shown(mirror, 200), rule)
+    for name, (form, rule) in _FORMS.items():
+        if name in given and form.fullmatch(given[name]) is None:
+            yield Problem((name,), shown(given[name], 200), rule)
     named = given.get("PULUMI_CONFIG_PASSPHRASE_FILE")
     if named and "PULUMI_CONFIG_PASSPHRASE" not in given and (rule := _passphrase(Path(named))):
         yield Problem(("PULUMI_CONFIG_PASSPHRASE_FILE",), shown(named, 200), rule)
 
 
 def _folder(value: str) -> str:
+    if value.startswith("~"):
+        return "the home of a user of this host is needed after ~"
     if _PATH.fullmatch(value) is None:
         return "a path of letters, digits and / . _ - + @ ~ , = : is needed"
     path = Path(value).absolute()

@@ -133,17 +133,26 @@ def _carry_out(workspace: Workspace, chosen: Sequence[Fault], options: FaultOpti
     uri = hypervisor.uri if hypervisor else record.hypervisor
     key = golden.known_key(workspace, "embedded" if hypervisor else "system")
 
+    documents = []
+
     def keep(found: Result) -> None:
         path = result.write(workspace, found)
         if options.json:
-            print(json.dumps(asdict(found), indent=1), flush=True)
+            documents.append(asdict(found))
         else:
             console.print()
             console.print(display.outcome(found))
             console.print(f"kept in {path}")
 
     experiment = Experiment(workspace, uri, seed, key, options.limit, console)
-    return DONE if asyncio.run(experiment.carry_out(chosen, keep)) else FAILED
+    ok = False
+    try:
+        ok = asyncio.run(experiment.carry_out(chosen, keep))
+    finally:
+        if documents:
+            several = {"ok": ok, "results": documents} if len(chosen) > 1 else {}
+            print(json.dumps({**documents[-1], **several}, indent=1))
+    return DONE if ok else FAILED
 
 
 def _restore(workspace: Workspace, snapshot: str, console: Console) -> None:

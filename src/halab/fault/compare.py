@@ -20,6 +20,7 @@ from halab.fault.comparison import Comparison
 from halab.fault.faults import FAULTS, find
 from halab.fault.figures import Figures
 from halab.fault.result import Result
+from halab.host import owner
 from halab.screen import text
 from halab.stack import nodes
 from halab.stack.timing import whole
@@ -45,6 +46,8 @@ def run(
             raise RefusedError(f"--fault {name}: see ./halab fault list") from None
     docs = (workspaces[0].project / "stacks").resolve().with_name("docs")
     kept = _kept(docs / "comparison.json")
+    if written:
+        owner.require_writable(docs / "comparison.json")
     problems = _all(workspaces, faults, console) if carry_out else []
     found = _found(workspaces, kept)
     if written:
@@ -111,7 +114,6 @@ def _write(folder: Path, found: Comparison, kept: Figures, written: Sequence[Wor
         raise RefusedError("--write: no fault was carried out on these stacks yet; add --run")
     keep = comparison.to_keep(found, kept)
     shown = _beside(written, [], {}, keep)
-    folder.mkdir(exist_ok=True)
     picture = headline.chart(shown)
     if picture is None:
         console.print(f"headline.svg stays: it needs {headline.FAULT} on every stack, from one machine and commit")
@@ -122,7 +124,7 @@ def _write(folder: Path, found: Comparison, kept: Figures, written: Sequence[Wor
         ("comparison.html", display.page(shown)),
         ("comparison.svg", display.chart(shown) + "\n"),
     ):
-        (folder / name).write_text(content)
+        owner.write(folder / name, content)
         console.print(f"written: {folder / name}")
 
 

@@ -6,6 +6,7 @@ from rich.console import Group, RenderableType
 from rich.text import Text
 
 from components.topology import Topology
+from halab.fault import messages
 from halab.fault.faults import FAULTS
 from halab.fault.result import Result
 from halab.screen.model import table
@@ -51,6 +52,7 @@ def outcome(result: Result) -> RenderableType:
         goal = result.goals.get("well")
         lines.append(f"the cluster was well after {duration(result.well)}" + (f" (goal {goal:.0f} s)" if goal else ""))
     lines.append(f"{result.acknowledged} writes confirmed, {result.lost} lost")
+    lines += [check["evidence"] for check in result.checks if check["check"] == messages.CHECK]
     lines += [f"by hand: {one}" for one in result.hands]
     missed = [name for name in result.goals if not result.met(name)]
     if missed:

@@ -17,6 +17,7 @@ from halab import children, status
 from halab.errors import HalabError
 from halab.fault import clients, course, faults, result, witness
 from halab.fault.course import Conductor, Course, Look
+from halab.fault.messages import Messages
 from halab.fault.outage import ProbeSummary, summary
 from halab.fault.probe import Loop, Probe, Row
 from halab.fault.result import Result
@@ -24,12 +25,13 @@ from halab.fault.scene import Fault, Scene
 from halab.fault.witness import Witness
 from halab.stack import cloud, hypervisors
 from halab.stack.keys import Keys
-from halab.stack.nodes import EMULATED
+from halab.stack.nodes import CONTAINERS, EMULATED
 from halab.stack.power import Power
 from halab.stack.remote import Remote
 from halab.stack.workspace import Workspace, now
 from halab.status import command as status_action
 from halab.verify.context import Context, script
+from halab.verify.questions.messaging import SECRET
 from halab.verify.report import Finding
 
 #: The longest that a service's own monitor waits between two looks (components/services/*.py), seconds.
@@ -93,11 +95,14 @@ class Experiment:
         await self._sql(remote, script(_MAKE, user=_USER, password=self._password))
         try:
             row, probes = await asyncio.to_thread(self._probes)
+            members, password = self._workspace.topology.voters(Service.RABBITMQ), self._keys.secrets.value(SECRET)
+            probes["message"] = messages = await asyncio.to_thread(Messages, members, password, self._limit)
             if instance:
                 probes["instance"] = instance.probe(self._limit)
             with Loop(probes) as loop:
                 done, summaries = await self._watched(remote, fault, loop)
             seen = await instance.findings(done.fenced) if instance else []
+            seen.append(await asyncio.to_thread(messages.collect, self._workspace.topology.voters(Service.RABBITMQ)))
             lost = await self._lost(remote, row.acknowledged)
         finally:
             with suppress(HalabError):
@@ -214,6 +219,7 @@ class Experiment:
             writer=writer,
             recover=self._recover,
             chance=random.Random(self._seed),
+            containers=self._accelerator == CONTAINERS,
         )
 
     async def _report(self, remote: Remote) -> tuple[Mapping[str, status.NodeAnswer], status.Report]:

@@ -15,7 +15,7 @@ from components.services import openstack
 from components.topology import Node, Topology
 from components.variant import Role, Service, VipManager
 from halab.errors import RefusedError
-from halab.fault import compute_faults
+from halab.fault import compute_faults, gray_faults
 from halab.fault.scene import Fault, Goals, Inject, Scene, fenced, kill_unit, off, unfenced
 
 #: Roles without a second node to take over by design: switched off, they are an outage that says nothing of a cluster.
@@ -199,6 +199,7 @@ FAULTS = (
         _all_back,
         heal=_recover,
     ),
+    *gray_faults.FAULTS,
     *compute_faults.FAULTS,
 )
 

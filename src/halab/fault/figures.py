@@ -17,7 +17,7 @@ from components.variant.problems import shown
 from halab.fault.faults import FAULTS
 
 #: What a row is about, in the order of rows within a fault: the probes, then the cluster.
-MEASURES = ("ping", "api", "token", "database", "instance", "well")
+MEASURES = ("ping", "api", "token", "database", "message", "instance", "well")
 _FAULTS = tuple(fault.name for fault in FAULTS)
 
 #: Types whose values must pass a check; behind it stands what is needed.

@@ -25,6 +25,7 @@ class Switch(Protocol):
     def freeze(self, node: str) -> None: ...
     def thaw(self, node: str) -> None: ...
     def link(self, node: str, *, up: bool) -> None: ...
+    def port(self, node: str) -> str: ...
 
 
 @dataclass(frozen=True)
@@ -43,6 +44,7 @@ class Scene:
     writer: str
     recover: Callable[[], Awaitable[object]]
     chance: random.Random = field(default_factory=random.Random)
+    containers: bool = False
 
     @property
     def owner(self) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import os
+import re
 import shutil
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -30,6 +31,8 @@ from halab.host.requirements import (
 )
 
 INSTALL = "./halab doctor --install"
+#: MiB for a stack's checkpoint, its backup and its logs.
+_STATE = 16
 
 
 class Verdict(StrEnum):
@@ -64,10 +67,14 @@ class Demand:
 
 def release() -> Release | None:
     """This host's release, None when halab does not install packages on it."""
+    return release_of(_os_release())
+
+
+def _os_release() -> str:
     try:
-        return release_of(Path("/etc/os-release").read_text())
+        return Path("/etc/os-release").read_text()
     except OSError:
-        return None
+        return ""
 
 
 def needs(embedded: bool, test: bool = False) -> list[Need]:
@@ -76,7 +83,10 @@ def needs(embedded: bool, test: bool = False) -> list[Need]:
 
 def examine(demand: Demand) -> list[Check]:
     """Every check of this host, in the order a reader wants them. Nothing is changed; the KVM probe boots a guest."""
-    found: list[Check | None] = [_release(), _privilege(demand.embedded)]
+    system = judge_system(_os_release())
+    if system.verdict is Verdict.FAIL:
+        return [system]
+    found: list[Check | None] = [system, _privilege(demand.embedded)]
     requirements = wanted(needs(demand.embedded))
     versions = _versions(requirements)
     found += [_requirement(one, versions) for one in requirements]
@@ -86,7 +96,7 @@ def examine(demand: Demand) -> list[Check]:
     if demand.embedded:
         found.append(_namespaces())
     found += [_memory(demand.memory), _cgroup_memory(demand.memory), _cores(), _disk(demand)]
-    found += [_clock(), _pulumi()]
+    found += [_state(demand.state), _clock(), _pulumi()]
     return [one for one in found if one is not None]
 
 
@@ -132,13 +142,14 @@ def how_to_get(requirement: Requirement, host: Release | None, root: bool) -> st
     return f"{INSTALL} (package {packages}{archive})" if root else f"ask the admin for package {packages}{archive}"
 
 
-def _release() -> Check:
-    host = release()
-    if host is not None:
+def judge_system(os_release: str) -> Check:
+    """Debian's relatives have its paths and users; on other systems no further check would mean anything."""
+    if host := release_of(os_release):
         return Check("system", Verdict.OK, host.value)
-    return Check(
-        "system", Verdict.WARN, "not Debian 12, Debian 13 or Ubuntu 24.04", "install by hand what the checks below name"
-    )
+    supported = "Debian 12, Debian 13 or Ubuntu 24.04"
+    if re.search(r"^ID(_LIKE)?=.*(debian|ubuntu)", os_release, re.MULTILINE):
+        return Check("system", Verdict.WARN, f"not {supported}", "install by hand what the checks below name")
+    return Check("system", Verdict.FAIL, f"not supported: halab runs on {supported}", "take one of them, or a VM of it")
 
 
 def _privilege(embedded: bool) -> Check:
@@ -262,6 +273,15 @@ def _disk(demand: Demand) -> Check:
         mend = ", or set HALAB_STATE to a folder on a larger file system" if demand.embedded else ""
         return Check("disk", Verdict.FAIL, seen, f"make room{mend}")
     return Check("disk", Verdict.OK, seen)
+
+
+def _state(state: Path) -> Check | None:
+    """It may be on another file system than the disks."""
+    if (free := shutil.disk_usage(existing(state)).free >> 20) >= _STATE:
+        return None
+    return Check(
+        "state", Verdict.FAIL, f"{free} MiB free at {state}; wanted: {_STATE}", "make room, or set HALAB_STATE"
+    )
 
 
 def _clock() -> Check:

@@ -76,14 +76,19 @@ def install(lacking: list[Requirement], release: Release, log: Path, say: Callab
     if not packages:
         return
     log.parent.mkdir(parents=True, exist_ok=True)
-    if packages.backports:
-        _add_backports(release, say)
-    before = _unit_files()
+    before, had_source = _unit_files(), BACKPORTS_FILE.exists()
     try:
+        if packages.backports:
+            _add_backports(release, say)
         with _no_service_starts():
             _apt_get(["update"], log, say)
             for arguments in _commands(packages, release):
                 _apt_get(arguments, log, say)
+    except BaseException:
+        # If the source is what failed, it would fail every later apt-get update of the host too.
+        if not had_source:
+            BACKPORTS_FILE.unlink(missing_ok=True)
+        raise
     finally:
         _disable(_unit_files() - before, log, say)
     still = [r.name for r in lacking if not any(exists(one) for one in r.anyof)]

@@ -15,6 +15,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
@@ -126,10 +127,14 @@ def virt_type(state: Path, candidates: Sequence[Path] | None = None) -> Probe:
     except (OSError, ValueError, KeyError, TypeError):
         pass
     answer = probe(qemu, found)
-    state.mkdir(parents=True, exist_ok=True)
     beside = state / f".probe.json.{os.getpid()}"
-    beside.write_text(json.dumps({"identity": identity, "answer": asdict(answer)}))
-    beside.replace(kept)
+    with suppress(OSError):  # a full disk is for doctor to tell
+        state.mkdir(parents=True, exist_ok=True)
+        try:
+            beside.write_text(json.dumps({"identity": identity, "answer": asdict(answer)}))
+            beside.replace(kept)
+        finally:
+            beside.unlink(missing_ok=True)
     return answer
 
 

@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -17,8 +18,11 @@ from pathlib import Path
 from threading import Event, Semaphore
 from typing import TextIO
 
+from components.variant.problems import shown
 from halab import children
-from halab.image import cache, spec
+from halab.errors import RefusedError
+from halab.host import rootless
+from halab.image import archives, cache, spec
 from halab.image.kernel import vmlinux
 
 TOOLS = ("mmdebstrap", "unshare")
@@ -51,10 +55,13 @@ def build(
         tools = (*TOOLS, *(_DISK_TOOLS if any(layer.name in spec.NAMES for layer in missing) else ()))
         if absent := [tool for tool in tools if shutil.which(tool) is None]:
             raise ImageBuildError(f"image build: {', '.join(absent)} not found on PATH; run ./halab doctor")
+        if lacking := rootless.lacking():
+            raise RefusedError(f"image build: {'; ask the admin for: '.join(lacking)}")
+        way_out = _way_out()
         with _locked(root, lambda: on_progress(Progress(missing[0].name, 0.0, "another build runs"))):
             for killed in (root / "work").glob("*"):
                 _remove(killed)
-            builder = _Builder(root, on_progress)
+            builder = _Builder(root, on_progress, way_out)
             # Another build may have ended while this one waited.
             builder.make(cache.to_build(wanted, root, fresh=fresh))
             for layer in wanted:
@@ -62,6 +69,17 @@ def build(
             for old in cache.unused(root):
                 _remove(old.rename(root / "work" / old.name))
     return [_folder(layer, root) for layer in wanted]
+
+
+def _way_out() -> dict[str, str]:
+    """Raises RefusedError for a mirror that is none."""
+    mirror = os.environ.get("HALAB_MIRROR", "")
+    found = archives.sources(mirror) if mirror else {}
+    if mirror and not found:
+        raise RefusedError(f"HALAB_MIRROR: {shown(mirror, 200)}: a mirror with dists/{spec.SUITE}/InRelease is needed")
+    if mirror and archives.SECURITY not in found:
+        print(f"note: no {archives.SECURITY} in or beside HALAB_MIRROR: images lack security updates", file=sys.stderr)
+    return archives.environment(found)
 
 
 def _folder(layer: spec.Layer, root: Path) -> Path:
@@ -77,6 +95,7 @@ def _folder(layer: spec.Layer, root: Path) -> Path:
 class _Builder:
     root: Path
     on_progress: Callable[[Progress], None]
+    way_out: Mapping[str, str] = field(default_factory=dict)
     scripts: set[subprocess.Popen[str]] = field(default_factory=set)
     stopped: Event = field(default_factory=Event)
 
@@ -114,7 +133,7 @@ class _Builder:
             environment = {
                 **layer.settings,
                 **{name: str(_folder(below, self.root) / "root") for name, below in layer.below.items()},
-                "MIRROR": os.environ.get("HALAB_MIRROR", ""),
+                **self.way_out,
                 "DEBS": str(self.root / "debs"),
                 "OUT": str(out),
             }
@@ -223,7 +242,7 @@ def _remove(work: Path) -> None:
 def namespaces() -> list[str]:
     """Mounts and processes of a build stay its own; without root, a user namespace with the user's subordinate ids."""
     command = ["unshare", "--mount", "--pid", "--fork", "--kill-child"]
-    return command if os.geteuid() == 0 else [*command, "--user", "--map-root-user", "--map-auto"]
+    return command if os.geteuid() == 0 else [*command, *rootless.OPTIONS]
 
 
 @contextmanager

@@ -53,7 +53,7 @@ WITH_GUEST = frozenset({"controller-full", "compute-full", "compute-apis"})
 class Layer:
     """A folder that `script` makes. Its environment has `settings`, and the folder of each layer in `below`.
 
-    `reads`: what the script takes from `images/`.
+    `reads`: what the script takes from `images/`, but for apt.sh: the way to a package does not change the package.
     """
 
     name: str

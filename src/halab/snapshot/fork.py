@@ -12,9 +12,11 @@ from rich.text import Text
 
 from components.topology import derive
 from components.variant import CONFIG_KEY, parse, stack_file
+from components.variant.document import tree
 from components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.admission import admission
 from halab.errors import DONE, RefusedError
+from halab.host import owner
 from halab.screen import text
 from halab.screen.steps import Steps
 from halab.snapshot import golden, store
@@ -40,6 +42,7 @@ def run(project: Path, origin: str, name: str, snapshot: str | None, *, overcomm
     stack = parse(name, yaml.safe_load(written)["config"][CONFIG_KEY], file)
     workspace = Workspace(project, derive(stack), first.state)
     _refuse_taken(workspace, path, place)
+    owner.require_writable(path)
     steps = Steps(console)
     known = store.read(place)
     site = Site.for_saved(workspace, known)
@@ -52,8 +55,7 @@ def run(project: Path, origin: str, name: str, snapshot: str | None, *, overcomm
         """Each with what undoes it there before: what is cut short `down` finds, then `fork` again, then `up`."""
         write_text(workspace.description, written)
         intent.note(workspace, Intent("restore", str(place.folder), Phase.RETURNING, found.layers, str(path)))
-        path.parent.resolve().mkdir(exist_ok=True)
-        path.write_text(written)
+        owner.write(path, written)
 
     with admission.admitted(workspace, site.name, engine, emulated, overcommit=overcommit, first=begin):
         restore(site, place, found, steps, steps.say)
@@ -105,8 +107,7 @@ def _source(first: Workspace, name: str, snapshot: str | None) -> Place:
 
 def document(original: str, first: Workspace) -> str:
     """The fork's stack file: the original's settings, whose cloud it is, and where alone two of them can be."""
-    tree: dict[str, Any] = yaml.safe_load(original)
-    stack = tree["config"][CONFIG_KEY]
+    stack = tree(original.encode())["config"][CONFIG_KEY]
     stack["cloud"] = first.topology.stack.cloud
     stack["hypervisor"] = {**(stack.get("hypervisor") or {}), "uri": "embedded"}
     head = f"# A fork of {first.stack} (./halab fork): guests and libvirt objects have its names and addresses.\n"

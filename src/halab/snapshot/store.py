@@ -234,7 +234,7 @@ def _locked(lock: Path) -> bool:
 
 def limit() -> int:
     """Bytes of disk that all snapshots may take: $HALAB_SNAPSHOT_LIMIT in GiB. Raises RefusedError."""
-    given = os.environ.get(LIMIT, str(DEFAULT_LIMIT))
+    given = os.environ.get(LIMIT) or str(DEFAULT_LIMIT)
     if not given.isdigit():
         raise RefusedError(f"{LIMIT}: {given!r}: a whole number of GiB is needed, 0 for no golden clouds")
     return int(given) * _GIB

@@ -11,6 +11,7 @@ from typing import Any
 
 from halab.embedded.engine.lock import ancestors
 from halab.embedded.hypervisor import Fence, FenceConfig, FenceGroup, Hypervisor
+from halab.embedded.hypervisor.fence import PORT
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import DONE, HalabError
 
@@ -23,7 +24,8 @@ def parse(text: str) -> tuple[str, FenceConfig]:
     try:
         found: dict[str, Any] = json.loads(text)
         groups = tuple(FenceGroup(g["name"], tuple(g["addresses"]), tuple(g["domains"])) for g in found["groups"])
-        config = FenceConfig(bridge=found["bridge"], key=base64.b64decode(found["key"], validate=True), groups=groups)
+        key = base64.b64decode(found["key"], validate=True)
+        config = FenceConfig(found["bridge"], key, groups, int(found.get("port", PORT)))
         return found["uri"], config
     except (ValueError, KeyError, TypeError) as error:
         raise HalabError(f"fence-daemon start: stdin is not the program's JSON ({type(error).__name__})") from None

@@ -14,6 +14,7 @@ from pathlib import Path
 from rich.console import Console
 
 from halab.errors import DONE, HalabError, RefusedError
+from halab.host import owner
 from halab.screen import text
 from halab.stack import cloud, masking, ssh
 from halab.stack.console import log_file
@@ -66,6 +67,7 @@ def _bundle(workspace: Workspace, path: Path, lines: int, console: Console) -> i
     try:
         part.unlink(missing_ok=True)
         part.touch(mode=0o600)
+        owner.hand_back(part)
     except OSError as error:
         raise RefusedError(f"--bundle {path}: {error.strerror}") from None
     answers: dict[str, str | RemoteError] = {}

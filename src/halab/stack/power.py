@@ -70,6 +70,13 @@ class Power:
             elif (done := children.ask(["ip", "link", "set", "dev", end, state])).returncode:
                 raise HalabError(f"the cable {end} of {node}: {done.stderr.strip()}")
 
+    def port(self, node: str) -> str:
+        """The end of the node's cable at the cloud's bridge."""
+        mac = next(nic.mac for nic in self._topology.node(node).nics if nic.network == self._topology.cloud.key)
+        return next(
+            card.split()[0] for card in self._virsh("domiflist", self._domain(node)).splitlines() if mac in card
+        )
+
     def vms(self) -> Mapping[str, Vm]:
         """By node."""
         found = {}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+from pathlib import Path
 
 from components.topology import Node
 from components.variant import Role
@@ -32,9 +33,9 @@ def node(workspace: Workspace, name: str | None) -> Node:
 def command(workspace: Workspace, target: Node) -> list[str]:
     own = cloud.keys(workspace)
     options = {
-        "IdentityFile": str(own.client),
+        "IdentityFile": _quoted(own.client),
         "IdentitiesOnly": "yes",
-        "UserKnownHostsFile": str(own.known_hosts),
+        "UserKnownHostsFile": _quoted(own.known_hosts),
         "GlobalKnownHostsFile": "/dev/null",
         "StrictHostKeyChecking": "yes",
         "ConnectTimeout": "20",
@@ -42,6 +43,11 @@ def command(workspace: Workspace, target: Node) -> list[str]:
     }
     flags = [flag for key, value in options.items() for flag in ("-o", f"{key}={value}")]
     return ["ssh", "-F", "/dev/null", *flags, f"root@{target.ip}"]
+
+
+def _quoted(path: Path) -> str:
+    """For ssh_config(5), which splits at spaces and expands %."""
+    return '"{}"'.format(str(path).replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%"))
 
 
 def run(workspace: Workspace, name: str | None, arguments: tuple[str, ...]) -> int:

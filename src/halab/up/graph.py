@@ -30,10 +30,10 @@ def run(workspace: Workspace, kind: Kind, format_: Format) -> int:
     if format_ == "text":
         text.console().print(_text(workspace, kind))
     elif kind == "times":
-        sys.stdout.write(gantt.svg(_times(workspace), f"{workspace.stack}: the last up"))
+        sys.stdout.buffer.write(gantt.svg(_times(workspace), f"{workspace.stack}: the last up").encode())
     else:
         source = _dot(workspace, kind)
-        sys.stdout.write(source if format_ == "dot" else svg(source))
+        sys.stdout.buffer.write((source if format_ == "dot" else svg(source)).encode())
     return DONE
 
 

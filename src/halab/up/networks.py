@@ -36,7 +36,7 @@ def mend(workspace: Workspace, choice: Choice) -> list[str]:
     found = bring_back(resources(deployment(workspace) or {}), choice.uri, prefix)
     fence = Fence(workspace.paths, choice.uri)
     # a daemon that listened on a bridge that went hears nothing on the next one of its name
-    if fence.bridge() in found and not fence.held:
+    if fence.setting("interface") in found and not fence.held:
         fence.start(prefix or ())
     if found:
         workspace.note(verified="")

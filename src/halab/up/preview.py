@@ -18,6 +18,7 @@ from halab.provider import ProviderError
 from halab.screen import model, text
 from halab.stack import engines, hypervisors, nodes
 from halab.stack.claims import on_this_host
+from halab.stack.engines import config
 from halab.stack.engines.embedded import Embedded
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
@@ -29,7 +30,7 @@ def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> int:
     if not as_json:
         _show_model(workspace, console)
     summary = None if model_only else changes(workspace, console)
-    warnings = obstacles(workspace)
+    warnings = [*config.notes(workspace.file), *obstacles(workspace)]
     for line in warnings:
         console.print(Text.assemble(("warning: ", "yellow"), line))
     if as_json:

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import json
+import subprocess
 import sys
 from collections.abc import Sequence
 
 import typer
 from rich.text import Text
 
+from components.cluster import fencing
 from components.topology import TIE_BREAKERS, Node, Topology
 from components.variant import Service
 from halab import children
+from halab.embedded.hypervisor import Fence
 from halab.errors import DONE, FAILED, RefusedError
 from halab.labels import label
 from halab.screen import text
@@ -32,16 +36,21 @@ def each(workspace: Workspace, names: Sequence[str], *, verify: bool, yes: bool,
     if not yes:
         _agreed(", ".join(names))
     options = ["--yes", "--stack", workspace.stack, "--engine", engine, *([] if verify else ["--no-verify"])]
+    documents, code = [], DONE
     for done, name in enumerate(names):
         # A command of its own, since one that has entered a stack's network does not leave it again.
         command = [str(workspace.project / "halab"), "replace", name, *options, *(["--json"] if as_json else [])]
-        code = children.run(command).returncode
+        ended = children.run(command, stdout=subprocess.PIPE if as_json else None)
+        code = ended.returncode
+        documents += [json.loads(ended.stdout)] if ended.stdout else []
         if code:
             left = " ".join(names[done:])
             again = f"./halab replace {left} --stack {workspace.stack}"
             text.console(error=True).print(f"not replaced: {left}; to go on: {again}")
-            return code
-    return DONE
+            break
+    if documents:
+        print(json.dumps({**documents[-1], "ok": not code, "results": documents}, indent=1))
+    return code
 
 
 def run(workspace: Workspace, name: str, *, engine: engines.Asked, yes: bool, verify: bool, as_json: bool) -> int:
@@ -117,7 +126,10 @@ def _peers(state: str) -> int:
 
 def scope(workspace: Workspace, node: Node) -> tuple[str, ...]:
     """The node's VM, its own steps, and those elsewhere that name it as a member: nothing else changes."""
-    steps = (step.name for step in workspace.plan.steps if step.node == node.name or node.name in step.members)
+    steps = {step.name for step in workspace.plan.steps if step.node == node.name or node.name in step.members}
+    if Fence(workspace.paths).setting("port") not in (None, str(fencing.port(workspace.topology))):
+        # A cloud of halab 0.1.0: the daemon and all clusters must take the new port together.
+        steps |= {"fencing", *(name for name in workspace.plan.by_name if name.startswith("pacemaker.push@"))}
     return (*(f"{node.name}-{part}" for part in ("root", "seed", "domain")), *sorted(steps))
 
 

@@ -11,13 +11,14 @@ from rich.console import Console
 from rich.text import Text
 
 from components.variant.problems import did_you_mean, shown
-from halab.admission import admission, doctor
+from halab.admission import admission, doctor, sharing
 from halab.embedded.engine.events import Event
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.errors import DONE, FAILED, RefusedError
 from halab.screen import text
 from halab.snapshot import golden
 from halab.stack import cloud, consistency, cpu, engines, hypervisors, image, nodes
+from halab.stack.engines import config
 from halab.stack.engines.embedded import Embedded
 from halab.stack.power import Power
 from halab.stack.timing import CpuTime, History, RunTimes, dependencies, spent
@@ -42,7 +43,7 @@ def run(workspace: Workspace, options: UpOptions) -> int:
     hypervisor = hypervisors.choose(workspace, containers=containers)
     consistency.require(workspace, embedded=hypervisor.embedded)
     with parts.timed("host"):
-        for line in _room(workspace, hypervisor, options):
+        for line in (*config.notes(workspace.file), *_room(workspace, hypervisor, options)):
             console.print(Text.assemble(("note: ", "yellow"), line))
         if options.doctor:
             doctor.require(workspace, hypervisor, options.install, console)
@@ -53,6 +54,8 @@ def run(workspace: Workspace, options: UpOptions) -> int:
             doctor.require(workspace, hypervisor, options.install, console)
     domain_type = kind.domain_type
     engine = engines.choose(options.engine, domain_type)
+    if options.doctor and not hypervisor.embedded:
+        sharing.require(workspace, hypervisor.uri, engine.name)
     console.print(f"{engine}\n{hypervisor}\n{kind}")
     emulated = domain_type == nodes.EMULATED
     with admission.admitted(workspace, hypervisor.name, engine.name, emulated, overcommit=options.overcommit):
@@ -84,6 +87,8 @@ def _bring_up(
     source = golden.settle(workspace, hypervisor, console)
     for line in networks.mend(workspace, hypervisor):
         console.print(Text(f"{line}: it is again as it was made", style="yellow"))
+    if engine.name == "cli":
+        _resume(workspace, hypervisor.uri, console)
     if not (workspace.checkpoint.exists() or options.fresh or options.until):
         with parts.timed("golden cloud"):
             source = golden.bring_back(workspace, hypervisor, domain_type, console)
@@ -148,9 +153,18 @@ def _start(workspace: Workspace, hypervisor: hypervisors.Choice, domain_type: st
         embedded.enter()
         return
     fence = Fence(workspace.paths, hypervisor.uri)
-    there = Path("/sys/class/net", fence.bridge() or "").exists()
+    there = Path("/sys/class/net", fence.setting("interface") or "").exists()
     if fence.config_file.exists() and there and not fence.held and not fence.listening():
         fence.start(())
+
+
+def _resume(workspace: Workspace, uri: str, console: Console) -> None:
+    """Pulumi's libvirt plugin would try to start a paused VM, and fail."""
+    power = Power(workspace.topology, uri)
+    for node, vm in power.vms().items():
+        if vm.state == "paused":
+            power.thaw(node)
+            console.print(f"{node} was paused: it goes on")
 
 
 def _refresh_needed(workspace: Workspace, hypervisor: hypervisors.Choice, options: UpOptions) -> bool:

@@ -15,6 +15,7 @@ from rich.console import Console
 from rich.text import Text
 
 from halab.errors import DONE, FAILED, RefusedError
+from halab.host import owner
 from halab.screen import text
 from halab.stack import cloud, image, nodes
 from halab.stack.workspace import Workspace, now
@@ -41,6 +42,7 @@ def run(workspace: Workspace, *, only: Sequence[str], junit: Path | None, tempes
     report = ask(workspace, console, tree, questions, tempest or ".")
     if junit:
         report.write_junit(junit)
+        owner.hand_back(junit)
     if as_json:
         found = [asdict(finding) for finding in report.findings]
         print(json.dumps({"stack": workspace.stack, "ok": report.ok, "checks": found}, indent=1))

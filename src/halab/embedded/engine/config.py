@@ -21,6 +21,7 @@ class Project:
     root: Path
     main: Path
     config_dir: Path
+    config: Mapping[str, Any] | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,11 +32,8 @@ class StackConfig:
     secret_keys: frozenset[str]
 
 
-def read_project(root: Path, config_dir: Path | None = None) -> Project:
-    """Pulumi.yaml below `root`. `config_dir`: where the stack's file is, if not where that says.
-
-    Raises: ConfigError when it is missing or malformed.
-    """
+def read_project(root: Path, config: Mapping[str, Any] | None = None) -> Project:
+    """Pulumi.yaml below `root`; `config` stands for the stack's file. Raises ConfigError for a missing or bad one."""
     file = root / "Pulumi.yaml"
     tree = _load(file)
     name = tree.get("name")
@@ -45,7 +43,8 @@ def read_project(root: Path, config_dir: Path | None = None) -> Project:
         name=name,
         root=root,
         main=root / str(tree.get("main") or "."),
-        config_dir=config_dir or root / str(tree.get("stackConfigDir") or "."),
+        config_dir=root / str(tree.get("stackConfigDir") or "."),
+        config=config,
     )
 
 
@@ -56,8 +55,12 @@ def stack_file(project: Project, stack: str) -> Path:
 
 def read_salt(project: Project, stack: str) -> str:
     """The `encryptionsalt` of the stack's file, or ""."""
+    return str(_stack(project, stack).get("encryptionsalt") or "")
+
+
+def _stack(project: Project, stack: str) -> Mapping[str, Any]:
     file = stack_file(project, stack)
-    return str(_load(file).get("encryptionsalt") or "") if file.exists() else ""
+    return _load(file) if project.config is None and file.exists() else project.config or {}
 
 
 def read_stack(project: Project, stack: str, decrypt: Callable[[str], str]) -> StackConfig:
@@ -65,11 +68,9 @@ def read_stack(project: Project, stack: str, decrypt: Callable[[str], str]) -> S
 
     Raises: ConfigError when the file is malformed; whatever `decrypt` raises.
     """
-    file = stack_file(project, stack)
-    tree = _load(file) if file.exists() else {}
-    given = tree.get("config") or {}
+    given = _stack(project, stack).get("config") or {}
     if not isinstance(given, dict):
-        raise ConfigError(f"{file}: config must be a map")
+        raise ConfigError(f"{stack_file(project, stack)}: config must be a map")
     merged = {_qualified(project, str(key)): value for key, value in given.items()}
     values: dict[str, str] = {}
     secret: set[str] = set()

@@ -52,9 +52,9 @@ class Engine:
         on_event: Callable[[Event], None] = lambda _: None,
         python: str = sys.executable,
         env: Mapping[str, str] | None = None,
-        config_dir: Path | None = None,
+        config: Mapping[str, Any] | None = None,
     ) -> None:
-        self._project: Project = read_project(project_dir.resolve(), config_dir)
+        self._project: Project = read_project(project_dir.resolve(), config)
         self._stack = stack
         self._passphrase = passphrase
         self._factories = providers

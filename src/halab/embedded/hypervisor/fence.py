@@ -17,7 +17,7 @@ from halab.host.processes import Process, end, processes_with
 from halab.host.waiting import wait_for
 
 MULTICAST = "225.0.0.12"
-PORT = 1229
+PORT = 1229  # fence_virtd's own, and that of every cloud which halab 0.1.0 made
 KEY_BYTES = 512
 START_LIMIT = 60.0
 
@@ -38,9 +38,10 @@ class FenceConfig:
     bridge: str
     key: bytes
     groups: tuple[FenceGroup, ...]
+    port: int = PORT
 
 
-def render(bridge: str, key_file: Path, uri: str, module_path: Path, groups: Sequence[FenceGroup]) -> str:
+def render(config: FenceConfig, key_file: Path, uri: str, module_path: Path) -> str:
     """fence_virt.conf(5). Raises ValueError for a value that its quoting cannot hold."""
     lines = [
         "fence_virtd {",
@@ -52,8 +53,8 @@ def render(bridge: str, key_file: Path, uri: str, module_path: Path, groups: Seq
         "\tmulticast {",
         f"\t\tkey_file = {_quoted(key_file)};",
         f'\t\taddress = "{MULTICAST}";',
-        f'\t\tport = "{PORT}";',
-        f"\t\tinterface = {_quoted(bridge)};",
+        f'\t\tport = "{config.port}";',
+        f"\t\tinterface = {_quoted(config.bridge)};",
         '\t\tfamily = "ipv4";',
         "\t}",
         "}",
@@ -64,7 +65,7 @@ def render(bridge: str, key_file: Path, uri: str, module_path: Path, groups: Seq
         "}",
         "groups {",
     ]
-    for group in groups:
+    for group in config.groups:
         lines += ["\tgroup {", f"\t\tname = {_quoted(group.name)};"]
         lines += [f"\t\tip = {_quoted(address)};" for address in group.addresses]
         lines += [f"\t\tuuid = {_quoted(domain)};" for domain in group.domains]
@@ -141,10 +142,10 @@ class Fence:
         """The living daemon: known by the configuration file on its command line, which no other stack has."""
         return processes_with("fence_virtd", str(self.config_file))
 
-    def bridge(self) -> str | None:
-        """The interface the written configuration names, None without one."""
+    def setting(self, name: str) -> str | None:
+        """The "interface" or "port" of the written configuration, None without one."""
         try:
-            match = re.search(r'interface = "([^"]*)"', self.config_file.read_text())
+            match = re.search(rf'\t{name} = "([^"]*)"', self.config_file.read_text())
         except OSError:
             return None
         return match[1] if match else None
@@ -157,8 +158,7 @@ class Fence:
         for folder in (self.paths.keys, self.paths.fence, self.paths.log):
             folder.mkdir(exist_ok=True, mode=0o700)
         write(self.key_file, config.key)
-        text = render(config.bridge, self.key_file, self.uri, module_path(), config.groups)
-        write(self.config_file, text.encode())
+        write(self.config_file, render(config, self.key_file, self.uri, module_path()).encode())
 
     def start(self, prefix: Sequence[str]) -> None:
         """(Re)start the daemon from the files `configure` wrote; returns when it listens on its bridge."""
@@ -174,10 +174,8 @@ class Fence:
         if not wait_for(self.listening, START_LIMIT):
             seen = "it runs but does not listen" if self.processes() else "it ended"
             self.stop()
-            raise HypervisorError(
-                f"fence_virtd of stack {self.paths.stack}: awaited udp/{PORT} for {START_LIMIT:.0f} s, {seen}: "
-                f"{tail(self.log)}"
-            )
+            awaited = f"awaited udp/{self.setting('port')} for {START_LIMIT:.0f} s"
+            raise HypervisorError(f"fence_virtd of stack {self.paths.stack}: {awaited}, {seen}: {tail(self.log)}")
 
     def listening(self) -> bool:
         """Whether the daemon's own socket is bound; others in its network namespace may have one on the same port."""
@@ -188,7 +186,7 @@ class Fence:
             except OSError:
                 continue
             rows = (line.split() for line in table.splitlines()[1:])
-            bound = {f"socket:[{row[9]}]" for row in rows if row[1].endswith(f":{PORT:04X}")}
+            bound = {f"socket:[{row[9]}]" for row in rows}
             if any(_target(file) in bound for file in files):
                 return True
         return False

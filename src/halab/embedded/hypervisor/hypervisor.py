@@ -314,7 +314,7 @@ class Hypervisor:
     def _fence_wanted(self, holder: Process) -> bool:
         if self.fence.held or not self.fence.config_file.exists():
             return False
-        return self.fence.bridge() in links(inside(holder))
+        return self.fence.setting("interface") in links(inside(holder))
 
     def _record(self, holder: Process) -> None:
         text = json.dumps({"boot": _boot_id(), "netns": holder.netns})

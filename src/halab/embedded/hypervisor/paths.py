@@ -19,9 +19,8 @@ class HypervisorError(Exception):
 
 def state_folder() -> Path:
     """`$HALAB_STATE`, else /var/lib/halab for root and ~/.local/state/halab for others. Not created here."""
-    chosen = os.environ.get("HALAB_STATE")
-    if chosen:
-        return Path(chosen).absolute()
+    if chosen := os.environ.get("HALAB_STATE"):
+        return Path(os.path.expanduser(chosen)).absolute()
     return Path("/var/lib/halab") if os.geteuid() == 0 else Path.home() / ".local/state/halab"
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import subprocess
 import sys
 import time
@@ -28,7 +29,7 @@ from halab.embedded.engine.state import STACK_TYPE
 from halab.errors import HalabError
 from halab.host import pulumi_cli
 from halab.labels import name_of, type_of
-from halab.stack.engines import former
+from halab.stack.engines import config, former
 from halab.stack.engines.embedded import Embedded
 from halab.stack.engines.interface import PARALLEL, OnEvent
 from halab.stack.workspace import Workspace, write_json, write_text
@@ -36,7 +37,7 @@ from halab.stack.workspace import Workspace, write_json, write_text
 _FAILED = "resOpFailedEvent"
 _SEVERITIES: Mapping[str, Severity] = {"debug": "debug", "warning": "warning", "error": "error"}
 #: Of the caller's environment: a state that only the CLI could read, and an SSH agent that may be dead.
-_UNWANTED = ("PULUMI_DIY_BACKEND_GZIP", "PULUMI_DIY_BACKEND_ZSTD", "SSH_AUTH_SOCK")
+_UNWANTED = re.compile(r"PULUMI_(DIY_BACKEND|SELF_MANAGED_STATE)_(GZIP|ZSTD|LEGACY_LAYOUT)|SSH_AUTH_SOCK")
 
 
 def _limits(target: Sequence[str], replace: Sequence[str]) -> list[str]:
@@ -50,7 +51,7 @@ def _pattern(name: str) -> str:
 
 def _quiet() -> dict[str, str]:
     return {
-        **{name: value for name, value in children.environment().items() if name not in _UNWANTED},
+        **{name: value for name, value in children.environment().items() if not _UNWANTED.fullmatch(name)},
         **children.modules(),
         "PULUMI_SKIP_UPDATE_CHECK": "true",
         "PULUMI_DISABLE_AUTOMATIC_PLUGIN_ACQUISITION": "true",
@@ -125,7 +126,7 @@ class PulumiCli:
             if former.mend(state.get("resources") or []):
                 write_json(file, whole)
         described = made_from if made_from and made_from.exists() else self._workspace.file
-        document = yaml.safe_load(described.read_text())
+        document = config.needed(described)
         document["encryptionsalt"] = state["secrets_providers"]["state"]["salt"]
         write_text(self._config, yaml.safe_dump(document, sort_keys=False))
 

@@ -6,10 +6,10 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal
 
-from components.variant import stack_file
 from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.events import Event, Summary
 from halab.embedded.providers import providers
+from halab.stack.engines import config
 from halab.stack.engines.interface import PARALLEL, OnEvent
 from halab.stack.workspace import Workspace
 
@@ -40,7 +40,7 @@ class Embedded:
             on_event=self._pass,
             python=sys.executable,
             env=environment,
-            config_dir=stack_file(workspace.project, workspace.stack).parent,
+            config=config.needed(workspace.file),
         )
 
     def _pass(self, event: Event) -> None:

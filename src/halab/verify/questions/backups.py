@@ -7,8 +7,8 @@ import secrets as random
 from components.services import cinder_volume
 from components.services.openstack import CINDER
 from components.variant import Service
+from halab.verify.client import Refused, User
 from halab.verify.context import Context, script
-from halab.verify.questions.instances import Refused, User
 from halab.verify.report import Finding
 
 #: Seconds for a volume to be made, and for all of it to be read or written.

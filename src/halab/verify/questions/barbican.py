@@ -8,8 +8,8 @@ from components.services import cinder_volume
 from components.services.barbican import BARBICAN
 from components.services.openstack import CINDER
 from components.variant import Service
+from halab.verify.client import Refused, User
 from halab.verify.context import Context, script
-from halab.verify.questions.instances import Refused, User
 from halab.verify.report import Finding
 
 _LUKS = {"provider": "luks", "cipher": "aes-xts-plain64", "key_size": 256, "control_location": "front-end"}

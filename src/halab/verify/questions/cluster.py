@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 
-from components.cluster.fencing import targets
+from components.cluster.fencing import DEVICES, targets
 from components.topology import Cluster, Topology
 from components.variant import ALONE
 from halab.status import crm
@@ -133,8 +133,9 @@ async def fencing(context: Context) -> list[Finding]:
 
 async def _fencing(context: Context, cluster: Cluster) -> list[Finding]:
     # Pacemaker tries twice too: a busy emulated member may miss the answer to the first.
-    listing = "listed=$(fence_xvm -o list -t 20 2>&1) || listed=$(fence_xvm -o list -t 20 2>&1) || true\n"
-    listing += 'echo "$listed"\n'
+    ask = 'listed=$(fence_xvm -o list -t 20 ${port:+-p "$port"} 2>&1)'
+    listing = f"port=$(crm_resource --resource {DEVICES[0]} --get-parameter ipport 2>/dev/null) || true\n"
+    listing += f'{ask} || {ask} || true\necho "$listed"\n'
     script = f"{listing}echo ---\ncrm_attribute -t crm_config -n stonith-enabled -q 2>&1 || true\n"
     expected = {node.domain for node in targets(context.topology, cluster)}
     answers = await context.everywhere(tuple(node.name for node in cluster.members), script)

@@ -11,8 +11,8 @@ import amqp  # type: ignore[import-untyped]
 from components.services import cloud, messaging
 from components.services.openstack import GLANCE, TROVE
 from components.variant import Service
+from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context
-from halab.verify.questions.instances import Refused, User, admin, until
 from halab.verify.questions.messaging import connect
 from halab.verify.report import Finding, all_of
 
@@ -61,7 +61,7 @@ async def _registered(user: User, project: str, name: str) -> str:
     image = await user.named(GLANCE, "image", cloud.GUEST)
     version = {"datastore_name": name, "name": name, "datastore_manager": "mariadb", "image": image, "active": True}
     await user.get(TROVE, "POST", f"/{project}/mgmt/datastore-versions", {"version": version})
-    offered = {one["name"]: one for one in (await user.get(TROVE, "GET", f"/{project}/datastores"))["datastores"]}
+    offered = {one["name"]: one for one in await user.every(TROVE, f"/{project}/datastores")}
     if name not in offered:
         raise Refused(f"{name} was registered and is not among {', '.join(offered) or 'none'}")
     user.made.append((TROVE, "DELETE", f"/{project}/datastores/{offered[name]['id']}", None))

@@ -2,146 +2,23 @@
 
 from __future__ import annotations
 
-import asyncio
 import secrets as random
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from components.services import cinder_volume, cloud, gateway, nova_novncproxy, openstack, provider
-from components.services.openstack import Api
-from components.services.swift import SWIFT
 from components.variant import Service
-from halab.verify.context import Context, Response, script
-from halab.verify.questions.apis import get_token
+from halab.verify.client import Refused, User, until
+from halab.verify.context import Context, script
 from halab.verify.questions.screens import screen
 from halab.verify.report import Finding
 
 #: Seconds. An instance on an emulated compute is emulated twice: it takes minutes to boot.
 _BOOT, _TASK = 1800.0, 600.0
-_PAUSE = 2.0
 _PING = 'ping -q -c 3 -W 10 -I "$source" "$address" | grep transmitted || true\n'
 #: The beginning of a volume's file, on the storage node.
 _STORED = 'head -c 36 "$export/volume-$volume"\n'
 _NOVA, _NEUTRON, _CINDER, _GLANCE = openstack.NOVA, openstack.NEUTRON, openstack.CINDER, openstack.GLANCE
 _OCTAVIA = openstack.OCTAVIA
-_T = TypeVar("_T")
-_VERSIONS = {
-    _NOVA: "/v2.1",
-    _NEUTRON: "/v2.0",
-    _CINDER: "/v3",
-    _GLANCE: "/v2",
-    _OCTAVIA: "/v2.0/lbaas",
-    openstack.HEAT: "/v1",
-    openstack.GNOCCHI: "/v1",
-    openstack.AODH: "/v2",
-    openstack.TROVE: "/v1.0",
-    openstack.KEYSTONE: "/v3",
-    SWIFT: "/v1",
-}
-
-
-class Refused(Exception):
-    """Something was not done: who was asked for what, and what came instead."""
-
-
-@dataclass
-class User:
-    """The cloud's admin. `made`: how to undo what they did, which is repeated until it is gone."""
-
-    context: Context
-    token: str = ""
-    made: list[tuple[Api, str, str, Any]] = field(default_factory=list)
-
-    async def ask(self, api: Api, method: str, path: str, body: Any = None) -> Response:
-        """One request through the API's VIP. Raises Refused where there is no token for it."""
-        answer = await self._ask(api, method, path, body) if self.token else None
-        if answer is None or answer.status == 401:
-            # A token is good for an hour, and an emulated cloud's tasks may take longer.
-            try:
-                self.token = await get_token(self.context, None)
-            except ValueError as error:
-                raise Refused(f"no token: {error}") from None
-            answer = await self._ask(api, method, path, body)
-        return answer
-
-    async def _ask(self, api: Api, method: str, path: str, body: Any) -> Response:
-        topology = self.context.topology
-        vip, name = topology.vip(api.service), topology.endpoint_host(api.service)
-        path, headers = _VERSIONS.get(api, "") + path, {"X-Auth-Token": self.token}
-        return await self.context.http(method, str(vip.ip), api.port, path, body=body, headers=headers, tls_name=name)
-
-    async def get(self, api: Api, method: str, path: str, body: Any = None) -> Any:
-        """The JSON of a good answer. Raises Refused for another."""
-        answer = await self.ask(api, method, path, body)
-        if answer.status >= 300:
-            raise Refused(f"{api.user} answered {answer.status} to {method} {path}: {answer.body[:200].decode()}")
-        return answer.json() if answer.body else None
-
-    async def make(self, api: Api, kind: str, **values: Any) -> Any:
-        """A new thing of a kind, like "network"."""
-        made = (await self.get(api, "POST", f"/{kind.replace('_', '-')}s", {kind: values}))[kind]
-        self.made.append((api, "DELETE", f"/{kind.replace('_', '-')}s/{made['id']}", None))
-        return made
-
-    async def named(self, api: Api, kind: str, name: str) -> str:
-        """The id of what is there for everyone (components/services/cloud.py)."""
-        # By name, since a list comes in pages. Nova has no such filter for flavors, and pages of a thousand.
-        query = "" if api is _NOVA else f"?name={name}"
-        for found in (await self.get(api, "GET", f"/{kind}s{query}"))[f"{kind}s"]:
-            if found["name"] == name:
-                return str(found["id"])
-        raise Refused(f"{api.user} has no {kind} named {name}; ./halab up --fresh builds a cloud that has")
-
-    async def status(self, api: Api, kind: str, id_: str, wanted: str, limit: float) -> None:
-        """Until it has the status. Raises Refused where it failed, or at the limit."""
-
-        async def reached() -> bool:
-            found = (await self.get(api, "GET", f"/{kind}s/{id_}"))[kind]
-            if found["status"].lower().startswith("error"):
-                why = found.get("fault", {}).get("message") or found.get("fail_reason") or found["status"]
-                raise Refused(f"the {kind} failed: {why}")
-            return bool(found["status"] == wanted)
-
-        await until(reached, f"the {kind} to be {wanted}", limit)
-
-    async def leave(self) -> list[str]:
-        """Undo everything, the last thing first; what stays all the same is returned."""
-        left = []
-        while self.made:
-            api, method, path, body = self.made.pop()
-
-            async def gone(api: Api = api, method: str = method, path: str = path, body: Any = body) -> bool:
-                answer = await self.ask(api, method, path, body)
-                # Neutron has done it when it answers; others have only begun.
-                return answer.status == 404 or (api is _NEUTRON and answer.status < 300)
-
-            try:
-                await until(gone, f"{path} to be gone", _TASK)
-            except (Refused, OSError) as error:
-                left.append(f"{path} stays: {error}")
-        return left
-
-
-async def admin(context: Context) -> tuple[User, str]:
-    """The cloud's admin, and the id of its project."""
-    user = User(context)
-    return user, await user.named(openstack.KEYSTONE, "project", "admin")
-
-
-async def until(ask: Callable[[], Awaitable[_T]], what: str, limit: float) -> _T:
-    """The first answer that is true. Raises Refused at the limit (seconds).
-
-    An API has as long for its work as it took for the question: an emulated one may do nothing but answer else.
-    """
-    now = asyncio.get_running_loop().time
-    began = asked = now()
-    while not (answer := await ask()):
-        if now() - began > limit:
-            raise Refused(f"waited {limit:.0f} s for {what}")
-        await asyncio.sleep(max(_PAUSE, now() - asked))
-        asked = now()
-    return answer
 
 
 async def boot(user: User, name: str, **values: Any) -> tuple[str, str]:
@@ -236,7 +113,7 @@ async def _moved(user: User, server: str, address: str, boot_id: str) -> Finding
     await user.get(_NOVA, "POST", f"/servers/{server}/action", {"os-migrateLive": wanted})
 
     async def arrived() -> Any:
-        moves = (await user.get(_NOVA, "GET", f"/os-migrations?instance_uuid={server}"))["migrations"]
+        moves = await user.every(_NOVA, f"/os-migrations?instance_uuid={server}", "migrations")
         if any(move["status"] in ("error", "failed") for move in moves):
             raise Refused(f"the instance stays on {moves[0]['source_compute']}: its migration failed")
         return next((move for move in moves if move["status"] == "completed"), None)
@@ -249,7 +126,7 @@ async def _moved(user: User, server: str, address: str, boot_id: str) -> Finding
 
 async def balanced(user: User, server: str, boot_id: str) -> Finding:
     """Whether the server answers to who asks the floating IP of a load balancer on its network."""
-    (port,) = (await user.get(_NEUTRON, "GET", f"/ports?device_id={server}"))["ports"]
+    (port,) = await user.every(_NEUTRON, f"/ports?device_id={server}")
     (place,) = port["fixed_ips"]
     member = {"address": place["ip_address"], "protocol_port": 80}
     # Made with its load balancer, a pool has to have a name.

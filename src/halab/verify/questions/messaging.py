@@ -19,16 +19,16 @@ USER = "halab"
 SECRET = "RABBITMQ_HALAB"
 
 
-def connect(node: Node, user: str, password: str, host: str = "/") -> amqp.Connection:
-    """A connection to one member. `host`: the virtual host."""
+def connect(node: Node, user: str, password: str, host: str = "/", limit: float = 30) -> amqp.Connection:
+    """A connection to one member. `host`: the virtual host; `limit`: seconds for each answer."""
     connection = amqp.Connection(
         host=f"{node.ip}:{PORT}",
         userid=user,
         password=password,
         virtual_host=host,
-        connect_timeout=20,
-        read_timeout=30,
-        write_timeout=30,
+        connect_timeout=limit,
+        read_timeout=limit,
+        write_timeout=limit,
     )
     connection.connect()
     return connection

@@ -9,8 +9,8 @@ import secrets as random
 from components.services import swift, swift_storage
 from components.services.swift import SWIFT
 from components.variant import Service
+from halab.verify.client import admin
 from halab.verify.context import Context, script
-from halab.verify.questions.instances import admin
 from halab.verify.report import Finding
 
 #: Seconds that a copy may take after its object has been taken: two of three are enough for that.

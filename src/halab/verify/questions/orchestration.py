@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 from components.services.openstack import HEAT
 from components.topology import Topology
 from components.variant import Service
+from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context
-from halab.verify.questions.instances import Refused, User, admin, until
 from halab.verify.report import Finding, all_of
 
 #: Seconds for what heat does with a stack.
@@ -24,7 +24,7 @@ async def engines(context: Context) -> list[Finding]:
     if not nodes:
         return []
     user, project = await admin(context)
-    services = (await user.get(HEAT, "GET", f"/{project}/services"))["services"]
+    services = await user.every(HEAT, f"/{project}/services")
     up = {one["host"] for one in services if one["status"] == "up"}
     problems = [f"{node.name}: no engine is up" for node in nodes if node.name not in up]
     return [all_of("heat: an engine on every node", problems, f"up on {', '.join(sorted(up))}")]

@@ -7,8 +7,8 @@ from typing import Any
 
 from components.services.openstack import AODH, GLANCE, GNOCCHI
 from components.variant import Service
+from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context
-from halab.verify.questions.instances import Refused, User, admin, until
 from halab.verify.report import Finding
 
 #: Seconds for what glance tells to be a metric, and for an alarm to be evaluated.

@@ -19,8 +19,8 @@ from components.topology import Topology
 from components.variant import Service
 from halab import children
 from halab.image import SOURCES, namespaces
+from halab.verify.client import User
 from halab.verify.context import Context, Question
-from halab.verify.questions.instances import User
 from halab.verify.report import Finding
 
 _SCRIPTS = Path(__file__).parent
@@ -172,7 +172,7 @@ async def _guest(user: User) -> Guest | None:
 async def _extensions(user: User) -> list[str]:
     if not user.context.topology.running(Service.NEUTRON):
         return []
-    return [one["alias"] for one in (await user.get(openstack.NEUTRON, "GET", "/extensions"))["extensions"]]
+    return [one["alias"] for one in await user.every(openstack.NEUTRON, "/extensions")]
 
 
 async def _run(

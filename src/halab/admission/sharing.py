@@ -1,0 +1,49 @@
+"""What a stack on the system's libvirtd shares with its host: the fence daemon's port, the firewall, libvirt's socket.
+
+A stack on the embedded hypervisor has each of its own.
+"""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Iterator
+from pathlib import Path
+
+from components.cluster import fencing
+from halab.embedded.hypervisor.fence import MULTICAST, Fence
+from halab.errors import RefusedError
+from halab.host import doctor, firewall
+from halab.host.doctor import Check, Verdict
+from halab.stack import hypervisors
+from halab.stack.workspace import Workspace
+
+
+def checks(workspace: Workspace, uri: str, engine: str) -> Iterator[Check]:
+    """From the host's own network; nothing is changed."""
+    topology = workspace.topology
+    port = fencing.port(topology) if topology.clusters else 0
+    node = topology.clusters[0].members[0] if port else topology.nodes[0]
+    address = next(nic.address for nic in node.nics if nic.network == topology.cloud.key)
+    yield firewall.check(firewall.Traffic(topology.cloud.bridge, topology.cloud.host, address, MULTICAST, port))
+    if port and _is_bound(port) and not Fence(workspace.paths).listening():
+        mend = "set another networks.cloud, from which the port follows"
+        yield Check("fence port", Verdict.FAIL, f"UDP {port} is in use (ss -ulpn says by what)", mend)
+    whole, modular = (Path(one).exists() for one in hypervisors.SOCKETS)
+    if engine == "cli" and uri == hypervisors.SYSTEM and modular and not whole:
+        seen = f"virtqemud runs, but Pulumi's plugin dials {hypervisors.SOCKETS[0]} only"
+        yield Check("libvirt's socket", Verdict.FAIL, seen, "systemctl enable --now virtproxyd.socket")
+
+
+def require(workspace: Workspace, uri: str, engine: str) -> None:
+    """Raises RefusedError with a line for each check that fails."""
+    if bad := doctor.failed(checks(workspace, uri, engine)):
+        raise RefusedError("\n".join(f"{workspace.stack}: {one.seen}; nothing was changed; {one.mend}" for one in bad))
+
+
+def _is_bound(port: int) -> bool:
+    with socket.socket(type=socket.SOCK_DGRAM) as trial:
+        try:
+            trial.bind(("", port))
+        except OSError:
+            return True
+    return False

@@ -1,0 +1,117 @@
+"""Gray failures: every node stays on, and one of them works badly."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+
+from components.services import messaging, openstack
+from components.topology import Topology
+from components.variant import Service
+from halab.fault import lossy
+from halab.fault.scene import Fault, Scene
+from halab.verify.context import script
+
+_SCRIPT = Path(__file__).with_suffix(".sh")
+#: Seconds that a fault lasts which ends by itself.
+_LASTS = 45
+#: Of what a node sends: percent that are lost, and milliseconds of delay for the rest.
+_LOSS, _DELAY = 10, 100
+#: Hours: more than a token lives.
+_JUMP = 2
+
+
+async def _on(scene: Scene, victim: str, action: str) -> None:
+    values = {"LASTS": _LASTS, "LOSS": _LOSS, "DELAY": _DELAY, "JUMP": _JUMP, "PORT": messaging.PORT}
+    await scene.run(victim, script(f"{_SCRIPT.read_text()}\n{action}\n", **{k: str(v) for k, v in values.items()}))
+
+
+async def _fill(scene: Scene) -> tuple[str, ...]:
+    scene.strike(f"the disk of {scene.writer} filled")
+    await _on(scene, scene.writer, "fill_disk")
+    return (scene.writer,)
+
+
+async def _impair(scene: Scene) -> tuple[str, ...]:
+    victim = scene.owner
+    scene.strike(f"packets of {victim} lost and delayed")
+    if scene.containers:  # their kernel is the host's, which may have no netem
+        with lossy.cable(
+            scene.power.port(victim), scene.topology.cloud.bridge, _LOSS / 100, _DELAY / 1000, scene.chance
+        ):
+            await asyncio.sleep(_LASTS)
+    else:
+        await _on(scene, victim, "impair_network")
+        await asyncio.sleep(_LASTS)
+    return (victim,)
+
+
+async def _jump(scene: Scene) -> tuple[str, ...]:
+    victim = scene.bystander(Service.KEYSTONE)
+    scene.strike(f"the clock of {victim} set {_JUMP} hours ahead")
+    await _on(scene, victim, "jump_clock")
+    await asyncio.sleep(_LASTS)
+    return (victim,)
+
+
+async def _roll(scene: Scene) -> tuple[str, ...]:
+    victims = [node.name for node in scene.topology.voters(Service.RABBITMQ)]
+    scene.strike(f"RabbitMQ restarted on {', '.join(victims)}")
+    scene.chance.shuffle(victims)
+    for victim in victims:
+        await _on(scene, victim, "restart_rabbitmq")
+    return tuple(victims)
+
+
+async def _deafen(scene: Scene) -> tuple[str, ...]:
+    victim = scene.bystander(Service.KEYSTONE)
+    scene.strike(f"keystone on {victim} stands still")
+    await _on(scene, victim, f"deafen {openstack.KEYSTONE.unit}")
+    await asyncio.sleep(_LASTS)
+    return (victim,)
+
+
+def _needs_replicas(topology: Topology) -> str:
+    return "" if len(topology.voters(Service.RABBITMQ)) > 1 else "RabbitMQ has one member"
+
+
+FAULTS = (
+    Fault(
+        "disk-full",
+        f"the disk of the database member that takes the writes is full for {_LASTS} s",
+        "writes may wait; a RabbitMQ there blocks all publishers until there is room; nothing confirmed is lost",
+        _fill,
+        lambda topology: {"well": 300},
+        needs_vms="a container writes to the host's own disk",
+    ),
+    Fault(
+        "network-lossy",
+        f"for {_LASTS} s the holder of the database's VIP loses {_LOSS}% of its packets, delays the rest {_DELAY} ms",
+        "clients are slow and some give up; the clusters hold together; nothing confirmed is lost",
+        _impair,
+        lambda topology: {"well": 120},
+    ),
+    Fault(
+        "clock-jump",
+        f"the clock of a keystone's node jumps {_JUMP} hours ahead, and back after {_LASTS} s",
+        "that keystone takes all tokens for expired, which no health check notices; the clusters hold together",
+        _jump,
+        lambda topology: {"ping": 5, "database": 5, "well": 120},
+        needs_vms="a container has the host's own clock",
+    ),
+    Fault(
+        "queue-restart",
+        "RabbitMQ's members restart one by one, each as soon as the last one listens: nobody waits for replicas",
+        "publishers wait while a queue has no majority; no message is lost or repeated",
+        _roll,
+        lambda topology: {"api": 5, "token": 5, "well": 300},
+        lacking=_needs_replicas,
+    ),
+    Fault(
+        "api-deaf",
+        f"one keystone stands still for {_LASTS} s: it is active and takes connections, but hears nothing",
+        "neither systemd nor Pacemaker notices; HAProxy's checks time out, and it sends requests to the others",
+        _deafen,
+        lambda topology: {"api": 30, "token": 30, "well": 120},
+    ),
+)

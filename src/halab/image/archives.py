@@ -1,0 +1,54 @@
+"""Where a build takes its packages from, and the host's way there."""
+
+from __future__ import annotations
+
+import os
+import re
+import tempfile
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+from halab import children
+from halab.host import apt
+from halab.image.spec import SUITE
+
+SECURITY = f"{SUITE}-security"
+#: Of the host's apt.conf: its proxies, and whether a mirror may be an old copy.
+_ACQUIRE = re.compile(r"^Acquire::(?:https?::Proxy(?:::\S+)?|Check-Valid-Until) \".+\";$", re.MULTILINE | re.IGNORECASE)
+
+
+def sources(mirror: str) -> dict[str, str]:
+    """Archive by suite, of the suites that are to be had with this mirror; nothing where it has no release of SUITE.
+
+    Security updates are an archive of their own: in the mirror, beside it, or where the host takes its own from.
+    """
+    # With file: apt would leave the packages outside the tree that installs them.
+    mirror = re.sub(r"^(file|copy):/+", "copy:/", mirror).rstrip("/")
+    hosts = [source.uri for source in apt.read_sources() if source.suite.endswith("-security")]
+    places = {SUITE: [mirror], f"{SUITE}-updates": [mirror], SECURITY: [f"{mirror}-security", mirror, *hosts]}
+    found = {}
+    for suite, archives in places.items():
+        if archive := _first(archives, suite):
+            found[suite] = archive
+        elif suite == SUITE:
+            break
+    return found
+
+
+def _first(archives: Iterable[str], suite: str) -> str:
+    fetch = ["/usr/lib/apt/apt-helper", "-o", "Acquire::Retries=0", "-o", "Acquire::http::Timeout=10", "download-file"]
+    with tempfile.TemporaryDirectory() as folder:
+        for archive in archives:
+            if not children.ask([*fetch, f"{archive}/dists/{suite}/InRelease", Path(folder, "release")]).returncode:
+                return archive
+    return ""
+
+
+def environment(archives: Mapping[str, str]) -> dict[str, str]:
+    """What images/apt.sh is told. Without `archives` a tree has Debian's own, or keeps those it has."""
+    spelt = {name: os.environ.get(name.upper(), "") for name in ("http_proxy", "https_proxy", "no_proxy")}
+    return {
+        **{name: value for name, value in spelt.items() if value and name not in os.environ},
+        "SOURCES": "\n".join(f"deb {archive} {suite} main" for suite, archive in archives.items()),
+        "ACQUIRE": "\n".join(_ACQUIRE.findall(children.ask(["apt-config", "dump"]).stdout)),
+    }

@@ -1,0 +1,40 @@
+"""What of a stack file an engine is given."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from components.variant import document
+
+
+def needed(file: Path) -> dict[str, Any]:
+    """The file without encrypted values, and without the salt that they are of: they are another project's, and so
+    may its passphrase be. Nothing of a file that cannot be read: a stack can be taken down without."""
+    tree = _tree(file)
+    if not (keys := sealed(file)):
+        return tree
+    return {"config": {key: value for key, value in tree["config"].items() if key not in keys}}
+
+
+def sealed(file: Path) -> list[str]:
+    """The keys of `config` that have an encrypted value."""
+    config = _tree(file).get("config")
+    return [key for key, value in config.items() if _is_sealed(value)] if isinstance(config, dict) else []
+
+
+def notes(file: Path) -> list[str]:
+    return [f"{file.name}: {key!r} is encrypted, and halab needs none of it: it is left out" for key in sealed(file)]
+
+
+def _is_sealed(value: object) -> bool:
+    if isinstance(value, dict):
+        return set(value) == {"secure"} or _is_sealed(list(value.values()))
+    return isinstance(value, list) and any(map(_is_sealed, value))
+
+
+def _tree(file: Path) -> dict[str, Any]:
+    try:
+        return document.tree(file.read_bytes())
+    except (OSError, ValueError):
+        return {}

@@ -1,0 +1,93 @@
+"""Every option of the generated files, against the very packages that the nodes have. Each check also gets a wrong
+option, and has to find that one alone."""
+
+from __future__ import annotations
+
+import base64
+import os
+import re
+from pathlib import Path
+
+import pytest
+
+from components.services import galera, haproxy
+from components.topology import derive
+from components.variant import Service, load
+from halab import children
+from halab.image import build, spec
+from tests.recipe.test_service_files import PLACED, PROJECT, SECRETS
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")
+INSIDE = Path(__file__).with_name("inside")
+OSLO = sorted(
+    {one.file.path.split("/")[2] for one in PLACED if re.search(r"^\[oslo_|^\[keystone_", one.file.content, re.M)}
+)
+
+
+def in_image(folder: Path, script: str) -> list[str]:
+    """The lines that a script prints."""
+    (tree,) = build([spec.root("controller-full")])
+    apart = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child"]
+    done = children.ask([*apart, "sh", INSIDE / "enter.sh", tree / "root", folder, "sh", "-ec", script], timeout=500)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout.splitlines()
+
+
+def put(folder: Path, pattern: str, wrong: str) -> None:
+    """Each file of any stack whose path is like that, and the file `wrong`: one of them with that text at its end."""
+    texts = sorted({one.text() for one in PLACED if re.fullmatch(pattern, one.file.path)})
+    for name, text in (*enumerate(texts), ("wrong", f"{texts[0]}\n{wrong}\n")):
+        (folder / str(name)).write_text(text)
+
+
+@pytest.mark.parametrize("project", OSLO)
+def test_an_openstack_service_defines_each_of_its_options_in_that_section(project: str, tmp_path: Path) -> None:
+    put(tmp_path, rf"/etc/{project}/.*(\.conf|_conf\.ini)", "[oslo_reports]\nmysql_wsrep_sync_wait = 1")
+    assert set(in_image(tmp_path, f"python3 /opt/oslo_options.py {project} *")) == {
+        "[oslo_reports] mysql_wsrep_sync_wait"
+    }
+
+
+def test_swift_which_has_no_definitions_names_each_of_its_options_in_its_code(tmp_path: Path) -> None:
+    put(tmp_path, r"/etc/swift/(?!rsyncd).*\.conf", "bind_address = 1")
+    used = {name for file in tmp_path.iterdir() for name in re.findall(r"^(\w+) =", file.read_text(), re.M)}
+    code = "cd /usr/lib/python3/dist-packages; grep -rhoE --include='*.py' \"['\\\"][a-z0-9_-]+['\\\"]\" swift keystone[am]*"
+    assert used - {word[1:-1].replace("-", "_") for word in in_image(tmp_path, code)} == {"bind_address"}
+
+
+def test_uwsgi_knows_each_of_its_options(tmp_path: Path) -> None:
+    put(tmp_path, r".*uwsgi\.ini", "socket-time-out = 1")
+    said = in_image(tmp_path, "for f in *; do uwsgi_python3 --ini $f 2>&1 | grep strict-mode || true; done")
+    assert said == ["[strict-mode] unknown config directive: socket-time-out"]
+
+
+def test_rabbitmq_s_schema_takes_each_of_its_options(tmp_path: Path) -> None:
+    put(tmp_path, "/etc/rabbitmq/rabbitmq.conf", "quorum_queue.target_group_size = 3")
+    assert in_image(tmp_path, "escript /opt/rabbitmq_options.escript *") == ["wrong"]
+
+
+def test_mariadb_knows_each_of_its_options_also_the_loose_ones(tmp_path: Path) -> None:
+    put(tmp_path, galera.CONFIG, "loose_innodb_snapshots = OFF")
+    ask = "mariadbd --defaults-file=$f --user=root --help --verbose"
+    said = in_image(tmp_path, f"for f in *; do {ask} 2>&1 >/dev/null | grep -o 'unknown [vo].*' || true; done")
+    assert said == ["unknown variable 'loose_innodb_snapshots=OFF'"]
+
+
+def with_certificate(folder: Path, script: str) -> list[str]:
+    (folder / ".pem").write_bytes(base64.b64decode(SECRETS.endpoint_pem(["a.halab"], [])))
+    return in_image(folder, f"mkdir -p /run/haproxy; cp .pem {haproxy.CERTIFICATE}; {script}")
+
+
+def test_haproxy_has_not_even_a_warning(tmp_path: Path) -> None:
+    put(tmp_path, "/etc/haproxy/haproxy.cfg", "listen more\n    bind :1\n    option forwardfor")
+    assert with_certificate(tmp_path, "for f in *; do haproxy -c -dW -q -f $f || echo $f; done") == ["wrong"]
+
+
+def test_haproxy_lets_go_of_who_waits_for_a_lost_writer_and_keeps_the_next_one_over_a_reload(tmp_path: Path) -> None:
+    topology = derive(load(PROJECT, "keepalived"))
+    (tmp_path / "haproxy.cfg").write_text(haproxy.config(topology))
+    members = [str(node.ip) for node in topology.running(Service.GALERA)]
+    reached = with_certificate(
+        tmp_path, f"python3 /opt/writers.py {topology.vip(Service.GALERA).ip} {' '.join(members)}"
+    )
+    assert reached == ["nobody", *3 * [members[1]]]
