@@ -52,7 +52,7 @@ def common(topology: Topology, node: Node) -> dict[str, dict[str, str]]:
             "enable_proxy_headers_parsing": "true",
             "max_request_body_size": str(openstack.BODY_LIMIT),
         },
-        "service_user": {"send_service_user_token": "true", **mine},
+        "service_user": {"send_service_user_token": "true", **openstack.login(topology, CINDER)},
         "oslo_policy": {"policy_file": _POLICY},
         # Without Redis a lock holds on its own node only.
         **({"coordination": {"backend_url": redis.url(topology)}} if topology.running(Service.REDIS) else {}),
@@ -75,7 +75,7 @@ def _api(topology: Topology) -> Api:
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     group, api = CINDER.user, _api(topology)
     wait = openstack.wait(topology, CINDER, Service.CINDER)
-    uwsgi = openstack.uwsgi(CINDER, node, openstack.STREAMING)
+    uwsgi = openstack.uwsgi(CINDER, node)
     return (
         File(CONFIG, config(topology, node), "root", group, 0o640),
         # The NFS driver makes snapshots only as root on the export: each would end in `error`.

@@ -46,7 +46,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     group = GLANCE.user
     return (
         File("/etc/glance/glance-api.conf", config(topology, node), "root", group, 0o640),
-        File(openstack.uwsgi_path(GLANCE), openstack.uwsgi(GLANCE, node, openstack.STREAMING), "root", group, 0o640),
+        File(openstack.uwsgi_path(GLANCE), openstack.uwsgi(GLANCE, node), "root", group, 0o640),
         nfs.mount(topology, nfs.EXPORT, IMAGES),
         openstack.unit(GLANCE, IMAGES, environment=(messaging.process(GLANCE.unit),)),
     )

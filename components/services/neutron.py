@@ -77,7 +77,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     group = NEUTRON.user
     wait = openstack.wait(topology, NEUTRON, Service.NEUTRON)
     # Which of its processes is whose is told by when they were started.
-    uwsgi = openstack.uwsgi(NEUTRON, node, {"start-time": "%t"})
+    uwsgi = openstack.uwsgi(NEUTRON, node, {"set-placeholder": "start-time=%t"})
     return (
         File(CONFIG, config(topology, node), "root", group, 0o640),
         File(PLUGIN, plugin(topology), "root", group, 0o640),

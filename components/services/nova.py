@@ -49,7 +49,7 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> dict[s
         "cinder": {
             "catalog_info": f"{CINDER.catalog_type}:{CINDER.user}:internalURL",
             "os_region_name": openstack.REGION,
-            **mine,
+            **openstack.login(topology, NOVA),
         },
         # The scheduler asks the database when it has to know; computes have no business with its queue.
         "filter_scheduler": {"track_instance_changes": "false"},
@@ -59,7 +59,7 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> dict[s
         "oslo_messaging_notifications": messaging.notifications(topology),
         "oslo_messaging_rabbit": messaging.options(),
         "placement": {**mine, "valid_interfaces": "internal"},
-        "service_user": {"send_service_user_token": "true", **mine},
+        "service_user": {"send_service_user_token": "true", **openstack.login(topology, NOVA)},
         **openstack.added(topology, Service.NOVA),
     }
 

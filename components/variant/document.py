@@ -67,7 +67,9 @@ def read(data: bytes) -> Document:
     try:
         _Builder(found).build(text)
     except yaml.MarkedYAMLError as error:
-        return Document(problems=[*found.problems, layout.explained(text, error)])
+        found.problems.append(layout.explained(text, error))
+        if error.problem == "mapping values are not allowed here":  # the last value has swallowed the next key
+            found.root = None
     except yaml.reader.ReaderError as error:
         line = text.count("\n", 0, error.position) + 1
         character = f"character 0x{ord(text[error.position]):04x}"

@@ -167,7 +167,7 @@ class Networks:
 
     cloud: IPv4Network | None = None
     outer: IPv4Network | None = None
-    open: tuple[Service, ...] = (Service.HORIZON, Service.NOVA, Service.CONSOLE)
+    open: tuple[Service, ...] = (Service.NOVA, Service.HORIZON, Service.CONSOLE)
 
 
 @dataclass(frozen=True, slots=True)

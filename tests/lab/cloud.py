@@ -59,6 +59,13 @@ class Cloud:
     def json(self, *arguments: str) -> Any:
         return json.loads(self.run(*arguments, "--json"))
 
+    def watch(self, *arguments: str) -> Any:
+        """What clients notice of another command."""
+        return json.loads(self.run("fault", "watch", "--json", "--limit", "900", "--", str(ROOT / "halab"), *arguments))
+
+    def openstack(self, line: str, code: int = 0) -> str:
+        return self.run("env", "--", "openstack", *line.split(), code=code).strip()
+
     def ssh(self, node: str, command: str) -> str:
         return self.run("ssh", node, "--", command).strip()
 

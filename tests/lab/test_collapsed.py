@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import json
 import os
 import signal
+import sys
 import tarfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -59,6 +61,18 @@ def test_systemd_goes_on_when_nobody_reads_the_console(cloud: Cloud) -> None:
 def test_openstack_s_own_client_talks_to_the_cloud_from_this_host(cloud: Cloud) -> None:
     assert "glance" in cloud.run("env", "--", "openstack", "catalog", "list")
     cloud.run("env", "--", "openstack", "image", "list")
+
+
+def test_a_client_that_pauses_gets_its_whole_image_and_could_tell_a_cut(cloud: Cloud) -> None:
+    said = cloud.run("env", "--", sys.executable, "-I", str(Path(__file__).with_name("slow_client.py")))
+    assert json.loads(said) == {"upload": 204, "whole": True, "length announced": True}
+
+
+def test_a_transaction_changes_a_row_that_another_has_changed_since_it_began(cloud: Cloud) -> None:
+    add = "UPDATE twice.t SET n = n + 1"
+    made = "CREATE DATABASE twice; CREATE TABLE twice.t (id INT PRIMARY KEY, n INT); INSERT INTO twice.t VALUES (1, 0);"
+    both = f'BEGIN; SELECT n FROM twice.t;\nsystem mysql -e "{add}"\n{add}; COMMIT; SELECT n FROM twice.t;'
+    assert cloud.ssh("controller-1", f"mysql -N <<<'{made}{both}'").split() == ["0", "2"]
 
 
 def test_a_second_up_changes_nothing_also_after_a_refresh(cloud: Cloud) -> None:
@@ -119,7 +133,7 @@ def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Clo
 def test_a_controller_is_rebuilt_while_the_other_nodes_run_on(cloud: Cloud) -> None:
     before = cloud.containers()
     cloud.ssh("controller-2", "touch /root/old")
-    cloud.run("replace", "controller-2", "--yes")
+    cloud.watch("replace", "controller-2", "--yes")
     assert {node for node, pid in cloud.containers().items() if before[node] != pid} == {"controller-2"}
     assert cloud.ssh("controller-2", "ls /root") == ""
 

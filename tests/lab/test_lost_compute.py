@@ -1,17 +1,46 @@
 """A cloud that runs instances, and loses a compute."""
 
+from collections.abc import Iterator
+
 import pytest
 
-from tests.lab.cloud import LIMIT, described, shipped
+from components.services.cloud import GUEST
+from tests.lab.cloud import LIMIT, Cloud, described, shipped
+
+pytestmark = pytest.mark.timeout(2 * LIMIT)
 
 
-@pytest.mark.timeout(2 * LIMIT)
-def test_an_instance_answers_on_the_other_compute_after_its_own_was_switched_off() -> None:
-    with described("instances", shipped("instances")) as cloud:
-        assert cloud.json("up", "--no-fence-proof", "--no-golden", "--overcommit")["checks"]
-        assert "needs VMs" in cloud.run("fault", "run", "storage-cut", code=2)
-        result = cloud.json("fault", "run", "compute-off", "--no-restore", "--limit", "600")
-        assert list(result["fenced"]) == result["victims"]
-        assert result["probes"]["instance"]["outage"] > 0
-        assert result["lost"] == 0
-        cloud.down()
+@pytest.fixture(scope="module")
+def cloud() -> Iterator[Cloud]:
+    with described("instances", shipped("instances")) as made:
+        assert made.json("up", "--no-fence-proof", "--no-golden", "--overcommit")["checks"]
+        yield made
+        made.down()
+
+
+def test_neutron_s_periodic_workers_run(cloud: Cloud) -> None:
+    assert cloud.ssh("controller-1", "systemctl is-active neutron-periodic-workers") == "active"
+
+
+def test_the_api_refuses_a_volume_snapshot_which_could_only_fail(cloud: Cloud) -> None:
+    cloud.openstack("volume create --size 1 one")
+    assert "volume:create_snapshot" in cloud.openstack("volume snapshot create --volume one never", code=1)
+
+
+def test_a_cold_migration_brings_an_instance_to_the_other_compute(cloud: Cloud) -> None:
+    host = "server show cold -f value -c OS-EXT-SRV-ATTR:host"
+    # The tiny guest ignores the power button, for which nova would wait a minute.
+    cloud.openstack(f"image set --property os_shutdown_timeout=1 {GUEST}")
+    cloud.openstack(f"server create --image {GUEST} --flavor {GUEST} --no-network --wait cold")
+    before = cloud.openstack(host)
+    cloud.openstack("server migrate --wait cold")
+    assert {before, cloud.openstack(host)} == {"compute-1", "compute-2"}
+    cloud.openstack("server delete --wait cold")
+
+
+def test_an_instance_answers_on_the_other_compute_after_its_own_was_switched_off(cloud: Cloud) -> None:
+    assert "needs VMs" in cloud.run("fault", "run", "storage-cut", code=2)
+    result = cloud.json("fault", "run", "compute-off", "--no-restore", "--limit", "600")
+    assert list(result["fenced"]) == result["victims"]
+    assert result["probes"]["instance"]["outage"] > 0
+    assert result["lost"] == 0

@@ -51,7 +51,8 @@ def test_an_openstack_service_defines_each_of_its_options_in_that_section(projec
 def test_swift_which_has_no_definitions_names_each_of_its_options_in_its_code(tmp_path: Path) -> None:
     put(tmp_path, r"/etc/swift/(?!rsyncd).*\.conf", "bind_address = 1")
     used = {name for file in tmp_path.iterdir() for name in re.findall(r"^(\w+) =", file.read_text(), re.M)}
-    code = "cd /usr/lib/python3/dist-packages; grep -rhoE --include='*.py' \"['\\\"][a-z0-9_-]+['\\\"]\" swift keystone[am]*"
+    strings = """grep -rhoE --include='*.py' "['\\"][a-z0-9_-]+['\\"]" """
+    code = f"cd /usr/lib/python3/dist-packages; {strings} swift keystoneauth1 keystonemiddleware paste/deploy"
     assert used - {word[1:-1].replace("-", "_") for word in in_image(tmp_path, code)} == {"bind_address"}
 
 

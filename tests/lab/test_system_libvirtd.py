@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from components.cluster import fencing
 from components.topology import derive
 from components.variant import load
 from halab.embedded.hypervisor import state_folder
@@ -109,6 +110,7 @@ def stack() -> Iterator[SystemTrial]:
             made = SystemTrial(folder, inside)
             if not build.reason():
                 made.environment["PULUMI_HOME"] = str(home.make(folder / "pulumi"))
+            made.environment |= {"PULUMI_DIY_BACKEND_GZIP": "true", "SSH_AUTH_SOCK": str(folder / "dead")}
             made.define(FOREIGN, "net-define")
             made.virsh("net-start", "lab")
             yield made
@@ -179,6 +181,31 @@ def test_it_is_saved_and_brought_back_with_its_vms_where_they_were(stack: System
     (stack.pool / "mine.iso").unlink()
 
 
+def test_a_second_cloud_comes_up_beside_it_and_each_fences_its_own_vms(stack: SystemTrial) -> None:
+    shutil.copy(stack.project / FILE, stack.project / FILE.replace("bare", "other"))
+    stack.halab(*UP, "--stack", "other")
+    for idle in ALL[1:]:
+        stack.virsh("suspend", f"halab-other-{idle}")
+    for name in ("bare", "other"):
+        victim, port = f"halab-{name}-controller-3", fencing.port(derive(load(stack.project, name)))
+        key = (stack.state / "stacks" / name / "keys/fence_xvm.key").read_bytes()
+        fence = f"cat >/run/key && fence_xvm -k /run/key -p {port} -o off -H {victim}"
+        line = [*stack.inside, str(ROOT / "halab"), "ssh", "--stack", name, ALL[0], "--", fence]
+        # again and again, until the VM has booted
+        assert wait_for(lambda: not subprocess.run(line, input=key, env=stack.environment).returncode, 300, interval=5)  # noqa: B023
+        assert stack.virsh("domstate", victim).strip() == "shut off"
+    stack.halab("down", "--stack", "other")
+    stack.virsh("start", "halab-bare-controller-3")
+    assert stack.hypervisor.fence.listening()
+
+
+def test_a_paused_vm_goes_on(stack: SystemTrial) -> None:
+    before = stack.ids()
+    stack.virsh("suspend", "halab-bare-controller-2")
+    stack.run(*UP)
+    assert (stack.virsh("domstate", "halab-bare-controller-2").strip(), stack.ids()) == ("running", before)
+
+
 def test_a_vm_that_was_removed_by_hand_is_made_again_and_no_other(stack: SystemTrial) -> None:
     before = stack.ids()
     stack.virsh("destroy", "halab-bare-controller-3")
@@ -199,7 +226,7 @@ def test_after_down_what_others_have_is_there_and_nothing_else(stack: SystemTria
     assert stack.kept() == ([], ["lab"], [])
     assert {link for link in links(stack.inside) if link.startswith(("hl", "vnet", "virbr"))} == {"virbr77"}
     assert not {name for name in stack.programs() if name.startswith(("qemu", "fence"))}
-    left = {path.relative_to(stack.host) for path in stack.host.rglob("*") if "halab" in path.name}
+    left = {path.relative_to(stack.host) for path in stack.host.rglob("*") if "halab-bare" in path.name}
     # libvirt's own word on each VM it ever ran
     assert {str(path) for path in left} == {f"var/log/libvirt/qemu/halab-bare-{name}.log" for name in ALL}
     assert not stack.root.exists()

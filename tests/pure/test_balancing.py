@@ -15,6 +15,7 @@ from components.services.openstack import NEUTRON, OCTAVIA
 from components.topology import Topology
 from components.variant import Service
 from halab.verify import Finding
+from halab.verify.client import Refused, User
 from halab.verify.context import Response
 from halab.verify.questions import instances
 from tests.pure.apis import Apis
@@ -69,7 +70,7 @@ def ask(cloud: Topology, secrets: Secrets, monkeypatch: pytest.MonkeyPatch) -> A
         raise AssertionError
 
     async def balanced(context: Balancer) -> Finding:
-        user = instances.User(context, "t")
+        user = User(context, "t")
         try:
             return await instances.balanced(user, "server", "mine")
         finally:
@@ -86,7 +87,7 @@ def test_an_instance_that_answers_through_a_load_balancer_is_known_by_its_boot_i
 
 
 def test_a_load_balancer_that_fails_is_told_and_goes(ask: Any) -> None:
-    with pytest.raises(instances.Refused, match="the load balancer failed"):
+    with pytest.raises(Refused, match="the load balancer failed"):
         ask(becomes="ERROR")
 
 

@@ -116,7 +116,7 @@ def test_a_stack_takes_its_networks_and_bridges(collapsed: Topology) -> None:
     ]
 
 
-def test_routes_are_read_and_default_routes_in_two_pieces_are_default_routes() -> None:
+def test_routes_are_read_and_one_that_covers_a_whole_private_range_takes_nothing() -> None:
     found = parse_routes(
         [
             {"dst": "default", "gateway": "192.0.2.1", "dev": "eth0"},
@@ -124,11 +124,13 @@ def test_routes_are_read_and_default_routes_in_two_pieces_are_default_routes() -
             {"dst": "128.0.0.0/1", "dev": "tun0"},
             {"type": "local", "dst": "127.0.0.0/8", "dev": "lo", "table": "local"},
             {"dst": "10.0.0.0/8", "dev": "wg0", "table": "51820"},
+            {"type": "unreachable", "dst": "172.16.0.0/12"},
+            {"dst": "192.168.0.0/16", "dev": "eth0", "protocol": "kernel"},
             {"type": "blackhole", "dst": "10.9.8.7"},
         ]
     )
     assert [(str(one.cidr), one.by) for one in found] == [
-        ("10.0.0.0/8", "the route to 10.0.0.0/8 (wg0)"),
+        ("192.168.0.0/16", "the route to 192.168.0.0/16 (eth0)"),
         ("10.9.8.7/32", "the route to 10.9.8.7/32"),
     ]
 

@@ -57,7 +57,7 @@ def test_a_stack_s_rows_name_everything_it_takes_of_the_host_and_make_nothing(wo
     assert all(f"{vip.name} {vip.ip}" in rows["addresses"].seen for vip in workspace.topology.vips)
     assert rows["ports"].seen.startswith("TCP none on ")
     assert needs.ports(example("instances")).seen.startswith("TCP 6080, 8774 on ")
-    assert "UDP 1229 to 225.0.0.12" in rows["ports"].seen
+    assert "UDP 14216 to 225.0.0.12" in rows["ports"].seen
     assert not workspace.state.exists()
 
 

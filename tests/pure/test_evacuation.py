@@ -22,6 +22,7 @@ from components.services.files.evacuator import (
     Service,
     Step,
     decide,
+    stranded,
 )
 
 NOW = 1_000_000.0
@@ -312,3 +313,12 @@ def test_whatever_fails_no_instance_runs_twice_and_every_compute_works_again(see
     running = {guest for host in cloud.hosts.values() for guest in host.guests}
     assert running | cloud.broken == set(cloud.at)
     assert any(move.status == "completed" for move in cloud.moves), "nothing was ever evacuated"
+
+
+def test_an_evacuation_that_failed_or_that_nova_abandoned_is_told_with_instance_and_reason() -> None:
+    def told(*moves: Move) -> list[str]:
+        return [step.about.partition(";")[0] for step in stranded(Seen(NOW, (HELD,), DOWN, moves))]
+
+    assert told(moving("accepted", FINISH + 1)) == ["vm, accepted towards no compute"]
+    assert told(replace(moving("error"), to="compute-2")) == ["vm, error towards compute-2"]
+    assert told(moving("accepted")) == told(moving("error", 60), moving("done")) == []

@@ -14,10 +14,11 @@ from components.topology import Topology, derive
 from components.variant import Service, load
 from halab.dashboard.rehearsal import rehearse
 from halab.errors import HalabError, RefusedError
-from halab.fault import compute_faults, course
+from halab.fault import compute_faults, course, gray_faults
 from halab.fault.course import Conductor, Look
 from halab.fault.faults import FAULTS, active_backend, core, find, only
 from halab.fault.figures import MEASURES
+from halab.fault.messages import counted
 from halab.fault.outage import STEADY
 from halab.fault.probe import Loop
 from halab.fault.scene import Fault, Scene
@@ -55,6 +56,9 @@ class World:
         self.done.append(f"{node}: {script.strip()}")
         return ""
 
+    def port(self, node: str) -> str:
+        return f"port of {node}"
+
     async def recover(self) -> None:
         self.done.append("recover")
 
@@ -69,6 +73,7 @@ class World:
 @pytest.fixture(params=[*VARIANTS, "instances"])
 def topology(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Topology:
     monkeypatch.setattr(compute_faults, "STORAGE_AWAY", 0.0)
+    monkeypatch.setattr(gray_faults, "LASTS", 0)
     monkeypatch.setattr(compute_faults, "FENCING_AWAY", 0.0)
     return example("instances") if request.param == "instances" else derive(load(ROOT, request.param))
 
@@ -352,3 +357,10 @@ def test_a_libvirt_that_misses_a_question_ends_no_course() -> None:
     found = conduct(Fault("none", "", "", nothing, lambda _: {}), Client(), look, vms)
     assert found.problem == ""
     assert "libvirt: no answer" in [what for _, what in found.events]
+
+
+def test_a_message_may_be_missing_only_if_it_was_never_confirmed_and_never_come_twice() -> None:
+    assert counted([0, 3], [0, 1, 3]).ok
+    assert not counted([0, 3], [0]).ok
+    assert not counted([0], [0, 1, 1]).ok
+    assert counted([0, 1, 2], [2, 2]).evidence == "3 messages confirmed, 2 lost, 1 repeated"

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.host import apt, capacity, machine, pins, probe
+from halab.host import apt, capacity, install, machine, pins, probe, rootless
 from halab.host.budget import RESERVE
 from halab.host.doctor import Verdict, how_to_get, judge_memory
 from halab.host.pulumi_cli import PulumiCliError, checksum_of, cli_release, plugin_release
@@ -265,3 +265,26 @@ def test_the_limit_of_the_control_group_counts_where_there_is_one(
     assert machine.memory_limit() == (None if expected is None else (expected, str(file)))
     total = machine.meminfo("MemTotal")
     assert capacity.memory() == min(total, expected or total)
+
+
+def test_an_install_that_fails_takes_its_source_away_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(install, "BACKPORTS_FILE", tmp_path / "backports")
+    monkeypatch.setattr(install, "POLICY_RC_D", tmp_path / "policy")
+    monkeypatch.setattr(apt, "read_sources", lambda: [apt.Source("file:/srv/debian", "bookworm", ("main",))])
+    monkeypatch.setenv("PATH", str(tmp_path))
+    (tmp_path / "apt-get").write_text(
+        f"#!/bin/sh\n[ -e {tmp_path}/backports ] && echo 'E: no Release file'\nexit 100\n"
+    )
+    (tmp_path / "apt-get").chmod(0o755)
+    with pytest.raises(install.InstallError, match="no Release file"):
+        install.install([REQUIREMENTS[0]], Release.DEBIAN_12, tmp_path / "log", print)
+    assert {path.name for path in tmp_path.iterdir()} == {"apt-get", "log"}
+
+
+def test_ubuntu_s_ban_on_user_namespaces_is_named_with_its_switch(tmp_path: Path) -> None:
+    ids, switch = "dev:100000:65536\n", "apparmor_restrict_unprivileged_userns"
+    for name, text in {"etc/subuid": ids, "etc/subgid": ids, f"proc/sys/kernel/{switch}": "1\n"}.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    assert f"sysctl kernel.{switch}=0" in str(rootless.why("dev", tmp_path))
+    assert "--add-subuids 165536-231071" in str(rootless.why("other", tmp_path))

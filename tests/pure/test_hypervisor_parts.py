@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.embedded.hypervisor import FenceGroup, HypervisorError, Paths, state_folder
+from halab.embedded.hypervisor import FenceConfig, FenceGroup, HypervisorError, Paths, state_folder
 from halab.embedded.hypervisor.daemons import libvirtd_conf, qemu_conf
 from halab.embedded.hypervisor.fence import render
 from halab.host.processes import Mount, origin_of, parse_mountinfo, role_of
@@ -85,7 +85,8 @@ def test_the_host_uuid_is_the_stacks_and_stays() -> None:
 
 def test_fence_virtd_hears_one_bridge_and_knows_who_may_fence_whom() -> None:
     groups = [FenceGroup("c1", ("10.0.0.1",), ("c2", "uuid-2"))]
-    text = render("hl1c", Path("/keys/k"), "qemu:///system", Path("/usr/lib/fence-virt"), groups)
+    text = render(FenceConfig("hl1c", b"", tuple(groups), 12345), Path("/keys/k"), "qemu:///system", Path("/m"))
+    assert 'port = "12345";' in text
     compact = " ".join(text.split())
     assert 'interface = "hl1c";' in compact
     assert 'key_file = "/keys/k";' in compact
@@ -95,4 +96,4 @@ def test_fence_virtd_hears_one_bridge_and_knows_who_may_fence_whom() -> None:
 
 def test_a_value_that_would_break_out_of_its_quotes_is_refused() -> None:
     with pytest.raises(ValueError, match="cannot stand"):
-        render('br"; x', Path("/k"), "qemu:///system", Path("/m"), [])
+        render(FenceConfig('br"; x', b"", ()), Path("/k"), "qemu:///system", Path("/m"))

@@ -93,7 +93,7 @@ def test_every_file_under_images_is_in_some_key(sources: Path) -> None:
     def every() -> dict[str, str]:
         return {**keys(sources), "tempest": spec.installed("tempest", sources).key(sources)}
 
-    files = [path for path in sources.rglob("*") if path.is_file()]
+    files = [path for path in sources.rglob("*") if path.is_file() and path.name != "apt.sh"]  # only the way there
     for path in files:
         before, original = every(), path.read_bytes()
         path.write_bytes(original + b"\nxz-utils\n")

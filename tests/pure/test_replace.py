@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from components.cluster import fencing
 from components.topology import Topology, derive
 from components.variant import load
+from halab.embedded.hypervisor import Fence
 from halab.stack.workspace import Workspace
 from halab.status import Member, NodeLine, Report, ServiceLine
 from halab.up import impact
-from halab.up.replace import refusals, scope, working
+from halab.up.replace import each, refusals, scope, working
 
 ROOT = Path(__file__).parents[2]
 NAMES = ("controller-1", "controller-2", "controller-3")
@@ -76,3 +79,23 @@ def test_nothing_changes_but_the_node_and_the_steps_that_name_it(topology: Topol
     assert {"controller-2-root", "controller-2-domain", "galera.configure@controller-2"} <= targets
     assert "rabbitmq.member@controller-3" in targets
     assert not [name for name in targets if name.endswith("@controller-1") and "push" not in name]
+
+
+def test_the_fence_daemon_of_an_older_cloud_takes_the_new_port_with_its_cluster(
+    topology: Topology, tmp_path: Path
+) -> None:
+    workspace, node = Workspace(ROOT, topology, tmp_path), topology.node("controller-2")
+    workspace.paths.fence.mkdir(parents=True)
+    for port in (1229, fencing.port(topology)):
+        Fence(workspace.paths).config_file.write_text(f'\t\tport = "{port}";\n')
+        assert ("fencing" in scope(workspace, node)) is (port == 1229)
+
+
+def test_several_nodes_are_one_document_also_where_one_is_refused(
+    topology: Topology, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "halab").write_text("""#!/bin/sh\n[ "$2" = controller-3 ] && exit 2\necho '{"ok": true}'\n""")
+    (tmp_path / "halab").chmod(0o755)
+    names = [f"controller-{number}" for number in (1, 2, 3)]
+    assert each(Workspace(tmp_path, topology, tmp_path), names, verify=True, yes=True, as_json=True, engine="auto") == 2
+    assert json.loads(capsys.readouterr().out) == {"ok": False, "results": 2 * [{"ok": True}]}

@@ -13,6 +13,8 @@ from components.topology import derive
 from components.variant import load
 from halab import children
 from halab.fault.result import versions
+from halab.stack import ssh
+from halab.stack.keys import Keys
 from halab.stack.power import Power
 from halab.stack.workspace import Workspace
 
@@ -93,7 +95,8 @@ def test_a_daemon_keeps_nothing_by_which_a_ci_service_would_find_and_end_it(monk
 
 
 def test_every_program_is_started_by_the_one_module_for_it_or_with_its_environment() -> None:
-    assert [line for file in sorted(SOURCE.rglob("*.py")) if file.name != "children.py" for line in begun(file)] == []
+    apart = ("children.py", "firewall_trial.py")  # the second is a program itself, started by the first
+    assert [line for file in sorted(SOURCE.rglob("*.py")) if file.name not in apart for line in begun(file)] == []
 
 
 def begun(file: Path) -> Iterator[str]:
@@ -105,3 +108,10 @@ def begun(file: Path) -> Iterator[str]:
             spawned = called.startswith(("asyncio.create_subprocess", "os.popen", "os.system", "os.spawn"))
             if own or (spawned and not any(word.arg == "env" for word in node.keywords)):
                 yield f"{file.relative_to(SOURCE)}:{node.lineno}: {called}"
+
+
+def test_ssh_finds_its_files_in_a_home_with_a_space(tmp_path: Path) -> None:
+    workspace = Workspace(ROOT, Workspace.load(ROOT, "cloned").topology, tmp_path.parent / "a b")
+    keys = Keys.create("cloned", workspace.state)
+    said = children.ask([*ssh.command(workspace, workspace.topology.nodes[0]), "-G"]).stdout.splitlines()
+    assert {f"identityfile {keys.client}", f"userknownhostsfile {keys.known_hosts}"} <= set(said)

@@ -13,6 +13,7 @@ from components.secrets import Secrets
 from components.services.openstack import KEYSTONE, NOVA
 from halab.verify.client import Refused, User
 from halab.verify.context import Context, Response
+from tests.pure.apis import Apis
 from tests.pure.test_scale import example
 
 
@@ -54,3 +55,22 @@ def test_a_cloud_that_gives_no_token_refuses(hours: Hours) -> None:
     hours.closed.append(True)
     with pytest.raises(Refused, match="no token: the VIP answered 503"):
         asyncio.run(User(hours).ask(NOVA, "GET", "/servers"))
+
+
+@pytest.mark.parametrize(
+    "link",
+    [
+        {"next": "/v2/images?marker=1"},
+        {"images_links": [{"rel": "previous", "href": "?marker=0"}, {"rel": "next", "href": "https://a/b?marker=1"}]},
+        {"links": {"next": "https://a/b?marker=1"}},
+    ],
+    ids=["glance", "nova, neutron and cinder", "keystone"],
+)
+def test_a_list_is_read_to_its_last_page(link: dict[str, Any], hours: Hours) -> None:
+    class Pages(Apis):
+        def answer(self, method: str, port: int, path: str, body: Any) -> tuple[int, Any]:
+            last = {"images": [{"name": "old", "id": "2"}], "links": {"next": None}}
+            return 200, last if path.endswith("/images?marker=1") else {"images": [{"name": "new", "id": "1"}], **link}
+
+    user = User(Pages(hours.topology, hours.run, hours.secrets, hours.ca), "token")
+    assert asyncio.run(user.named(NOVA, "image", "old")) == "2"

@@ -360,3 +360,9 @@ def test_systemd_starts_what_pacemaker_does_not_and_nothing_else(stack: str) -> 
 def test_shellcheck_passes_a_recipe(recipe: Path) -> None:
     checker = program("shellcheck")
     accepts([checker, "--severity=warning", "--exclude=SC2154", str(recipe)])
+
+
+@files("/etc/cinder/cinder.conf")
+def test_cinder_s_locks_are_the_whole_cloud_s_where_redis_is(placed: Placed) -> None:
+    shared = "[coordination]\nbackend_url = redis://" in placed.text()
+    assert shared is bool(_topology(placed.stack).running(Service.REDIS))

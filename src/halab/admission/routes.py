@@ -25,11 +25,11 @@ def routes() -> list[Taken]:
 
 
 def parse_routes(found: Iterable[Mapping[str, Any]]) -> Iterator[Taken]:
-    """The answer of `ip -json route`. A route that leads nowhere takes nothing, nor does one that covers a whole
-    private range, as VPNs make them, unless the host has its own address there."""
+    """The answer of `ip -json route`. A route that covers a whole private range, as VPNs and null routes do, takes
+    nothing, unless the host has its own address there."""
     for route in found:
         destination = str(route.get("dst", "default"))
-        if destination == "default" or route.get("type") in ("blackhole", "unreachable", "prohibit", "throw"):
+        if destination == "default":
             continue
         cidr = IPv4Network(destination, strict=False)
         covers = any(map(cidr.supernet_of, PRIVATE)) and route.get("protocol") != "kernel"

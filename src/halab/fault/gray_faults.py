@@ -14,7 +14,7 @@ from halab.verify.context import script
 
 _SCRIPT = Path(__file__).with_suffix(".sh")
 #: Seconds that a fault lasts which ends by itself.
-_LASTS = 45
+LASTS = 45
 #: Of what a node sends: percent that are lost, and milliseconds of delay for the rest.
 _LOSS, _DELAY = 10, 100
 #: Hours: more than a token lives.
@@ -22,7 +22,7 @@ _JUMP = 2
 
 
 async def _on(scene: Scene, victim: str, action: str) -> None:
-    values = {"LASTS": _LASTS, "LOSS": _LOSS, "DELAY": _DELAY, "JUMP": _JUMP, "PORT": messaging.PORT}
+    values = {"LASTS": LASTS, "LOSS": _LOSS, "DELAY": _DELAY, "JUMP": _JUMP, "PORT": messaging.PORT}
     await scene.run(victim, script(f"{_SCRIPT.read_text()}\n{action}\n", **{k: str(v) for k, v in values.items()}))
 
 
@@ -39,10 +39,10 @@ async def _impair(scene: Scene) -> tuple[str, ...]:
         with lossy.cable(
             scene.power.port(victim), scene.topology.cloud.bridge, _LOSS / 100, _DELAY / 1000, scene.chance
         ):
-            await asyncio.sleep(_LASTS)
+            await asyncio.sleep(LASTS)
     else:
         await _on(scene, victim, "impair_network")
-        await asyncio.sleep(_LASTS)
+        await asyncio.sleep(LASTS)
     return (victim,)
 
 
@@ -50,7 +50,7 @@ async def _jump(scene: Scene) -> tuple[str, ...]:
     victim = scene.bystander(Service.KEYSTONE)
     scene.strike(f"the clock of {victim} set {_JUMP} hours ahead")
     await _on(scene, victim, "jump_clock")
-    await asyncio.sleep(_LASTS)
+    await asyncio.sleep(LASTS)
     return (victim,)
 
 
@@ -67,7 +67,7 @@ async def _deafen(scene: Scene) -> tuple[str, ...]:
     victim = scene.bystander(Service.KEYSTONE)
     scene.strike(f"keystone on {victim} stands still")
     await _on(scene, victim, f"deafen {openstack.KEYSTONE.unit}")
-    await asyncio.sleep(_LASTS)
+    await asyncio.sleep(LASTS)
     return (victim,)
 
 
@@ -78,7 +78,7 @@ def _needs_replicas(topology: Topology) -> str:
 FAULTS = (
     Fault(
         "disk-full",
-        f"the disk of the database member that takes the writes is full for {_LASTS} s",
+        f"the disk of the database member that takes the writes is full for {LASTS} s",
         "writes may wait; a RabbitMQ there blocks all publishers until there is room; nothing confirmed is lost",
         _fill,
         lambda topology: {"well": 300},
@@ -86,14 +86,14 @@ FAULTS = (
     ),
     Fault(
         "network-lossy",
-        f"for {_LASTS} s the holder of the database's VIP loses {_LOSS}% of its packets, delays the rest {_DELAY} ms",
+        f"for {LASTS} s the holder of the database's VIP loses {_LOSS}% of its packets, delays the rest {_DELAY} ms",
         "clients are slow and some give up; the clusters hold together; nothing confirmed is lost",
         _impair,
         lambda topology: {"well": 120},
     ),
     Fault(
         "clock-jump",
-        f"the clock of a keystone's node jumps {_JUMP} hours ahead, and back after {_LASTS} s",
+        f"the clock of a keystone's node jumps {_JUMP} hours ahead, and back after {LASTS} s",
         "that keystone takes all tokens for expired, which no health check notices; the clusters hold together",
         _jump,
         lambda topology: {"ping": 5, "database": 5, "well": 120},
@@ -109,7 +109,7 @@ FAULTS = (
     ),
     Fault(
         "api-deaf",
-        f"one keystone stands still for {_LASTS} s: it is active and takes connections, but hears nothing",
+        f"one keystone stands still for {LASTS} s: it is active and takes connections, but hears nothing",
         "neither systemd nor Pacemaker notices; HAProxy's checks time out, and it sends requests to the others",
         _deafen,
         lambda topology: {"api": 30, "token": 30, "well": 120},

@@ -176,6 +176,9 @@ REQUIREMENTS: tuple[Requirement, ...] = (
     Requirement("dnsmasq", "checks the rendered dnsmasq.conf", ("dnsmasq",), ("dnsmasq-base",), Need.TEST),
     Requirement("mariadbd", "checks the rendered Galera file", ("mariadbd",), ("mariadb-server-core",), Need.TEST),
     Requirement("ovsdb-server", "a cluster of OVN's databases", ("ovsdb-server",), ("openvswitch-common",), Need.TEST),
+    Requirement(
+        "locales", "callers who speak other languages", ("/usr/share/i18n/locales/de_DE",), ("locales",), Need.TEST
+    ),
     Requirement("sshd", "a node to run commands on", ("sshd",), ("openssh-server",), Need.TEST),
     Requirement(
         "chromium",
