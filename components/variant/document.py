@@ -68,7 +68,8 @@ def read(data: bytes) -> Document:
         _Builder(found).build(text)
     except yaml.MarkedYAMLError as error:
         found.problems.append(layout.explained(text, error))
-        if error.problem == "mapping values are not allowed here":  # the last value has swallowed the next key
+        # There the last value has swallowed the next key.
+        if re.search("mapping values are not allowed|expected ','", error.problem or ""):
             found.root = None
     except yaml.reader.ReaderError as error:
         line = text.count("\n", 0, error.position) + 1

@@ -37,14 +37,14 @@ class Caller:
     def checkout(self) -> Path:
         return self.folder / "checkout"
 
-    def run(self, line: str, code: int | None = 0, by: Sequence[str] = (), **environment: str) -> str:
+    def run(self, line: str, code: int = 0, by: Sequence[str] = (), **environment: str) -> str:
         own = {"PATH": "/usr/bin:/bin", "HALAB_CACHE": f"{self.folder}/cache", "HALAB_STATE": f"{self.folder}/s"}
         command = [*by, str(self.checkout / "halab"), *line.split()]
         done = subprocess.run(
-            command, env=own | environment, cwd=self.folder, input=b"", capture_output=True, timeout=120
+            command, env=own | environment, cwd=self.folder, input=b"", capture_output=True, timeout=60
         )
         said = (done.stdout + done.stderr).decode("latin-1")
-        assert code in (None, done.returncode), said
+        assert done.returncode == code, said
         assert "Traceback" not in said
         return said
 
@@ -112,7 +112,7 @@ def test_a_checkout_that_the_user_may_not_write_in_is_one_line(caller: Caller, l
 
 @pytest.mark.parametrize("limit", ["--nproc=12", "--nproc=40", "--as=600000000"])
 def test_with_too_few_threads_or_too_little_memory_a_preview_ends_and_says_so(caller: Caller, limit: str) -> None:
-    assert "ulimit" in caller.run("preview", None, ("prlimit", limit, *USER))
+    assert "ulimit" in caller.run("preview", 2, ("prlimit", limit, *USER))
 
 
 def test_doctor_tells_of_a_full_state_folder_among_its_rows_and_leaves_nothing_there(caller: Caller) -> None:

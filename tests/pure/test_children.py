@@ -9,6 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from halab import children
+from halab.cli.process import SHORT
+
 _CHILD = """
 import signal, sys, time
 def end(number, frame):
@@ -53,3 +56,10 @@ def test_what_a_command_prints_and_its_exit_code_come_back(tmp_path: Path) -> No
 
     done = children.run(["/bin/sh", "-c", "cat; exit 5"], input="asked", stdout=subprocess.PIPE)
     assert (done.returncode, done.stdout) == (5, "asked")
+
+
+def test_a_thread_that_starves_ends_halab_which_would_wait_for_it() -> None:
+    starves = "threading.Thread(target=bytearray, args=(2**60,)).start(); threading.Event().wait()"
+    program = f"import threading; from halab.cli import process; process.prepare(); {starves}"
+    done = children.ask([sys.executable, "-c", program], env=children.environment(**children.modules()), timeout=60)
+    assert (done.returncode, done.stderr) == (1, f"halab: {SHORT}\n")

@@ -14,8 +14,8 @@ from pathlib import Path
 
 from halab.stack import cloud
 from halab.stack.workspace import Workspace
+from halab.verify.client import get_token
 from halab.verify.context import Context
-from halab.verify.questions.apis import get_token
 
 
 def main(stack: str, limit: float) -> str:

@@ -17,7 +17,7 @@ from halab.host import pins, pulumi_cli
 from halab.host.budget import RESERVE
 from halab.host.capacity import existing
 from halab.host.install import exists, find, install, plan, qemu_version
-from halab.host.machine import meminfo, memory_limit
+from halab.host.machine import meminfo, memory_limit, thread_limit
 from halab.host.probe import virt_type
 from halab.host.requirements import (
     QEMU_MINIMUM,
@@ -33,6 +33,8 @@ from halab.host.requirements import (
 INSTALL = "./halab doctor --install"
 #: MiB for a stack's checkpoint, its backup and its logs.
 _STATE = 16
+#: With fewer than the second gRPC itself may not start, and says so in its own words or not at all.
+_THREADS, _FEWEST_THREADS = 1024, 64
 
 
 class Verdict(StrEnum):
@@ -96,7 +98,7 @@ def examine(demand: Demand) -> list[Check]:
     if demand.embedded:
         found.append(_namespaces())
     found += [_memory(demand.memory), _cgroup_memory(demand.memory), _cores(), _disk(demand)]
-    found += [_state(demand.state), _clock(), _pulumi()]
+    found += [threads(), _state(demand.state), _clock(), _pulumi()]
     return [one for one in found if one is not None]
 
 
@@ -256,6 +258,14 @@ def _cgroup_memory(asked: int) -> Check | None:
     if amount < asked + RESERVE:
         return Check("cgroup", Verdict.FAIL, seen, f"raise it to {asked + RESERVE} MiB")
     return Check("cgroup", Verdict.OK, seen)
+
+
+def threads() -> Check | None:
+    """None where there are enough. An engine has two for each resource that is under way."""
+    if (limit := thread_limit()) is None or limit[0] >= _THREADS:
+        return None
+    verdict = Verdict.FAIL if limit[0] < _FEWEST_THREADS else Verdict.WARN
+    return Check("threads", verdict, f"threads limited to {limit[0]} by {limit[1]}", f"allow {_THREADS}")
 
 
 def _cores() -> Check:

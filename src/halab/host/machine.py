@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import platform
+import resource
+from contextlib import suppress
 from pathlib import Path
 
+#: MiB of address space for a thread: its stack, and its share of malloc's arenas.
+_THREAD = 24
 _CGROUP_LIMITS = ("/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes")
 
 
@@ -28,6 +33,21 @@ def memory_limit() -> tuple[int, str] | None:
             continue
         return (int(text) >> 20, name) if text.isdigit() and int(text) < 1 << 60 else None
     return None
+
+
+def thread_limit() -> tuple[int, str] | None:
+    """The lowest limit on the threads of this process and its children, and what sets it. None where there is none."""
+    own = resource.getrlimit(resource.RLIMIT_NPROC)[0]
+    limits = [(own, "ulimit -u")] if os.getuid() != 0 and own != resource.RLIM_INFINITY else []
+    if (addresses := resource.getrlimit(resource.RLIMIT_AS)[0]) != resource.RLIM_INFINITY:
+        limits.append(((addresses >> 20) // _THREAD, f"ulimit -v, at {_THREAD} MiB each"))
+    for line in Path("/proc/self/cgroup").read_text().splitlines():
+        _, controller, group = line.split(":", 2)
+        for above in (Path(group), *Path(group).parents) if controller in ("", "pids") else ():
+            file = Path(f"/sys/fs/cgroup/{controller}{above}/pids.max")
+            with suppress(OSError, ValueError):
+                limits.append((int(file.read_text()), str(file)))
+    return min(limits, default=None)
 
 
 def cpu_model() -> str:

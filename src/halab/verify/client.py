@@ -7,11 +7,12 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from components.services import openstack
+from components.services import keystone, openstack
 from components.services.openstack import Api
 from components.services.swift import SWIFT
+from components.topology import Node
+from components.variant import Service
 from halab.verify.context import Context, Response
-from halab.verify.questions.apis import get_token
 
 #: Seconds for something to go, and between two questions.
 _TASK, _PAUSE = 600.0, 2.0
@@ -29,6 +30,32 @@ _VERSIONS = {
     openstack.KEYSTONE: "/v3",
     SWIFT: "/v1",
 }
+
+
+def _login(password: str) -> dict[str, Any]:
+    domain = {"id": "default"}
+    user = {"name": "admin", "domain": domain, "password": password}
+    return {
+        "auth": {
+            "identity": {"methods": ["password"], "password": {"user": user}},
+            "scope": {"project": {"name": "admin", "domain": domain}},
+        }
+    }
+
+
+async def get_token(context: Context, node: Node | None) -> str:
+    """A token through one backend, or through the VIP over TLS. Raises ValueError with what came instead."""
+    port = openstack.KEYSTONE.port
+    body = _login(context.secrets.value(keystone.ADMIN))
+    if node is None:
+        vip = context.topology.vip(Service.KEYSTONE)
+        name = context.topology.endpoint_host(Service.KEYSTONE)
+        answer = await context.http("POST", str(vip.ip), port, "/v3/auth/tokens", body=body, tls_name=name)
+    else:
+        answer = await context.http("POST", str(node.ip), port, "/v3/auth/tokens", body=body)
+    if answer.status != 201:
+        raise ValueError(f"{node.name if node else 'the VIP'} answered {answer.status}")
+    return answer.headers["x-subject-token"]
 
 
 class Refused(Exception):

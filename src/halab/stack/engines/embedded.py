@@ -9,6 +9,8 @@ from typing import Any, Literal
 from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.events import Event, Summary
 from halab.embedded.providers import providers
+from halab.errors import RefusedError
+from halab.host import doctor
 from halab.stack.engines import config
 from halab.stack.engines.interface import PARALLEL, OnEvent
 from halab.stack.workspace import Workspace
@@ -28,7 +30,9 @@ class Embedded:
         keep: bool = True,
         parallel: int = PARALLEL,
     ) -> None:
-        """Without `keep` nothing is written on disk, for a preview."""
+        """Without `keep` nothing is written on disk, for a preview. Raises RefusedError with too few threads."""
+        if (short := doctor.threads()) and short.verdict is doctor.Verdict.FAIL:
+            raise RefusedError(f"{short.seen}: {short.mend}")
         self._sink: OnEvent = lambda event: None
         self._engine = Engine(
             workspace.project,

@@ -4,17 +4,13 @@ from __future__ import annotations
 
 import hashlib
 import secrets as random
-from typing import Any
 
 from components import services
 from components.parts import Listener
-from components.topology import Node
 from components.variant import Service
+from halab.verify.client import get_token
 from halab.verify.context import Context
 from halab.verify.report import Finding, all_of
-
-#: The password of keystone's bootstrap user `admin`.
-SECRET = "KEYSTONE_ADMIN"
 
 
 def _listener(context: Context, service: Service) -> Listener:
@@ -22,32 +18,6 @@ def _listener(context: Context, service: Service) -> Listener:
     if make is None:
         raise KeyError(service)
     return make(context.topology)
-
-
-def _login(password: str) -> dict[str, Any]:
-    domain = {"id": "default"}
-    user = {"name": "admin", "domain": domain, "password": password}
-    return {
-        "auth": {
-            "identity": {"methods": ["password"], "password": {"user": user}},
-            "scope": {"project": {"name": "admin", "domain": domain}},
-        }
-    }
-
-
-async def get_token(context: Context, node: Node | None) -> str:
-    """A token through one backend, or through the VIP over TLS. Raises ValueError with what came instead."""
-    listener = _listener(context, Service.KEYSTONE)
-    body = _login(context.secrets.value(SECRET))
-    if node is None:
-        vip = context.topology.vip(Service.KEYSTONE)
-        name = context.topology.endpoint_host(Service.KEYSTONE)
-        answer = await context.http("POST", str(vip.ip), listener.port, "/v3/auth/tokens", body=body, tls_name=name)
-    else:
-        answer = await context.http("POST", str(node.ip), listener.backend_port, "/v3/auth/tokens", body=body)
-    if answer.status != 201:
-        raise ValueError(f"{node.name if node else 'the VIP'} answered {answer.status}")
-    return answer.headers["x-subject-token"]
 
 
 async def tokens(context: Context) -> list[Finding]:

@@ -15,10 +15,10 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from components.services import horizon
+from components.services.keystone import ADMIN
 from components.variant import Service
 from halab.verify.browser import PROGRAM, Browser, BrowserError
 from halab.verify.context import Context, Response, aside
-from halab.verify.questions.apis import SECRET
 from halab.verify.report import Finding, all_of
 
 _TOKEN = re.compile(rb'name="csrfmiddlewaretoken" value="(\w+)"')
@@ -41,7 +41,7 @@ async def _log_in(context: Context, vip: str, name: str) -> Response:
         "csrfmiddlewaretoken": token[1].decode(),
         "region": "default",
         "username": "admin",
-        "password": context.secrets.value(SECRET),
+        "password": context.secrets.value(ADMIN),
     }
     headers = {
         "Host": name,
@@ -94,7 +94,7 @@ def _browse(context: Context, browser: Browser, name: str) -> str:
     """The title of the page that admin comes to. Raises BrowserError."""
     browser.call("Page.navigate", url=f"https://{name}:{horizon.PORT}{horizon.LOGIN}")
     browser.until("document.querySelector('input[name=password]') !== null", context.limit)
-    for field, value in {"username": "admin", "password": context.secrets.value(SECRET)}.items():
+    for field, value in {"username": "admin", "password": context.secrets.value(ADMIN)}.items():
         browser.run(f"document.querySelector('input[name={field}]').value = {json.dumps(value)}")
     browser.run("document.querySelector('input[name=password]').form.requestSubmit()")
     home = json.dumps(horizon.home(context.topology))
