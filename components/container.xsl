@@ -43,7 +43,7 @@
       <on_reboot>restart</on_reboot>
       <on_crash>destroy</on_crash>
       <devices>
-        <emulator>/etc/libvirt/container/start.sh</emulator>
+        <emulator>/etc/libvirt/hooks/container/start.sh</emulator>
         <xsl:if test="$taps = 'yes'">
           <hostdev mode="capabilities" type="misc"><source><char>/dev/net/tun</char></source></hostdev>
         </xsl:if>

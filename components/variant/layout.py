@@ -58,6 +58,9 @@ def explained(text: str, error: yaml.MarkedYAMLError) -> Problem:
     """The line at fault, which may be before the one at which the parser stopped."""
     mark = error.problem_mark or error.context_mark
     assert mark is not None, "the parser marks what it stops at"
+    for line in _lines(text):
+        if line.number <= mark.line + 1 and "\xa0" in line.text.partition("#")[0]:
+            return Problem((), "character 0x00a0", "not YAML: a no-break space: type a plain one", line.number)
     if "'\\t'" in (error.problem or ""):
         reason = "a tab: indent with spaces"
     elif error.context in _UNFINISHED and error.context_mark:

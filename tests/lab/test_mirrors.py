@@ -65,7 +65,7 @@ class Proxy(SimpleHTTPRequestHandler):
     def translate_path(self, path: str) -> str:
         return super().translate_path(urlsplit(path).path)
 
-    def log_message(self, *_: object) -> None: ...  # type: ignore[override]
+    def log_message(self, *_: object) -> None: ...
 
 
 def test_every_layer_goes_through_the_proxy_of_the_host_s_apt_and_keeps_nothing_of_it(

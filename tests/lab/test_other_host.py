@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -49,12 +50,23 @@ def failed(host: Path, who: str = "") -> dict[str, str]:
 
 
 def test_up_installs_what_is_missing_without_a_terminal_a_home_or_git(host: Path) -> None:
+    # A libvirt whose headers the archive no longer has.
+    on(host, "apt-get -q update; apt-get -qy install libvirt0")
+    on(host, "sed -i '/^Package: libvirt0$/,/^Version/s/^Version.*/&~old/' /var/lib/dpkg/status")
     # The mirror ends it where the images would begin.
     said = on(host, "HALAB_MIRROR=file:/none PYTHONHOME=/none ./halab up --overcommit", 2)
+    assert " libvirt0=" in said
     assert "apt-get install: " in said
     assert "a mirror with dists/trixie/InRelease is needed" in said
     on(host, "./halab down")
     assert failed(host) == {}
+
+
+def test_apparmor_s_rules_let_libvirtd_start_a_container(host: Path) -> None:
+    on(host, "apt-get -qy install apparmor")
+    rules = on(host, "apparmor_parser --skip-kernel-load --preprocess /etc/apparmor.d/usr.sbin.libvirtd")
+    (emulator,) = re.findall("<emulator>(.*)</", (ROOT / "components/container.xsl").read_text())
+    assert any(map(emulator.startswith, re.findall(r"^\s*(/\S+/)\*\* \w*x\w*,", rules, re.MULTILINE)))
 
 
 def test_a_user_builds_an_image_once_the_admin_has_done_what_doctor_says(host: Path) -> None:

@@ -57,6 +57,7 @@ def test_one_space_more_or_less_on_any_line_names_that_line(index: int, spaces: 
     [
         ("placement]", "placement", "this [ needs its ]"),
         ("remote}", "remote", "this { needs its }"),
+        ("count: 3", "count:\xa03", "a no-break space"),
         ("count: 3", "count:3", "a key needs a colon and a space"),
         ("membership: full", "membership full", "a key needs a colon and a space"),
         ("membership: full", 'membership: "full', "this quote is never closed"),

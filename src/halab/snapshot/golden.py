@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -12,7 +13,6 @@ from halab import program
 from halab.embedded.engine.errors import EngineError
 from halab.embedded.hypervisor import HypervisorError
 from halab.errors import HalabError, RefusedError
-from halab.host.waiting import wait_for
 from halab.screen import text
 from halab.screen.steps import Steps
 from halab.snapshot import store
@@ -119,9 +119,10 @@ def keep(workspace: Workspace, choice: Choice, console: Console, *, anew: bool) 
         return None
     # Its VMs went on all at once: on a busy host a Galera member may be without the others for a moment.
     with steps("all services well"):
-        well = wait_for(lambda: status.look_again(workspace, choice.uri).well, _AGAIN, interval=1)
-    if not well:
-        steps.say(f"not all services are well again after {_AGAIN:.0f} s: ./halab status --stack {workspace.stack}")
+        try:
+            asyncio.run(status.until_well(workspace, _AGAIN))
+        except HalabError as error:
+            steps.say(str(error))
     took = text.duration(sum(steps.seconds.values()))
     console.print(f"  {place.name} after {took}: {text.size(store.alone(place))}; see ./halab snapshot list")
     _make_room(workspace, console)

@@ -17,7 +17,7 @@ from halab.embedded.engine.lock import locked
 from halab.embedded.hypervisor import FenceConfig
 from halab.errors import RefusedError
 from halab.image import cache
-from halab.snapshot import cold, disks, folders, guests, host, state, store
+from halab.snapshot import disks, folders, guests, host, state, store
 from halab.snapshot.live import Live, pool_folder
 from halab.snapshot.manifest import DamagedError, Manifest
 from halab.snapshot.site import Say, Site, Step
@@ -25,6 +25,7 @@ from halab.snapshot.store import Place
 from halab.stack import fence_daemon, intent
 from halab.stack.intent import Intent, Phase
 from halab.stack.workspace import Workspace
+from halab.status import command as status
 
 
 def restore(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> None:
@@ -106,7 +107,7 @@ def bring(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> No
     place.touch()
     if found.containers and found.well:
         with step("all services well"):
-            asyncio.run(cold.until_well(site.workspace))
+            asyncio.run(status.until_well(site.workspace))
 
 
 def _objects(live: Live, folder: Path, found: Manifest) -> None:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import json
+import time
 from collections.abc import Mapping
 from dataclasses import asdict
 
 from halab import status
-from halab.errors import DONE, FAILED
+from halab.errors import DONE, FAILED, HalabError
 from halab.screen import text
 from halab.stack import cloud, nodes
 from halab.stack.remote import Remote, RemoteError
@@ -33,12 +34,7 @@ def run(workspace: Workspace, *, as_json: bool) -> int:
 
 def look(workspace: Workspace) -> status.Report:
     """Enters the stack's network. Raises RefusedError for a stack that is not up."""
-    return look_again(workspace, cloud.enter(workspace))
-
-
-def look_again(workspace: Workspace, uri: str) -> status.Report:
-    """`look` in a process that has entered already; `uri`: where the stack's libvirtd answers."""
-    return asyncio.run(_look(workspace, cloud.domains(workspace, uri)))
+    return asyncio.run(_look(workspace, cloud.domains(workspace, cloud.enter(workspace))))
 
 
 async def _look(workspace: Workspace, vms: Mapping[str, str]) -> status.Report:
@@ -68,3 +64,22 @@ async def _one(workspace: Workspace, remote: Remote, name: str, vm: str, limit: 
     except RemoteError as error:
         return NodeAnswer(vm, problem=str(error).partition(": ")[2])
     return NodeAnswer(vm, status.sections(done.stdout))
+
+
+async def until_well(workspace: Workspace, limit: float = 600.0) -> None:
+    """Until `status` would say so, `limit` seconds at most. Raises HalabError with what was seen last."""
+    deadline = time.monotonic() + limit
+    running = {node.name: "running" for node in workspace.topology.nodes}
+    async with cloud.remote(workspace) as remote:
+        while True:
+            began = time.monotonic()
+            _, report = await ask(workspace, remote, running)
+            if report.well:
+                return
+            if began > deadline:
+                raise HalabError(
+                    f"awaited for {limit:.0f} s that all services are well, saw: {'; '.join(report.troubles[:4])}; "
+                    "what a node says: ./halab logs NODE"
+                )
+            # Asking takes the processor from those who start.
+            await asyncio.sleep(min(2.0, max(0.5, 2 * (time.monotonic() - began))))

@@ -12,6 +12,7 @@ from halab.snapshot import golden
 from halab.snapshot.store import Place
 from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Record, Workspace
+from halab.status import command as status
 from halab.up.options import UpOptions
 from halab.up.report import Accepted, Built, Checks, Parts
 
@@ -76,11 +77,9 @@ def _verify(workspace: Workspace, built: Built, console: Console) -> tuple[bool,
         console.print(f"verified {record.verified} and unchanged since; ./halab verify asks again")
         return True, ()
     if any(op == "update" and "domain:Domain::" in urn for op, urn, _ in built.summary.steps):
-        from halab.snapshot import cold
-
         console.print("nodes were switched on: waiting for their services (./halab status shows them)")
         with suppress(HalabError):  # the verification says what is missing
-            asyncio.run(cold.until_well(workspace))
+            asyncio.run(status.until_well(workspace))
     return _ask(workspace, console)
 
 

@@ -120,9 +120,9 @@ def lay_out(paths: Paths, *, containers: bool) -> None:
         write(paths.etc / name, text.encode())
     if containers:
         (paths.log / "qemu").chmod(0o755)  # a container's root, who is nobody here, finds its console's log there
-        (paths.etc / "container").mkdir(exist_ok=True)
+        (paths.etc / "hooks/container").mkdir(parents=True, exist_ok=True)  # where AppArmor lets libvirtd run scripts
         for name, content in container.programs(paths).items():
-            write(paths.etc / "container" / name, content, 0o700)
+            write(paths.etc / "hooks/container" / name, content, 0o700)
         write(paths.lxc_conf, lxc_conf().encode())
 
 

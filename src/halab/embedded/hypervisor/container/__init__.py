@@ -23,7 +23,7 @@ def emulator() -> str:
 
 
 def programs(paths: Paths) -> dict[str, bytes]:
-    """What is to be in /etc/libvirt/container, by name: a fenced node starts again whatever became of the checkout."""
+    """What is copied to /etc/libvirt, by name: a fenced node starts again whatever became of the checkout."""
     settings = {"HALAB_ROOT": paths.root, "PYTHON": sys.executable, "EMULATOR": emulator() or _EMULATORS[0]}
     text = "".join(f"{name}={shlex.quote(os.path.realpath(str(path)))}\n" for name, path in settings.items())
     names = ("start.sh", "init.sh", "mount-shared.sh", "idmap.py")
