@@ -93,8 +93,8 @@ def _single(topology: Topology, listener: Listener) -> Iterator[str]:
     that it shuts down go to a local relay for each member, which connects at once.
     """
     relays = {node: f"{listener.proxy}-{node.name}" for node in topology.running(listener.service)}
-    # A database client may sleep for long between two statements.
-    patient = ("    timeout client 90m", "    timeout server 90m")
+    # A database client may sleep for long between two statements. One that is gone must not keep its locks so long.
+    patient = ("    timeout client 90m", "    timeout server 90m", "    option tcpka")
     yield from (*patient, "    stick-table type ip size 1 peers reload", "    stick on dst")
     yield "    default-server on-marked-down shutdown-sessions"
     for index, (node, relay) in enumerate(relays.items()):

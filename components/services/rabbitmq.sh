@@ -4,6 +4,8 @@
 
 COOKIE=/var/lib/rabbitmq/.erlang.cookie
 RECORD=/var/lib/rabbitmq/mnesia/rabbit@$HOSTNAME/cluster_nodes.config
+# There if this node has joined a cluster that was at work.
+LATE=$HALAB_DIR/rabbitmq-joined-late
 
 configure() {
     secret RABBITMQ_COOKIE | put_file "$COOKIE" rabbitmq rabbitmq 0400
@@ -21,6 +23,7 @@ be_forgotten() {
     local peer
     for peer in $PEERS; do
         if (speaks_amqp "${peer##*/}"); then
+            : >"$LATE"
             rabbitmqctl --node "rabbit@${peer%%/*}" forget_cluster_node "rabbit@$HOSTNAME" ||
                 printf '%s did not know this node\n' "${peer%%/*}"
             return 0
@@ -136,11 +139,34 @@ ready() {
     say "rabbitmq: $(wc -w <<<"$MEMBERS") members in one cluster"
 }
 
+# replicated NODE: whether it has a replica of every queue, each in sync. A queue takes one new replica at a time, and
+# refuses the others meanwhile. It may also still count on one that went with the node's former disk, and RabbitMQ's own
+# list of its replicas may lag behind Raft's.
+replicated() {
+    local lacking
+    lacking=$(rabbitmqctl --quiet eval "Node = '$1',
+        Has = fun(Q) ->
+            {ok, Members, {Name, _}} = ra:members_info(amqqueue:get_pid(Q)),
+            rabbit_quorum_queue:repair_amqqueue_nodes(Q),
+            Status = maps:get(voter_status, maps:get({Name, Node}, Members), #{}),
+            case erpc:call(Node, ra_directory, uid_of, [quorum_queues, Name]) of
+                undefined -> rabbit_quorum_queue:delete_member(Q, Node), false;
+                _ -> maps:get(membership, Status, voter) =:= voter
+            end
+        end,
+        length([Q || Q <- rabbit_amqqueue:list_by_type(quorum), (catch Has(Q)) =/= true]).") || return 1
+    [ "$lacking" != 0 ] || return 0
+    rabbitmq-queues grow "$1" all || true
+    printf '%s queues lack it\n' "$lacking"
+    return 1
+}
+
 # A member counts as joined when it has a replica of every queue: the next one may be rebuilt right after it.
 member() {
     joined
-    if compgen -G "${RECORD%/*}/quorum/*/*/config" >/dev/null; then
-        rabbitmq-queues grow "rabbit@${MEMBERS%%/*}" all || printf 'the other queues grow by themselves\n'
+    # Before a cloud's first queue there is nothing to ask, which takes an emulated guest half a minute.
+    if [ -e "$LATE" ] || compgen -G "${RECORD%/*}/quorum/*/*/config" >/dev/null; then
+        retry_until 900 "a replica of every queue on ${MEMBERS%%/*}" replicated "rabbit@${MEMBERS%%/*}"
     fi
     say "rabbitmq: ${MEMBERS%%/*} is in the cluster"
 }

@@ -46,7 +46,8 @@ _DAEMONS: Mapping[str, Sections] = {
 def server(node: Node, kind: str) -> str:
     """The configuration of one of the three servers, and of its daemons.
 
-    Objects leave a fifth of the disk, which is the node's only one, to the other services.
+    Objects leave a fifth of the disk, which is the node's only one, to the other services. In bytes: a container's
+    percent would be of the host's disk.
     """
     return openstack.ini(
         {
@@ -56,7 +57,7 @@ def server(node: Node, kind: str) -> str:
                 "workers": "0",
                 "devices": _DEVICES,
                 "mount_check": "false",
-                "fallocate_reserve": "20%",
+                "fallocate_reserve": str((node.disk << 30) // 5),
                 "rsync_module": f"rsync://{{replication_ip}}:{_RSYNC_PORT}/{kind}",
                 "concurrency": "1",
                 "log_level": "WARNING",

@@ -199,7 +199,7 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
                     "auto, embedded, system or the URI of a libvirtd on this host, like qemu:///system,",
                     _uri_hint,
                 ),
-                "where the VMs run: the system's libvirtd, one of the stack's own, or another on this host; auto finds out",
+                "where the VMs run: the system's libvirtd, one of the stack's own, or another on this host",
             ),
             "domain_type": (
                 Choice(DOMAIN_TYPES),

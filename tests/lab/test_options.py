@@ -91,4 +91,4 @@ def test_haproxy_lets_go_of_who_waits_for_a_lost_writer_and_keeps_the_next_one_o
     reached = with_certificate(
         tmp_path, f"python3 /opt/writers.py {topology.vip(Service.GALERA).ip} {' '.join(members)}"
     )
-    assert reached == ["nobody", *3 * [members[1]]]
+    assert reached == ["nobody", *3 * [members[1]], "nobody", "nobody"]

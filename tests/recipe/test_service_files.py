@@ -366,3 +366,8 @@ def test_shellcheck_passes_a_recipe(recipe: Path) -> None:
 def test_cinder_s_locks_are_the_whole_cloud_s_where_redis_is(placed: Placed) -> None:
     shared = "[coordination]\nbackend_url = redis://" in placed.text()
     assert shared is bool(_topology(placed.stack).running(Service.REDIS))
+
+
+@files("/etc/swift/object-server.conf")
+def test_swift_s_reserve_is_of_the_node_s_disk_and_no_percentage_of_the_host_s(placed: Placed) -> None:
+    assert re.search(r"^fallocate_reserve = \d{10}$", placed.text(), re.MULTILINE)

@@ -4,7 +4,8 @@
 
 clients() {
     local count
-    count=$(ss -Htn state established "( sport = :$PORT )" | wc -l)
+    # HAProxy has the same port, on a VIP that has left: those clients are gone.
+    count=$(ss -Htnp state established "( sport = :$PORT )" | sed '/"haproxy"/d' | wc -l)
     printf '%s connections of clients\n' "$count"
     ((count == 0))
 }

@@ -1,5 +1,6 @@
 """VIP FIRST OTHER...: HAProxy with ./haproxy.cfg before database members that only say their address. Prints whom a
-client reaches: while FIRST is silent but counts as up, then, when FIRST is back, and after a reload."""
+client reaches: while FIRST is silent but counts as up, then, when FIRST is back, and after a reload. Then that
+writer's check fails: prints what its client and the writer itself read of their connection."""
 
 import signal
 import socket
@@ -7,28 +8,38 @@ import subprocess
 import sys
 import threading
 import time
+from contextlib import suppress
+
+answers: dict[tuple[str, int], str] = {}
+accepted: list[socket.socket] = []
 
 
 def ip(*commands: str) -> None:
     subprocess.run(["ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
 
 
-def serve(server: socket.socket, answer: str) -> None:
-    clients = []
+def serve(server: socket.socket) -> None:
     while True:
-        clients.append(server.accept()[0])
-        clients[-1].sendall(answer.encode())
+        accepted.append(connection := server.accept()[0])
+        with suppress(OSError):
+            connection.sendall(answers[server.getsockname()].encode())
 
 
 def member(address: str) -> None:
     ip(f"address add {address} dev lo")
     for port, answer in ((3306, address), (9200, "HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n")):
-        threading.Thread(target=serve, args=(socket.create_server((address, port)), answer), daemon=True).start()
+        answers[address, port] = answer
+        threading.Thread(target=serve, args=(socket.create_server((address, port)),), daemon=True).start()
 
 
-def client(vip: str) -> None:
+def client(vip: str) -> socket.socket:
     while (connection := socket.socket()).connect_ex((vip, 3306)):
         time.sleep(0.05)
+    read(connection)
+    return connection
+
+
+def read(connection: socket.socket) -> None:
     connection.settimeout(30)
     try:
         print(connection.recv(99).decode() or "nobody")
@@ -50,7 +61,10 @@ def main(vip: str, first: str, *others: str) -> None:
     client(vip)
     haproxy.send_signal(signal.SIGUSR2)
     time.sleep(3)
-    client(vip)
+    last = client(vip)
+    answers[others[0], 9200] = "HTTP/1.0 503 No\r\n\r\n"
+    read(last)
+    read([one for one in accepted if one.getsockname()[1] == 3306][-1])
 
 
 if __name__ == "__main__":

@@ -93,7 +93,10 @@ async def members(context: Context) -> list[Finding]:
 async def replicas(context: Context) -> list[Finding]:
     """Every quorum queue has a replica on every member."""
     nodes = context.topology.voters(Service.RABBITMQ)
-    expression = "[length(rabbit_amqqueue:get_quorum_nodes(Q)) || Q <- rabbit_amqqueue:list_by_type(quorum)]"
+    # Those that run, of Raft's own members: RabbitMQ's list of them may lag by a minute.
+    running = "[N || {ok, All, _} <- [ra:members(amqqueue:get_pid(Q), 60000)], {Name, N} <- All, "
+    running += "is_pid(rpc:call(N, erlang, whereis, [Name]))]"
+    expression = f"[length({running}) || Q <- rabbit_amqqueue:list_by_type(quorum)]"
     text = await context.run(nodes[0].name, f"""rabbitmqctl --quiet eval 'io:format("~w", [{expression}]).'\n""")
     counts = [int(count) for count in re.findall(r"\d+", text)]
     short = sum(count < len(nodes) for count in counts)
