@@ -79,7 +79,7 @@ FAULTS = (
     Fault(
         "disk-full",
         f"the disk of the database member that takes the writes is full for {LASTS} s",
-        "writes may wait; a RabbitMQ there blocks all publishers until there is room; nothing confirmed is lost",
+        "MariaDB there may end and join again; a RabbitMQ there blocks all publishers; nothing confirmed is lost",
         _fill,
         lambda topology: {"well": 300},
         needs_vms="a container writes to the host's own disk",
