@@ -206,6 +206,8 @@ def test_the_cloud_s_first_step_makes_its_user_and_the_roles_that_are_missing(tm
                 kinds = ("identity", "image", "compute", "network")
                 endpoints = [{"interface": "public", "url": f"http://{headers['Host']}"}]
                 return 201, {"token": {"catalog": [{"type": kind, "endpoints": endpoints} for kind in kinds]}}
+            if path == "/flavors":
+                return 409, {}
             if method != "GET":
                 made.append((path, body))
                 return 201, {"role": {"id": "new"}}
