@@ -63,7 +63,6 @@ def test_openstack_s_own_client_talks_to_the_cloud_from_this_host(cloud: Cloud) 
     cloud.run("env", "--", "openstack", "image", "list")
 
 
-@pytest.mark.xfail(strict=False, reason="glance answers 500 to this chunked upload")
 def test_a_client_that_pauses_gets_its_whole_image_and_could_tell_a_cut(cloud: Cloud) -> None:
     said = cloud.run("env", "--", sys.executable, "-I", str(Path(__file__).with_name("slow_client.py")))
     assert json.loads(said) == {"upload": 204, "whole": True, "length announced": True}
