@@ -75,7 +75,7 @@ def run(project: Path, name: str, variant: Variant, settings: Sequence[str]) -> 
         written = edit.put(written, (*_TOP, "networks", key), str(network))
     topology = _topology(name, written, source)
     left = claims.clashes(Claim.of(topology, hypervisors.SYSTEM), (), taken)
-    owner.write(path, written)
+    owner.write(path, written, "x")
     _tell(topology, source, variant, [line for line in reasons if line not in left])
     for line in left:
         way = "the embedded hypervisor does not mind, a system libvirtd needs up --overcommit"

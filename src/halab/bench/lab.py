@@ -158,7 +158,7 @@ class Lab:
 def described(path: Path) -> dict[str, Any]:
     """A stack file's own part, its addresses left to follow from the bench's name. Raises RefusedError."""
     document: Any = None
-    with suppress(OSError, yaml.YAMLError):
+    with suppress(OSError, ValueError):
         document = tree(path.read_bytes())
     try:
         found = dict(document["config"][CONFIG_KEY])

@@ -17,13 +17,14 @@ def require_writable(path: Path) -> None:
         raise RefusedError(f"{there}: this user may not write there, as {path.name} needs; take a folder of your own")
 
 
-def write(path: Path, text: str) -> None:
-    """A file, and its folder where that is missing."""
+def write(path: Path, text: str, mode: str = "w") -> None:
+    """A file, and its folder where that is missing. `mode` is open()'s."""
     folder = path.parent.resolve()
     if not folder.exists():
         folder.mkdir(exist_ok=True)
         hand_back(folder)
-    path.write_text(text, encoding="utf-8")
+    with path.open(mode, encoding="utf-8") as file:
+        file.write(text)
     hand_back(path)
 
 
