@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import os
-import pwd
 import shutil
 from pathlib import Path
 
 from halab import children
+from halab.host import capacity
 
 #: unshare(1)'s.
 OPTIONS = ("--user", "--map-root-user", "--map-auto")
@@ -31,8 +31,7 @@ def lacking() -> tuple[str, str] | None:
         return None
     if shutil.which("newuidmap") is None:
         return "newuidmap is not installed", "apt-get install uidmap"
-    user = next((one.pw_name for one in pwd.getpwall() if one.pw_uid == os.geteuid()), str(os.geteuid()))
-    return why(user, Path("/")) or (" ".join(tried.stderr.split()), "user namespaces, or a build as root")
+    return why(capacity.user(), Path("/")) or (" ".join(tried.stderr.split()), "user namespaces, or a build as root")
 
 
 def why(user: str, root: Path) -> tuple[str, str] | None:

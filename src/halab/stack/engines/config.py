@@ -12,19 +12,20 @@ def needed(file: Path) -> dict[str, Any]:
     """The file without encrypted values, and without the salt that they are of: they are another project's, and so
     may its passphrase be. Nothing of a file that cannot be read: a stack can be taken down without."""
     tree = _tree(file)
-    if not (keys := sealed(file)):
+    if not (keys := _sealed(tree)):
         return tree
     return {"config": {key: value for key, value in tree["config"].items() if key not in keys}}
 
 
-def sealed(file: Path) -> list[str]:
+def _sealed(tree: dict[str, Any]) -> list[str]:
     """The keys of `config` that have an encrypted value."""
-    config = _tree(file).get("config")
+    config = tree.get("config")
     return [key for key, value in config.items() if _is_sealed(value)] if isinstance(config, dict) else []
 
 
 def notes(file: Path) -> list[str]:
-    return [f"{file.name}: {key!r} is encrypted, and halab needs none of it: it is left out" for key in sealed(file)]
+    keys = _sealed(_tree(file))
+    return [f"{file.name}: {key!r} is encrypted, and halab needs none of it: it is left out" for key in keys]
 
 
 def _is_sealed(value: object) -> bool:
