@@ -39,9 +39,20 @@ push_difference() {
     rm -rf "$folder"
 }
 
-# Of those the cluster knows, nobody is missing.
+# The member's own word. The CIB still calls its former self online if it was rebuilt faster than the ring misses a token.
+has_joined() {
+    local state
+    state=$(crmadmin --quiet --timeout 10s --status "$1") || state=silent
+    printf '%s is %s\n' "$1" "$state"
+    [[ $state =~ ^S_(NOT_DC|IDLE|POLICY_ENGINE|TRANSITION_ENGINE)$ ]]
+}
+
+# No member is missing, and no remote node that the cluster knows.
 whole() {
     local state node
+    for node in $MEMBERS; do
+        has_joined "$node" || return 1
+    done
     state=$(crm_mon -1 --include=none,nodes --output-as=xml) || return 1
     for node in $MEMBERS $REMOTES; do
         if grep -q "<node name=\"$node\"" <<<"$state" &&
@@ -154,8 +165,12 @@ pause_fencing() {
 
 push_down() { pause_fencing; }
 
+# A member that has just joined gets the cluster's CIB a moment later.
+synced() { retry_until 300 "the cluster's CIB on this member" configured; }
+
 checked() {
-    crm_verify --live-check || fail "crm_verify refuses the live CIB"
+    synced
+    crm_verify --live-check --verbose || fail "crm_verify refuses the live CIB"
     say "pacemaker: the live configuration is valid"
 }
 
@@ -163,7 +178,8 @@ checked_down() { pause_fencing; }
 
 # What was rebuilt came back in standby; by now it is configured.
 admit() {
-    crm_attribute --node "$MEMBER" --name standby --delete || fail "the cluster does not answer"
+    synced
+    retry_until 300 "the cluster to know $MEMBER" crm_attribute --node "$MEMBER" --name standby --delete
     say "pacemaker: $MEMBER takes part"
 }
 

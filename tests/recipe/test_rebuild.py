@@ -27,7 +27,7 @@ cat "$FAKE/$name.out" 2>/dev/null
 #: The cluster's programs that recipes run on a node.
 TOOLS = (
     *("cibadmin", "corosync-cfgtool", "corosync-cmapctl", "crm_attribute", "crm_mon", "crm_node", "crm_resource"),
-    *("rabbitmqctl", "systemctl"),
+    *("crmadmin", "rabbitmqctl", "systemctl"),
 )
 #: Folders of a node, and the test's in their place.
 FOLDERS = {
@@ -140,7 +140,7 @@ def test_a_cluster_that_does_not_answer_keeps_no_vm_from_being_rebuilt(witness: 
 def test_a_member_that_is_back_takes_part_again(witness: Witness, topology: Topology) -> None:
     done = witness.run(topology, "pacemaker.admit@controller-3", "admit")
     assert (done.returncode, done.stdout) == (0, "pacemaker: controller-2 takes part\n")
-    assert witness.asked == ["crm_attribute --node controller-2 --name standby --delete"]
+    assert witness.asked[-1] == "crm_attribute --node controller-2 --name standby --delete"
 
 
 def test_rabbitmq_forgets_a_member_that_has_stopped(witness: Witness, topology: Topology, silent_port: str) -> None:
@@ -182,9 +182,20 @@ def test_fencing_resumes_when_whoever_was_rebuilt_has_joined(witness: Witness, t
     # compute-2 is new: the cluster does not know it yet, and its own step waits for it
     witness.answers("crm_mon", "".join(map(online.format, ("controller-1", "controller-2", "compute-1"))))
     witness.answers("crm_attribute", "false\n")
+    witness.answers("crmadmin", "S_NOT_DC\n")
     done = await_rebuilt(witness, topology)
     assert done.returncode == 0, done.stdout + done.stderr
     assert witness.asked[-1] == "crm_resource --cleanup", "what failed while it was away is no reason to fence it"
+
+
+@pytest.mark.parametrize(("state", "code"), [("", 1), ("S_PENDING", 1), ("S_ELECTION", 1), ("S_IDLE", 0)])
+def test_a_member_whose_former_self_is_still_called_online_has_to_say_itself_that_it_joined(
+    witness: Witness, topology: Topology, state: str, code: int
+) -> None:
+    witness.answers("crm_mon", '<node name="controller-2" id="2" online="true" pending="false"/>\n')
+    witness.answers("crmadmin", state)
+    done = witness.run(topology, "pacemaker.admit@controller-3", "whole", MEMBERS="controller-2", REMOTES="")
+    assert done.returncode == code
 
 
 @pytest.mark.parametrize("stonith", ["true", ""])
