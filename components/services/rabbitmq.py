@@ -50,6 +50,11 @@ vm_memory_high_watermark.relative = 0.3
 """
 
 
+def advanced(topology: Topology) -> str:
+    """advanced.config: a new queue gets a replica on every member, not on three. rabbitmq.conf has no such key."""
+    return f"[{{rabbit, [{{quorum_cluster_size, {max(3, len(topology.voters(Service.RABBITMQ)))}}}]}}].\n"
+
+
 def environment(node: Node) -> str:
     """rabbitmq-env.conf: one scheduler that sleeps when idle, since a busy wait starves an emulated guest; a heartbeat
     of Raft's failure detector a second, not ten, and figures of each queue and stream a minute, not every five seconds,
@@ -100,6 +105,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     return (
         File("/etc/rabbitmq/rabbitmq.conf", config(topology, node), "root", "rabbitmq", 0o640),
         File("/etc/rabbitmq/rabbitmq-env.conf", environment(node), "root", "rabbitmq", 0o640),
+        File("/etc/rabbitmq/advanced.config", advanced(topology), "root", "rabbitmq", 0o640),
         File("/etc/rabbitmq/enabled_plugins", "[].\n", "root", "rabbitmq", 0o640),
         File("/etc/systemd/system/rabbitmq-server.service.d/halab.conf", drop_in(managed)),
         File("/etc/systemd/system/epmd.socket.d/halab.conf", epmd(node)),

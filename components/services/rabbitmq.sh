@@ -129,12 +129,22 @@ forget() {
     rabbitmqctl forget_cluster_node "$1" || fail "$1 is not forgotten; see $HALAB_LOG/$HALAB_STEP.log"
 }
 
+# Members that ran before the cluster grew have read a smaller number in advanced.config.
+size_new_queues() {
+    local size
+    size=$(wc -w <<<"$MEMBERS")
+    ((size > 3)) || return 0
+    rabbitmqctl eval "{_, []} = rpc:multicall(rabbit_nodes:list_members(), application, set_env,
+        [rabbit, quorum_cluster_size, $size])." || fail "not every member gives a new queue $size replicas"
+}
+
 ready() {
     local member
     joined
     for member in $(left); do
         forget "$member"
     done
+    size_new_queues
     (admitted) || make_account
     say "rabbitmq: $(wc -w <<<"$MEMBERS") members in one cluster"
 }

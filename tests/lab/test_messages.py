@@ -75,7 +75,6 @@ def test_members_that_are_added_get_every_queue_and_repeat_no_message(cloud: Clo
     assert executions(cloud, "controller-5") == {"1"}
 
 
-@pytest.mark.xfail(strict=False, reason="one queue lacks a replica after one of five members was rebuilt under load")
 def test_a_member_that_is_rebuilt_repeats_no_message(cloud: Cloud) -> None:
     assert_counted(cloud.watch("replace", "controller-2", "--yes"))
     assert executions(cloud, "controller-2") == {"1"}
