@@ -23,6 +23,7 @@ from halab.verify import Context, Finding, Report, questions, run
 from halab.verify.command import line
 from halab.verify.context import Question
 from halab.verify.questions.cluster import absent, fencing, misplaced
+from halab.verify.questions.database import one_writer
 from halab.verify.questions.guide import checklists
 
 ROOT = Path(__file__).parents[2]
@@ -99,7 +100,7 @@ def context(topology: Topology, tmp_path: Path) -> Context:
 
     from datetime import datetime
 
-    return Context(topology, refuse, Secrets(b"s" * 32, datetime(2026, 1, 1)), tmp_path / "ca.pem", limit=0.1)
+    return Context(topology, refuse, Secrets(b"s" * 32, datetime(2026, 1, 1)), tmp_path / "ca.pem", limit=0.1, lag=0.2)
 
 
 def test_a_cloud_that_cannot_be_asked_fails_every_question_and_raises_nothing(
@@ -199,6 +200,20 @@ def test_a_question_that_a_busy_guest_missed_is_asked_again_and_a_wrong_answer_i
         ("Does it answer", False),
     ]
     assert sorted(finding.check for finding in told) == ["Does it answer", "busy", "wrong"]
+
+
+@pytest.mark.parametrize(("later", "ok"), [("UP", True), ("DOWN", False)])
+def test_haproxy_has_a_moment_to_notice_a_member_that_has_just_joined(
+    topology: Topology, tmp_path: Path, later: str, ok: bool
+) -> None:
+    states = iter(["DOWN"])
+
+    async def stats(node: str, script: str) -> str:
+        return f"# pxname,svname,status,act\ngalera,controller-1,UP,1\ngalera,controller-2,{next(states, later)},0\n"
+
+    (finding,) = asyncio.run(run(replace(context(topology, tmp_path), run=stats), [one_writer])).findings
+    assert finding.ok is ok
+    assert "backend controller-2 is not UP" in finding.evidence
 
 
 def test_what_has_the_cloud_make_things_is_asked_alone_when_all_else_is_answered(

@@ -8,9 +8,11 @@ import json
 import shlex
 import ssl
 import threading
+import time
 from collections.abc import Awaitable, Callable, Mapping
 from concurrent.futures import Future
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from functools import wraps
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -43,6 +45,7 @@ class Context:
 
     `limit`: seconds for one answer. An API that an emulated guest started anew loads the rest of itself with its first
     question, a minute of that guest's time while all others are asked too; neutron took more than five for a router.
+    `lag`: seconds by which a member's view of its cluster may be behind.
     """
 
     topology: Topology
@@ -53,6 +56,7 @@ class Context:
     limit: float = 890.0
     secret_names: Mapping[str, frozenset[str]] = field(default_factory=dict)
     containers: bool = False
+    lag: float = 20.0
 
     async def everywhere(self, nodes: tuple[str, ...], script: str) -> dict[str, str]:
         """The script on all the nodes at once: node -> stdout."""
@@ -117,3 +121,26 @@ def script(body: str, **values: str) -> str:
 
 
 Question = Callable[[Context], Awaitable[list[Finding]]]
+
+
+def converging(question: Question) -> Question:
+    """Asks again, for the context's `lag`, about a state that members learn by heartbeats or health checks.
+
+    Not for a question about data: what was lost once is lost.
+    """
+
+    @wraps(question)
+    async def ask(context: Context) -> list[Finding]:
+        found = await question(context)
+        first, deadline = {one.check: one.evidence for one in found if not one.ok}, time.monotonic() + context.lag
+        while not all(one.ok for one in found) and time.monotonic() < deadline:
+            await asyncio.sleep(context.lag / 20)
+            found = await question(context)
+        return [
+            replace(one, evidence=f"{one.evidence} (at first: {first[one.check]})")
+            if one.ok and one.check in first
+            else one
+            for one in found
+        ]
+
+    return ask

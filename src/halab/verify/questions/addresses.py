@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from components.services import haproxy, keepalived
 from components.variant import Service
-from halab.verify.context import Context, script
+from halab.verify.context import Context, converging, script
 from halab.verify.report import Finding, all_of
 
 _ASK = """ip -o -4 address show | awk '{sub("/.*", "", $4); print "has", $4}'
@@ -14,6 +14,7 @@ exit 0
 """
 
 
+@converging
 async def owners(context: Context) -> list[Finding]:
     """Each VIP that keepalived moves has one owner, and others that can take it."""
     topology = context.topology

@@ -9,7 +9,7 @@ from components.cluster.fencing import DEVICES, targets
 from components.topology import Cluster, Topology
 from components.variant import ALONE
 from halab.status import crm
-from halab.verify.context import Context
+from halab.verify.context import Context, converging
 from halab.verify.report import Finding, all_of
 
 
@@ -104,6 +104,7 @@ async def _cluster(context: Context, cluster: Cluster) -> list[Finding]:
     ]
 
 
+@converging
 async def configuration(context: Context) -> list[Finding]:
     """The live CIB passes crm_verify and the ring is encrypted and whole."""
     return await _each(context, _configuration)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from components.services import redis
 from components.variant import Service
-from halab.verify.context import Context, script
+from halab.verify.context import Context, converging, script
 from halab.verify.report import Finding, all_of
 
 #: What the sentinel on a node says of the master; the password goes over the connection, never into an argument.
@@ -17,6 +17,7 @@ printf '%s\\n' "${line%$'\\r'}"
 """
 
 
+@converging
 async def sentinels(context: Context) -> list[Finding]:
     """Every sentinel sees the same Redis master, with all replicas and sentinels."""
     topology = context.topology

@@ -8,7 +8,7 @@ import secrets as random
 import pymysql
 
 from components.variant import Service
-from halab.verify.context import Context, script
+from halab.verify.context import Context, converging, script
 from halab.verify.report import Finding, all_of
 
 _STATUS = (
@@ -26,6 +26,7 @@ _READ = 'mysql -N -B -e "SET SESSION wsrep_sync_wait=1; SELECT value FROM $user.
 _DROP = "mysql -e \"DROP USER IF EXISTS '$user'@'%'; DROP DATABASE IF EXISTS $user\"\n"
 
 
+@converging
 async def component(context: Context) -> list[Finding]:
     """Every database node is Synced in one Primary component of full size."""
     nodes = tuple(node.name for node in context.topology.running(Service.GALERA))
@@ -76,6 +77,7 @@ async def row(context: Context) -> list[Finding]:
     return [all_of("galera: a row written through the VIP is on every node", problems, evidence)]
 
 
+@converging
 async def one_writer(context: Context) -> list[Finding]:
     """HAProxy sends every client to one database backend."""
     script = "echo 'show stat' | socat -t 30 - /run/haproxy/admin.sock\n"

@@ -11,7 +11,7 @@ import amqp  # type: ignore[import-untyped]
 from components.services.messaging import PORT
 from components.topology import Node
 from components.variant import Service
-from halab.verify.context import Context
+from halab.verify.context import Context, converging
 from halab.verify.report import Finding, all_of
 
 #: The RabbitMQ user that only the operator and this verification use.
@@ -71,6 +71,7 @@ async def quorum_queue(context: Context) -> list[Finding]:
     ]
 
 
+@converging
 async def members(context: Context) -> list[Finding]:
     """All RabbitMQ members run in one cluster without alarms."""
     nodes = context.topology.voters(Service.RABBITMQ)
@@ -90,6 +91,7 @@ async def members(context: Context) -> list[Finding]:
     return [all_of("rabbitmq: every member runs in one cluster", problems, ", ".join(sorted(wanted)))]
 
 
+@converging
 async def replicas(context: Context) -> list[Finding]:
     """Every quorum queue has a replica on every member."""
     nodes = context.topology.voters(Service.RABBITMQ)
