@@ -33,12 +33,16 @@ forget() {
     done
 }
 
-bootstrap() {
+set_accounts() {
     local changed
-    at_head "$OWNER" "${OWNER^^}_DB" || as_user keystone-manage db_sync || fail "db_sync failed; see $HALAB_LOG/$HALAB_STEP.log"
     changed=$(passwords | python3 /usr/local/lib/halab/keystone_accounts.py /etc/halab/keystone-catalog.json |
-        database "$OWNER" "${OWNER^^}_DB") || fail "its accounts are not set; see $HALAB_LOG/$HALAB_STEP.log"
+        database "$OWNER" "${OWNER^^}_DB") || return 1
     ((changed == 0)) || forget
+}
+
+bootstrap() {
+    at_head "$OWNER" "${OWNER^^}_DB" || write_database as_user keystone-manage db_sync
+    write_database set_accounts
     say "keystone: $(wc -w <<<"$NAMES") accounts, their endpoints in the catalog"
 }
 

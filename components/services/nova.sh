@@ -6,18 +6,18 @@ configure() {
     configure_api
 }
 
-map_cells() { database nova_api NOVA_API_DB <"$CELLS" || fail "the cells are not mapped; see $HALAB_LOG/$HALAB_STEP.log"; }
+map_cells() { database nova_api NOVA_API_DB <"$CELLS"; }
 
 # `db sync` goes to cell0 by its mapping.
 schema() {
     if at_head nova_api NOVA_API_DB && at_head nova_cell0 NOVA_CELL0_DB && at_head nova NOVA_DB; then
-        map_cells
+        write_database map_cells
         say "nova: schemas at head, as the image brought them"
         return
     fi
-    as_user nova-manage api_db sync || fail "nova-manage api_db sync failed; see $HALAB_LOG/$HALAB_STEP.log"
-    map_cells
-    as_user nova-manage db sync || fail "nova-manage db sync failed; see $HALAB_LOG/$HALAB_STEP.log"
+    write_database as_user nova-manage api_db sync
+    write_database map_cells
+    write_database as_user nova-manage db sync
     say "nova: schemas at head"
 }
 

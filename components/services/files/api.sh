@@ -73,14 +73,18 @@ at_head() {
     [ "$seen" = "$(<"/usr/share/halab/schema/$1")" ]
 }
 
+# write_database COMMAND...: up to three tries, since a member that joins Galera may cost one its connection.
+write_database() {
+    "$@" || { sleep 2 && "$@"; } || { sleep 10 && "$@"; } || fail "$* failed; see $HALAB_LOG/$HALAB_STEP.log"
+}
+
 # schema_by COMMAND...: the service's one database at the versions that the packages need; the command brings it there.
 schema_by() {
     if at_head "$OWNER" "${OWNER^^}_DB"; then
         say "$(stage): schema at head, as the image brought it"
         return
     fi
-    # Twice: a member that joins Galera just now may cost the first try its connection.
-    as_user "$@" || { sleep 5 && as_user "$@"; } || fail "$* failed; see $HALAB_LOG/$HALAB_STEP.log"
+    write_database as_user "$@"
     say "$(stage): schema at head"
 }
 
