@@ -131,3 +131,8 @@ def counted(summary: Summary) -> Counter[tuple[str, str]]:
 
 def planned(events: list[Event]) -> list[tuple[str, str]]:
     return [(e.op, e.urn) for e in events if isinstance(e, Planned)]
+
+
+def put_state(engine: Engine, export: dict[str, Any]) -> None:
+    """An export in the place of the engine's state."""
+    engine.state_file.write_text(json.dumps(export))

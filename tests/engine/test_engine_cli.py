@@ -17,7 +17,7 @@ from halab.embedded.engine.events import Event, ResourceStarted
 from halab.embedded.providers.command import CommandProvider
 from tests.engine import random_graphs
 from tests.engine.cli import build
-from tests.engine.harness import PASSPHRASE, Lab, counted
+from tests.engine.harness import PASSPHRASE, Lab, counted, put_state
 from tests.engine.pulumi_cli import Cli, CliRun, plain_state
 
 Graph = list[dict[str, Any]]
@@ -247,7 +247,7 @@ def test_a_state_goes_to_the_cli_and_back_without_a_change(pair: tuple[Lab, Cli]
     done = cli.up()
     assert done.code == 0
     assert {op for op, _ in done.steps} == {"same"}
-    shared.engine().import_(cli.export())
+    put_state(shared.engine(), cli.export())
     again = shared.up()
     assert again.ok
     assert not again.changed
@@ -305,14 +305,14 @@ def test_a_half_done_replacement_is_finished_by_the_other_engine(pair: tuple[Lab
     assert "delete vm" not in shared.log()
 
 
-def test_secret_configuration_makes_the_same_state(tmp_path: Path) -> None:
+def test_secrets_make_the_same_state(tmp_path: Path) -> None:
     ours = Lab(tmp_path / "lab", program="secrets", factory=CommandProvider)
     theirs = Lab(tmp_path / "cli", program="secrets")
     cli = Cli(theirs)
     cipher = Cipher.new(PASSPHRASE)
     for lab in (ours, theirs):
         lab.salt = cipher.salt
-        lab.configure({"token": {"secure": cipher.encrypt("hunter2")}, "nodes": [{"ram": 2048}], "mode": True})
+        lab.configure({"token": "hunter2", "nodes": [{"ram": 2048}], "mode": True})
     for phase in ("plain", "secret"):
         for lab in (ours, theirs):
             (lab.directory / "phase").write_text(phase)

@@ -20,7 +20,7 @@ from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.errors import LockedError, StateError
 from halab.embedded.engine.events import Diagnostic, ResourceStarted
 from halab.provider import Call, Created, Props, ProviderError
-from tests.engine.harness import PASSPHRASE, STACK, Lab, ops
+from tests.engine.harness import PASSPHRASE, STACK, Lab, ops, put_state
 from tests.engine.local_command import LocalCommand
 
 
@@ -345,7 +345,7 @@ def test_an_interrupted_create_that_nobody_wants_any_more_is_taken_back_once(
     tree = lab.engine().export()
     ghost = {**lab.resource("a"), "urn": lab.resource("a")["urn"].replace("::a", "::ghost"), "id": ""}
     tree["deployment"]["pending_operations"] = [{"resource": ghost, "type": "creating"}]
-    lab.engine().import_(tree)
+    put_state(lab.engine(), tree)
     assert lab.engine().export()["deployment"]["pending_operations"][0]["type"] == "creating"
     lab.events.clear()
     assert getattr(lab.engine(), end)().ok
@@ -418,39 +418,36 @@ def test_a_state_in_the_wrong_order_is_refused(lab: Lab) -> None:
     lab.good_up()
     tree = lab.engine().export()
     tree["deployment"]["resources"].reverse()
+    put_state(lab.engine(), tree)
     with pytest.raises(StateError, match="not in the state before it"):
-        lab.engine().import_(tree)
-    assert lab.names() == ["a", "b"]
+        lab.up()
 
 
-def test_an_import_that_does_not_fit_is_refused_and_changes_nothing(lab: Lab) -> None:
+def test_a_state_that_does_not_fit_is_refused_and_stays_as_it_is(lab: Lab) -> None:
     lab.write({"name": "a"})
     lab.good_up()
-    file = lab.directory / "state" / "lab" / "test.json"
-    before = file.read_bytes()
     good = json.dumps(lab.engine().export())
     for wrong, why in (
-        (json.loads(good.replace("urn:pulumi:test::", "urn:pulumi:prod::")), "belongs to another stack"),
         ({**json.loads(good), "version": 2}, "version 2"),
         ({"version": 3}, "no deployment"),
         (json.loads(good.replace('"passphrase"', '"awskms"')), "awskms"),
         (json.loads(good.replace('"custom": true', '"custom": false')), "has an id but is not custom"),
         ({"version": 3, "deployment": {"resources": [{"urn": "x"}]}}, "no valid urn"),
     ):
+        put_state(lab.engine(), wrong)
         with pytest.raises(StateError, match=why):
-            lab.engine().import_(wrong)
-        assert file.read_bytes() == before
+            lab.up()
+        assert json.loads(lab.engine().state_file.read_text()) == wrong
 
 
-def test_an_import_may_replace_a_damaged_state(lab: Lab) -> None:
+def test_a_damaged_state_can_be_cleared(lab: Lab) -> None:
     lab.write({"name": "a"})
     lab.good_up()
-    exported = lab.engine().export()
     (lab.directory / "state" / "lab" / "test.json").write_text("{")
     with pytest.raises(StateError, match="is damaged"):
         lab.engine().outputs()
-    lab.engine().import_(exported)
-    assert lab.good_up() == {}
+    lab.engine().clear()
+    assert lab.good_up()["a"] == "create"
 
 
 def test_a_dead_childs_program_reports_its_exit(lab: Lab) -> None:
@@ -526,7 +523,7 @@ def test_a_change_that_was_cut_off_is_made_again_even_when_the_program_is_what_i
     lab.good_up()
     tree = lab.engine().export()
     tree["deployment"]["pending_operations"] = [{"resource": lab.resource("a"), "type": kind}]
-    lab.engine().import_(tree)
+    put_state(lab.engine(), tree)
     lab.log()
     assert lab.good_up() == {"a": "update"}
     assert lab.log() == ["update a"]
@@ -538,7 +535,7 @@ def test_what_an_interrupted_delete_did_away_with_is_replaced_with_all_that_foll
     lab.good_up()
     tree = lab.engine().export()
     tree["deployment"]["pending_operations"] = [{"resource": lab.resource("a"), "type": "deleting"}]
-    lab.engine().import_(tree)
+    put_state(lab.engine(), tree)
     lab.set("gone-a")
     lab.engine().refresh()
     lab.clear("gone-a")

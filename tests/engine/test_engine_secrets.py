@@ -1,10 +1,8 @@
-"""Secrets stay secret: in configuration, state, events and outputs; and configuration reaches the program."""
+"""Secrets stay secret: in state, events and outputs; and configuration reaches the program."""
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable
-from typing import Any
 
 import pytest
 
@@ -13,7 +11,7 @@ from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.errors import ConfigError, PassphraseError
 from halab.embedded.engine.events import MASK, Planned
-from tests.engine.harness import PASSPHRASE, Lab, ops
+from tests.engine.harness import PASSPHRASE, Lab, ops, put_state
 
 SECRET = "hunter2-is-the-token"
 
@@ -28,7 +26,7 @@ def secret_lab(make_lab: Callable[..., Lab]) -> Lab:
         "lab",
         program="secrets",
         salt=cipher.salt,
-        config={"token": {"secure": cipher.encrypt(SECRET)}, "nodes": [{"name": "one", "ram": 2048}], "mode": True},
+        config={"token": SECRET, "nodes": [{"name": "one", "ram": 2048}], "mode": True},
     )
     (lab.directory / "phase").write_text("plain")
     return lab
@@ -87,17 +85,6 @@ def test_unchanged_secrets_keep_their_ciphertext(secret_lab: Lab) -> None:
     assert secret_lab.resource("in") == before
 
 
-def test_an_export_with_secrets_shown_can_be_imported_again(secret_lab: Lab) -> None:
-    secret_lab.up()
-    shown = secret_lab.engine().export(show_secrets=True)
-    assert SECRET in json.dumps(shown)
-    secret_lab.engine().import_(shown)
-    assert SECRET not in (secret_lab.directory / "state" / "lab" / "test.json").read_text()
-    assert not secret_lab.up().changed
-    secret_lab.engine().import_(secret_lab.engine().export())
-    assert not secret_lab.up().changed
-
-
 def test_a_secret_inside_a_secret_survives_an_open_export(lab: Lab) -> None:
     (lab.directory / "__main__.py").write_text(
         "import pulumi\nfrom pulumi_command import local\n"
@@ -106,35 +93,16 @@ def test_a_secret_inside_a_secret_survives_an_open_export(lab: Lab) -> None:
     )
     assert lab.up().ok
     assert "inner-secret" not in (lab.directory / "state" / "lab" / "test.json").read_text()
-    lab.engine().import_(lab.engine().export(show_secrets=True))
+    put_state(lab.engine(), lab.engine().export(show_secrets=True))
     summary = lab.up()
     assert summary.ok
     assert not summary.changed
 
 
-def test_an_import_with_another_salt_is_encrypted_anew(secret_lab: Lab, make_lab: Callable[..., Lab]) -> None:
-    secret_lab.up()
-    tree = secret_lab.engine().export()
-    other = make_lab("other", program="secrets", config={})
-    (other.directory / "phase").write_text("plain")
-    other.engine().import_(tree)
-    assert other.engine().outputs(show_secrets=True)["token"] == SECRET
-    with pytest.raises(PassphraseError):
-        other.engine("wrong").import_(tree)
-
-
-def test_configuration_arrives_as_text_with_nested_secrets(lab: Lab) -> None:
-    cipher = Cipher.new(PASSPHRASE)
-    given: dict[str, Any] = {"a": {"b": [1, {"secure": cipher.encrypt("deep")}]}, "flag": False, "size": 5}
-    lab.configure(given)
-    project = config_module.read_project(lab.directory)
-    read = config_module.read_stack(project, "test", cipher.decrypt)
-    assert read.values == {
-        "lab:size": "5",
-        "lab:a": '{"b":[1,"deep"]}',
-        "lab:flag": "false",
-    }
-    assert read.secret_keys == {"lab:a"}
+def test_configuration_arrives_as_text(lab: Lab) -> None:
+    lab.configure({"a": {"b": [1, "deep"]}, "flag": False, "size": 5})
+    read = config_module.read_stack(config_module.read_project(lab.directory), "test")
+    assert read == {"lab:size": "5", "lab:a": '{"b":[1,"deep"]}', "lab:flag": "false"}
 
 
 def test_a_missing_or_broken_project_is_named(lab: Lab) -> None:

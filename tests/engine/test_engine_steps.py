@@ -231,13 +231,13 @@ def test_replace_on_changes_matches_by_path_prefix(lab: Lab, paths: list[str], r
 
 
 def test_ignored_changes_keep_the_old_input(lab: Lab) -> None:
-    lab.write({"name": "a", "env": {"X": "1", "Y": "1"}, "ignore_changes": ["environment.X"]})
+    lab.write({"name": "a", "env": {"X": "1"}, "ignore_changes": ["environment"]})
     lab.good_up()
-    lab.write({"name": "a", "env": {"X": "2", "Y": "1"}, "ignore_changes": ["environment.X"]})
+    lab.write({"name": "a", "env": {"X": "2"}, "ignore_changes": ["environment"]})
     assert lab.good_up() == {}
-    lab.write({"name": "a", "env": {"X": "2", "Y": "2"}, "ignore_changes": ["environment.X"]})
-    assert lab.good_up() == {"a": "update"}
-    assert lab.resource("a")["inputs"]["environment"] == {"X": "1", "Y": "2"}
+    assert lab.resource("a")["inputs"]["environment"] == {"X": "1"}
+    lab.write({"name": "a", "env": {"X": "2"}, "ignore_changes": ["environment.X"]})
+    assert "ignores whole properties only" in lab.up().failures[0].error
 
 
 def test_what_the_program_drops_is_deleted_dependents_first(lab: Lab) -> None:

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from google.protobuf import json_format  # type: ignore[import-untyped]
 
-from halab.embedded.engine import paths, state, values
+from halab.embedded.engine import state, values
 from halab.embedded.engine.errors import StateError, UnsupportedError
 from halab.embedded.engine.paths import compare, covers, parse, render
 from halab.embedded.engine.references import check_integrity, in_order
@@ -98,14 +98,6 @@ def test_differences_are_found_at_the_smallest_paths() -> None:
         "new": DiffKind.ADD,
         "s": DiffKind.UPDATE,
     }
-
-
-def test_a_path_is_replaced_removed_and_expanded() -> None:
-    tree = {"a": [{"b": 1}, {"b": 2}]}
-    assert paths.put(tree, parse("a[1].b"), 3) == {"a": [{"b": 1}, {"b": 3}]}
-    assert paths.put(tree, parse("a[0].b"), paths.MISSING) == {"a": [{}, {"b": 2}]}
-    assert paths.put(tree, parse("x.y"), 1) == tree
-    assert list(paths.expand(tree, parse("a[*].b"))) == [("a", 0, "b"), ("a", 1, "b")]
 
 
 def test_urns_carry_the_chain_of_types() -> None:

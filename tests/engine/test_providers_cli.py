@@ -14,7 +14,7 @@ from halab.embedded.engine.engine import Engine
 from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers import providers
 from tests.engine.cli import build
-from tests.engine.harness import PASSPHRASE, STACK, Lab, counted
+from tests.engine.harness import PASSPHRASE, STACK, Lab, counted, put_state
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 from tests.engine.pulumi_cli import Cli
 from tests.engine.ssh_server import CLIENT, HOST, PEM, Library
@@ -79,7 +79,7 @@ def test_what_the_embedded_engine_made_the_cli_takes_over(cli: Cli, host: Hyperv
 def test_what_the_cli_made_the_embedded_engine_takes_over(cli: Cli, host: Hypervisor) -> None:
     made = cli.up()
     assert made.code == 0, made.output
-    embedded(cli, host).import_(cli.export())
+    put_state(embedded(cli, host), cli.export())
     assert not embedded(cli, host).refresh().failures
     again = embedded(cli, host).up()
     assert again.ok, again.failures

@@ -6,7 +6,7 @@ import pulumi
 from pulumi_command import local
 
 config = pulumi.Config()
-token = config.require_secret("token")
+token = pulumi.Output.secret(config.require("token"))
 nodes = config.require_object("nodes")
 phase = Path("phase").read_text().strip()
 

@@ -19,16 +19,13 @@ _TO_REPLACE = {
 _INIT_ERROR = "#initerror"
 
 
-def ignore_changes(inputs: Props, old: Props, patterns: Sequence[str]) -> Props:
-    """`inputs` with the old value at each ignored path.
-
-    Raises: StepError for a malformed path.
-    """
-    for pattern in patterns:
-        path = _parse(pattern)
-        for concrete in {*paths.expand(old, path), *paths.expand(inputs, path)}:
-            inputs = paths.put(inputs, concrete, paths.get(old, concrete))
-    return inputs
+def ignore_changes(inputs: Props, old: Props, names: Sequence[str]) -> Props:
+    """`inputs` with the old value of each ignored property. Raises StepError for a path into one."""
+    for name in names:
+        if not name.isidentifier():
+            raise StepError(f"ignore_changes: {name!r}: the embedded engine ignores whole properties only")
+    kept = {name: old[name] for name in names if name in old}
+    return {name: value for name, value in inputs.items() if name not in names} | kept
 
 
 def replace_on_changes(

@@ -77,13 +77,10 @@ class Sealer:
 
         return seal
 
-    def open(self, urn: str, cipher: Cipher | None = None) -> Callable[[str], str]:
-        """`cipher` differs from the sealer's own when an import was encrypted with another salt."""
-
+    def open(self, urn: str) -> Callable[[str], str]:
         def unseal(ciphertext: str) -> str:
-            text = (cipher or self.cipher).decrypt(ciphertext)
-            if cipher is None:
-                self._kept[urn, text] = ciphertext
+            text = self.cipher.decrypt(ciphertext)
+            self._kept[urn, text] = ciphertext
             return text
 
         return unseal
@@ -97,7 +94,7 @@ class Loaded:
     pending: tuple[tuple[Pending, Resource], ...] = ()
 
 
-def decode(deployment: Mapping[str, Any], sealer: Sealer, cipher: Cipher | None = None) -> Loaded:
+def decode(deployment: Mapping[str, Any], sealer: Sealer) -> Loaded:
     """A deployment's resources.
 
     Raises: StateError when a resource is malformed or out of order; PassphraseError when a secret does not open.
@@ -106,7 +103,7 @@ def decode(deployment: Mapping[str, Any], sealer: Sealer, cipher: Cipher | None 
     def one(tree: Any) -> Resource:
         if not isinstance(tree, dict):
             raise StateError("a resource in the state is not a map")
-        return state.from_json(tree, sealer.open(str(tree.get("urn")), cipher))
+        return state.from_json(tree, sealer.open(str(tree.get("urn"))))
 
     resources = tuple(one(tree) for tree in deployment.get("resources") or [])
     check_integrity(resources)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -22,14 +22,6 @@ class Project:
     main: Path
     config_dir: Path
     config: Mapping[str, Any] | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class StackConfig:
-    """A stack's configuration: `project:key` to text (objects as JSON text), which keys are secret, and the salt."""
-
-    values: Mapping[str, str]
-    secret_keys: frozenset[str]
 
 
 def read_project(root: Path, config: Mapping[str, Any] | None = None) -> Project:
@@ -63,25 +55,12 @@ def _stack(project: Project, stack: str) -> Mapping[str, Any]:
     return _load(file) if project.config is None and file.exists() else project.config or {}
 
 
-def read_stack(project: Project, stack: str, decrypt: Callable[[str], str]) -> StackConfig:
-    """The stack's configuration; `decrypt` opens `secure:` values.
-
-    Raises: ConfigError when the file is malformed; whatever `decrypt` raises.
-    """
+def read_stack(project: Project, stack: str) -> dict[str, str]:
+    """The stack's configuration: `project:key` to text, objects as JSON. Raises ConfigError for a malformed file."""
     given = _stack(project, stack).get("config") or {}
     if not isinstance(given, dict):
         raise ConfigError(f"{stack_file(project, stack)}: config must be a map")
-    merged = {_qualified(project, str(key)): value for key, value in given.items()}
-    values: dict[str, str] = {}
-    secret: set[str] = set()
-    for key, value in merged.items():
-        opened, was_secret = _open(value, decrypt)
-        if opened is None:
-            continue
-        values[key] = _text(opened)
-        if was_secret:
-            secret.add(key)
-    return StackConfig(values, frozenset(secret))
+    return {_qualified(project, str(key)): _text(value) for key, value in given.items() if value is not None}
 
 
 def _load(file: Path) -> dict[str, Any]:
@@ -100,19 +79,6 @@ def _load(file: Path) -> dict[str, Any]:
 
 def _qualified(project: Project, key: str) -> str:
     return key if ":" in key else f"{project.name}:{key}"
-
-
-def _open(value: Any, decrypt: Callable[[str], str]) -> tuple[Any, bool]:
-    """The value with `secure:` parts decrypted, and whether there were any."""
-    if isinstance(value, dict):
-        if set(value) == {"secure"} and isinstance(value["secure"], str):
-            return decrypt(value["secure"]), True
-        parts = {str(key): _open(item, decrypt) for key, item in value.items()}
-        return {key: item for key, (item, _) in parts.items()}, any(flag for _, flag in parts.values())
-    if isinstance(value, list):
-        items = [_open(item, decrypt) for item in value]
-        return [item for item, _ in items], any(flag for _, flag in items)
-    return value, False
 
 
 def _text(value: Any) -> str:

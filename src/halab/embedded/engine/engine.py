@@ -98,7 +98,7 @@ class Engine:
         with self._cancellable(), self._lock_held():
             started = time.monotonic()
             loaded, sealer, store = self._load()
-            providers = self._providers(loaded)
+            providers = Providers(self._factories, loaded.resources)
             run = kind(Journal(loaded, store, sealer), providers, self._caller)
             try:
                 act(run)
@@ -132,37 +132,14 @@ class Engine:
             ]
         return {"version": checkpoint.VERSION, "deployment": deployment}
 
-    def import_(self, checkpoint_: dict[str, Any]) -> None:
-        """Replaces the state by an export, of this engine or of the Pulumi CLI. The old state becomes the backup.
-
-        Raises: StateError when it is inconsistent or belongs to another stack, PassphraseError when its secrets
-            were encrypted with another passphrase; then the old state stays.
-        """
+    def clear(self) -> None:
+        """Replaces the state, also a damaged one, by one without resources. The old state becomes the backup."""
         with self._lock_held():
-            sealer, store = self._importing()
             try:
-                deployment = checkpoint.deployment_of(checkpoint_)
-                salt = checkpoint.salt_of(deployment)
-                cipher = Cipher.open(self._passphrase, salt, "the imported checkpoint") if salt else None
-                loaded = checkpoint.decode(deployment, sealer, cipher)
-                self._check_owner(loaded)
-            except (StateError, KeyError, TypeError, ValueError) as error:
-                raise StateError(f"the imported checkpoint is refused: {error}") from error
-            store.write(sealer, loaded.resources, loaded.pending)
-
-    def _importing(self) -> tuple[Sealer, Store]:
-        """Where an import goes: it may replace a damaged state."""
-        try:
-            _, sealer, store = self._load()
-        except StateError:
-            return Sealer(self._new_cipher()), self._store()
-        return sealer, store
-
-    def _check_owner(self, loaded: Loaded) -> None:
-        prefix = f"urn:pulumi:{self._stack}::{self._project.name}::"
-        for resource in loaded.resources:
-            if not resource.urn.startswith(prefix):
-                raise StateError(f"{resource.urn} belongs to another stack than {self._project.name}/{self._stack}")
+                _, sealer, _ = self._load()
+            except StateError:
+                sealer = Sealer(self._new_cipher())
+            self._store().write(sealer, (), ())
 
     def cancel(self) -> None:
         """The first call lets running operations finish and starts no other; the second asks those to give up."""
@@ -195,8 +172,8 @@ class Engine:
         self._program = program
         try:
             loaded, sealer, store = self._load()
-            config = read_stack(self._project, self._stack, self._config_decrypter(sealer))
-            providers = self._providers(loaded)
+            config = read_stack(self._project, self._stack)
+            providers = Providers(self._factories, loaded.resources)
             journal = Journal(loaded, None if dry_run else store, sealer)
             run = Deployment(
                 journal,
@@ -204,7 +181,7 @@ class Engine:
                 self._caller,
                 stack=self._stack,
                 project=self._project.name,
-                config=config.values,
+                config=config,
                 dry_run=dry_run,
                 continue_on_error=continue_on_error,
                 targets=Targets(target),
@@ -221,8 +198,7 @@ class Engine:
                         "parallel": self._parallel,
                         "dry_run": dry_run,
                         "address": server.address,
-                        "config": dict(config.values),
-                        "secret_keys": sorted(config.secret_keys),
+                        "config": config,
                     }
                 )
                 run.program_ended(program.wait())
@@ -262,18 +238,6 @@ class Engine:
         if salt:
             return Cipher.open(self._passphrase, salt, str(stack_file(self._project, self._stack)))
         return Cipher.new(self._passphrase)
-
-    def _config_decrypter(self, sealer: Sealer) -> Callable[[str], str]:
-        def decrypt(text: str) -> str:
-            salt = read_salt(self._project, self._stack)
-            if not salt or salt == sealer.cipher.salt:
-                return sealer.cipher.decrypt(text)
-            return Cipher.open(self._passphrase, salt, str(stack_file(self._project, self._stack))).decrypt(text)
-
-        return decrypt
-
-    def _providers(self, loaded: Loaded) -> Providers:
-        return Providers(self._factories, loaded.resources)
 
     def _close(self, providers: Providers) -> None:
         try:

@@ -28,7 +28,7 @@ def main() -> int:
     given = json.loads(sys.stdin.readline())
     os.chdir(given["directory"])
     sys.argv = [given["program"]]
-    pulumi.runtime.set_all_config(given["config"], given["secret_keys"])
+    pulumi.runtime.set_all_config(given["config"])
     settings = pulumi.runtime.Settings(
         project=given["project"],
         stack=given["stack"],

@@ -1,4 +1,4 @@
-"""Property paths: `a.b[0]["c.d"]`, and `*` for any element; reading, writing and comparing along them."""
+"""Property paths: `a.b[0]["c.d"]`, and `*` for any element; reading and comparing along them."""
 
 from __future__ import annotations
 
@@ -84,50 +84,6 @@ def hides(value: Any, path: Path) -> bool:
             return True
         value = get(value, (part,))
     return isinstance(value, Secret)
-
-
-def expand(value: Any, pattern: Path) -> Iterator[Path]:
-    """Every concrete path in `value` that `pattern` names; a path with no wildcard names itself."""
-    if ANY not in pattern:
-        yield pattern
-        return
-    at = pattern.index(ANY)
-    head, tail = pattern[:at], pattern[at + 1 :]
-    inner = get(value, head)
-    if isinstance(inner, Secret):
-        inner = inner.value
-    keys: Sequence[str | int]
-    if isinstance(inner, dict):
-        keys = list(inner)
-    elif isinstance(inner, list):
-        keys = range(len(inner))
-    else:
-        return
-    for key in keys:
-        yield from expand(value, (*head, key, *tail))
-
-
-def put(value: Any, path: Path, item: Any) -> Any:
-    """A copy of `value` with `item` at `path` (removed when `item` is MISSING); unreachable paths change nothing."""
-    if not path:
-        return item
-    if isinstance(value, Secret):
-        return Secret(put(value.value, path, item))
-    part, rest = path[0], path[1:]
-    if isinstance(value, dict) and isinstance(part, str):
-        if part not in value and (rest or item is MISSING):
-            return value
-        changed = dict(value)
-        inner = put(value.get(part), rest, item)
-        if inner is MISSING:
-            changed.pop(part, None)
-        else:
-            changed[part] = inner
-        return changed
-    if isinstance(value, list) and isinstance(part, int) and part < len(value):
-        inner = put(value[part], rest, item)
-        return [*value[:part], *([] if inner is MISSING else [inner]), *value[part + 1 :]]
-    return value
 
 
 def same(a: Any, b: Any) -> bool:

@@ -77,4 +77,4 @@ class Embedded:
 
     def clear(self) -> None:
         """Replace the state by one without resources."""
-        self._engine.import_({"version": 3, "deployment": {"resources": []}})
+        self._engine.clear()
