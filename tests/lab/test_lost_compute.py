@@ -1,10 +1,12 @@
 """A cloud that runs instances, and loses a compute."""
 
+import json
 from collections.abc import Iterator
 
 import pytest
 
 from components.services.cloud import GUEST
+from halab.host.waiting import wait_for
 from tests.lab.cloud import LIMIT, Cloud, described, shipped
 
 pytestmark = pytest.mark.timeout(2 * LIMIT)
@@ -27,7 +29,7 @@ def test_the_api_refuses_a_volume_snapshot_which_could_only_fail(cloud: Cloud) -
     assert "volume:create_snapshot" in cloud.openstack("volume snapshot create --volume one never", code=1)
 
 
-def test_a_cold_migration_brings_an_instance_to_the_other_compute(cloud: Cloud) -> None:
+def test_a_cold_migration_and_a_resize_move_an_instance(cloud: Cloud) -> None:
     host = "server show cold -f value -c OS-EXT-SRV-ATTR:host"
     # The tiny guest ignores the power button, for which nova would wait a minute.
     cloud.openstack(f"image set --property os_shutdown_timeout=1 {GUEST}")
@@ -35,6 +37,12 @@ def test_a_cold_migration_brings_an_instance_to_the_other_compute(cloud: Cloud) 
     before = cloud.openstack(host)
     cloud.openstack("server migrate --wait cold")
     assert {before, cloud.openstack(host)} == {"compute-1", "compute-2"}
+    cloud.openstack("server migration confirm cold")
+    flavor = json.loads(cloud.openstack(f"flavor show -f json {GUEST}"))
+    cloud.openstack(f"flavor create --ram {flavor['ram'] + 32} --disk {flavor['disk']} larger")
+    assert wait_for(lambda: cloud.openstack("server show cold -f value -c status") == "ACTIVE", 120)
+    cloud.openstack("server resize --flavor larger --wait cold")
+    assert "larger" in cloud.openstack("server show cold -f value -c flavor")
     cloud.openstack("server delete --wait cold")
 
 

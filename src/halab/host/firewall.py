@@ -66,7 +66,8 @@ def _rule_sets(traffic: Traffic) -> Iterator[tuple[str, str, list[str], dict[str
     """Each set that can drop a packet by itself: name, rules, what loads them, and what would let each kind in."""
     port, bridge = traffic.port, traffic.bridge
     known = {"inet firewalld"}
-    for tool in ("iptables", "iptables-nft", "iptables-legacy"):
+    other = "iptables-nft" if "legacy" in children.ask(["iptables", "--version"]).stdout else "iptables-legacy"
+    for tool in ("iptables", other):
         rules = children.ask([f"{tool}-save"]).stdout
         if re.search(r"\b(DROP|REJECT)\b", rules):
             known |= {f"ip {table}" for table in re.findall(r"^\*(\w+)", rules, re.MULTILINE) if "nf_tables" in rules}
