@@ -56,12 +56,8 @@ def load(workspace: Workspace, folder: Path) -> tuple[Loaded, Sealer]:
     own, where = folder / PASSPHRASE, f"the snapshot {folder}"
     mine = workspace.passphrase()
     theirs = own.read_text().strip() if own.exists() else mine
-    opened = Cipher.open(theirs, salt, where) if salt else Cipher.new(mine)
-    if theirs == mine:
-        sealer = Sealer(opened)
-        return checkpoint.decode(deployment, sealer), sealer
-    sealer = Sealer(Cipher.new(mine))
-    return checkpoint.decode(deployment, sealer, opened), sealer
+    opened = Sealer(Cipher.open(theirs, salt, where) if salt else Cipher.new(mine))
+    return checkpoint.decode(deployment, opened), opened if theirs == mine else Sealer(Cipher.new(mine))
 
 
 def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
