@@ -135,4 +135,5 @@ def planned(events: list[Event]) -> list[tuple[str, str]]:
 
 def put_state(engine: Engine, export: dict[str, Any]) -> None:
     """An export in the place of the engine's state."""
+    engine.state_file.parent.mkdir(parents=True, exist_ok=True)
     engine.state_file.write_text(json.dumps(export))
