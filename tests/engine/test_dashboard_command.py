@@ -81,8 +81,9 @@ def test_the_page_shows_a_cloud_and_a_fault_is_run_only_when_it_was_confirmed(fo
         browser.run("document.activeElement.click()")  # Enter, without a look
         browser.until("!document.getElementById('confirm').open")
         assert not asked()
-        browser.run("document.getElementById('run-vip-owner-off').click()")
-        browser.run("document.getElementById('confirm-yes').click()")
+        # Faster than the browser tells of the cancelled dialog's end.
+        clicks = ["run-vip-owner-off", "confirm-no", "run-vip-owner-off", "confirm-yes"]
+        browser.run(f"{json.dumps(clicks)}.forEach(id => document.getElementById(id).click())")
         browser.until("document.querySelector('#blow table') !== null")
         (command,) = asked()
         assert command.startswith("fault run vip-owner-off --no-restore")

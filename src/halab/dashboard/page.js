@@ -182,8 +182,8 @@ function ask(fault, blow) {
   at("confirm-title").textContent = `Run ${fault.name} on ${at("stack").textContent}?`;
   at("confirm-blow").textContent = blow;
   at("confirm-text").textContent = `Expected: ${fault.expects}.`;
-  dialog.returnValue = "";
-  dialog.onclose = () => dialog.returnValue === "yes" && strike(fault.name, blow);
+  // Not on `close`: that of a cancelled dialog can come after the next answer, and would run the fault twice.
+  at("confirm-yes").onclick = () => strike(fault.name, blow);
   dialog.showModal();
 }
 
