@@ -4,7 +4,7 @@
 `parse` and `load` report every mistake of a file at once, one line each: line, key, value, rule, what would be right.
 """
 
-from components.variant.loading import load, stack_file, standing
+from components.variant.loading import load, stack_file, standing, warnings
 from components.variant.model import (
     ALONE,
     CARRIES,
@@ -61,4 +61,5 @@ __all__ = [
     "parse",
     "stack_file",
     "standing",
+    "warnings",
 ]

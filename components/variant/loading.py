@@ -13,13 +13,15 @@ from components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from components.variant.model import Stack
 from components.variant.places import meant, places, told
 from components.variant.problems import Path as Keys
-from components.variant.problems import Problem, StackError, did_you_mean, nearest, shown
+from components.variant.problems import Problem, StackError, did_you_mean, meets, nearest, shown
 from components.variant.reading import CONFIG_KEY, read, recall, refusal
 
 #: The top level of Pulumi's own stack files, and what its environment may have below it.
 _PULUMI = ("config", "secretsprovider", "encryptedkey", "encryptionsalt", "environment")
 _ENVIRONMENT = ("imports", "values")
-_OURS = CONFIG_KEY.partition(":")[0]
+#: The keys of `config` that halab reads. Pulumi gives a key without a namespace the project's, which is halab.
+_OWN_KEYS = (CONFIG_KEY, "halab:overcommit", "halab:at-once")
+_NAMESPACE, _, _STACK = CONFIG_KEY.partition(":")
 #: How alike a namespace must be to halab's to be that one misspelt, and none of another project's.
 _ALIKE = 0.8
 #: A stack file's name, given for the stack's.
@@ -50,10 +52,21 @@ def described(name: str, data: bytes, source: str) -> Stack:
     config = root.get("config")
     if not isinstance(config, Mapping) or CONFIG_KEY not in config:
         raise refusal(source, found.problems or [_absent(found, config)])
-    strays = [(path, known, _places(path[-1], value)) for path, value, known in _strays(root, config)]
-    before = [*found.problems, *(_stray(*one, found.lines.get(one[0], 0)) for one in strays)]
-    astray = [there for _, _, places in strays for there in places]
-    return read(name, config[CONFIG_KEY], source, found.lines, before, astray)
+    strays = {key: _places(key, value) for key, value in root.items() if key not in _PULUMI}
+    before = [*found.problems, *(_stray(key, there, found.lines.get((key,), 0)) for key, there in strays.items())]
+    astray = [path for there in strays.values() for path in there]
+    try:
+        return read(name, config[CONFIG_KEY], source, found.lines, before, astray)
+    except StackError as error:
+        # A section with the wrong indentation is often the cause of the other problems.
+        if lookalikes := list(_lookalikes(found)):
+            raise StackError(source, [*error.found, *lookalikes]) from None
+        raise
+
+
+def warnings(data: bytes, source: str) -> list[str]:
+    """One line for each key that halab ignores although it resembles one of halab's own."""
+    return [f"{source}:{problem.line}: {problem}" for problem in _lookalikes(document.read(data))]
 
 
 def standing(name: str, file: Path) -> Stack | None:
@@ -98,35 +111,54 @@ def _instead(path: Path, name: str) -> str:
     return f"{did_you_mean(name, known)}there are: {', '.join(known)}"
 
 
-def _strays(root: Mapping[str, object], config: Mapping[str, object]) -> Iterator[tuple[Keys, object, tuple[str, ...]]]:
-    """The keys that neither halab nor Pulumi reads where they are, each with its value and those known there."""
-    for key, value in root.items():
-        if key not in _PULUMI:
-            yield (key,), value, _PULUMI
-        elif key != "config" and isinstance(value, Mapping):
-            yield from (((key, one), value[one], _ENVIRONMENT) for one in value if one not in _ENVIRONMENT)
-    yield from ((("config", key), config[key], (CONFIG_KEY,)) for key in config if _ours(key))
+def _lookalikes(found: document.Document) -> Iterator[Problem]:
+    root = found.root if isinstance(found.root, Mapping) else {}
+    for section in _PULUMI:
+        keys = root.get(section)
+        for key, value in keys.items() if isinstance(keys, Mapping) else ():
+            if hint := (_config_hint if section == "config" else _environment_hint)(key, value):
+                path = (section, key)
+                yield Problem(path, "", f"halab ignores this key; {hint}", found.lines.get(path, 0))
 
 
-def _ours(key: str) -> bool:
-    """Whether a key of `config` is meant for halab, which reads one alone: without a namespace it has the project's."""
-    namespace, colon, _ = key.partition(":")
-    return key != CONFIG_KEY and (not colon or bool(nearest(namespace, (_OURS,), _ALIKE)))
+def _config_hint(key: str, value: object) -> str:
+    """What a key of `config` was probably meant to be; empty for halab's own keys and for unrelated ones."""
+    namespace, colon, name = key.rpartition(":")
+    if key in _OWN_KEYS or (f"{_NAMESPACE}:{key}" in _OWN_KEYS and key != _STACK):
+        return ""
+    if colon and not nearest(namespace, (_NAMESPACE,), _ALIKE):
+        return ""
+    if key in _PULUMI and key not in ("config", "environment"):
+        return "it belongs to the left margin, beside config"
+    # The stack is a mapping, so a text such as `slack: "#lab"` has to be closer to count as a misspelling.
+    alike = _ALIKE if isinstance(value, Mapping) else 0.85
+    own = {known.partition(":")[2]: known for known in _OWN_KEYS}
+    if near := own.get(nearest(name, own, alike)) or ("" if colon else nearest(key, _OWN_KEYS, 0.9)):
+        return f"did you mean {near}?"
+    return _belongs(_places(key, value))
+
+
+def _environment_hint(key: str, value: object) -> str:
+    return "" if key in _ENVIRONMENT else _belongs(_places(key, value))
 
 
 def _places(key: str, value: object) -> tuple[Keys, ...]:
     """Where below `halab:stack` a key belongs that stands outside of it."""
-    word = key.rpartition(":")[2]
-    return places(word, value) or places(meant(word), value)
+    *above, word = key.rpartition(":")[2].removeprefix(f"{_STACK}.").split(".")
+    there = places(word, value) or places(meant(word), value)
+    # `pulumi config set` without --path writes a whole path as one key.
+    dotted = (*above, word)
+    return tuple(path for path in there if not above or (len(path) == len(dotted) and meets(path[:-1], dotted)))
 
 
-def _stray(path: Keys, known: tuple[str, ...], there: tuple[Keys, ...], line: int) -> Problem:
-    hint = did_you_mean(path[-1], known)
-    if path[-1] in _PULUMI:
-        hint = "it belongs to the left margin, beside config; "
-    elif there and not hint:
-        hint = f"it belongs below {CONFIG_KEY}, as {told(there)}; "
-    return Problem(path, "", f"unknown key; {hint}known here: {', '.join(known)}", line)
+def _belongs(there: tuple[Keys, ...]) -> str:
+    return f"it belongs below {CONFIG_KEY}, as {told(there)}" if there else ""
+
+
+def _stray(key: str, there: tuple[Keys, ...], line: int) -> Problem:
+    """The problem of an unknown key at the top level of the file."""
+    hint = did_you_mean(key, _PULUMI) or (f"{_belongs(there)}; " if there else "")
+    return Problem((key,), "", f"unknown key; {hint}known here: {', '.join(_PULUMI)}", line)
 
 
 def _absent(found: document.Document, config: object) -> Problem:

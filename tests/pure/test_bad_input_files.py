@@ -11,6 +11,7 @@ import pytest
 
 from components.variant import StackError, load
 from components.variant.document import LIMIT, read
+from halab.stack.engines import config
 
 COLLAPSED = (Path(__file__).parents[2] / "stacks" / "Pulumi.collapsed.yaml").read_text()
 HEAD = "config:\n  halab:stack:\n    variant: collapsed\n"
@@ -76,7 +77,7 @@ def refusal(folder: Path, content: bytes | str, name: str = "mine") -> str:
         (HEAD + "    ssh_password: hunter2\n", "4: ssh_password: ***: unknown key; no password or key goes into"),
         (HEAD + "    note: |\n      -----BEGIN PRIVATE KEY-----\n      abc\n", "4: note: ***: unknown key"),
         (HEAD + "    vips:\n      layuot: shared\n", "5: vips.layuot: 'shared': unknown key; did you mean layout?"),
-        (HEAD + "  halab:stak: {}\n", "4: config.halab:stak: unknown key; did you mean halab:stack?"),
+        (HEAD + "  halab:stak: {}\n", "4: config.halab:stak: halab ignores this key; did you mean halab:stack?"),
         (HEAD + "encryptionslat: v1\n", "4: encryptionslat: unknown key; did you mean encryptionsalt?"),
         ("", "mine.yaml: nothing: a mapping with the key config is needed"),
         ("# only a comment\n", "mine.yaml: nothing: a mapping with the key config is needed"),
@@ -148,25 +149,9 @@ def test_a_byte_order_mark_and_other_line_ends_are_no_mistakes(folder: Path, cha
 @pytest.mark.parametrize(
     ("misplaced", "said"),
     [
-        (
-            "  networks: {cloud: 10.20.0.0/22}\n",
-            "config.networks: unknown key; it belongs below halab:stack, as networks",
-        ),
         ("networks: {cloud: 10.20.0.0/22}\n", "networks: unknown key; it belongs below halab:stack, as networks"),
-        (
-            "  halab:timers: {token: 5000}\n",
-            "config.halab:timers: unknown key; it belongs below halab:stack, as timers",
-        ),
-        ("  hlab:timers: {token: 5000}\n", "config.hlab:timers: unknown key; it belongs below halab:stack, as timers"),
-        (
-            "  netwroks: {cloud: 10.20.0.0/22}\n",
-            "config.netwroks: unknown key; it belongs below halab:stack, as networks",
-        ),
-        ("  compute: {count: 2}\n", "config.compute: unknown key; it belongs below halab:stack, as roles.compute"),
         ("count: 2\n", "count: unknown key; it belongs below halab:stack, as roles.ROLE.count"),
-        ("  colour: red\n", "config.colour: unknown key; known here: halab:stack"),
-        ("  encryptionsalt: v1:abc\n", "config.encryptionsalt: unknown key; it belongs to the left margin"),
-        ("environment: {vips: {}}\n", "environment.vips: unknown key; it belongs below halab:stack, as vips"),
+        ("team: storage\n", "team: unknown key; known here: config, secretsprovider"),
         ("      timers: {token: 5000}\n", "cluster.timers: a mapping: unknown key; there is timers"),
         ("      cluster: core\n", "cluster.cluster: 'core': unknown key; there is roles.ROLE.cluster"),
     ],
@@ -178,10 +163,77 @@ def test_a_key_that_stands_where_nobody_reads_it_is_named_with_its_line(
     assert line.startswith(f"stacks/Pulumi.mine.yaml:{COLLAPSED.count(chr(10)) + 1}: {said}")
 
 
-def test_of_a_section_outside_of_the_stack_only_its_place_is_wrong(folder: Path) -> None:
+def test_a_refusal_also_names_a_section_with_the_wrong_indentation(folder: Path) -> None:
     outdented = COLLAPSED.replace("    cluster:\n      manages", "  cluster:\n    manages")
-    (line,) = refusal(folder, outdented).splitlines()
-    assert "config.cluster: unknown key; it belongs below halab:stack, as cluster" in line
+    *problems, last = refusal(folder, outdented).splitlines()
+    assert problems
+    assert last.endswith("config.cluster: halab ignores this key; it belongs below halab:stack, as cluster")
+
+
+def notes(folder: Path, addition: str) -> list[str]:
+    """The warnings about the default stack with more lines, which must not change the stack."""
+    file = folder / "stacks" / "Pulumi.mine.yaml"
+    file.write_text(COLLAPSED)
+    plain = load(folder, "mine")
+    file.write_text(COLLAPSED + addition)
+    assert load(folder, "mine") == plain
+    return config.notes(file)
+
+
+@pytest.mark.parametrize(
+    "addition",
+    [
+        *(
+            f"  {key}: storage\n"
+            for key in ("team", "halab:team", "hlab:owner", "slack", "environment", "1", "a.b.count")
+        ),
+        *(f"  {key}: true\n" for key in ("overcommit", "halab:overcommit", "at-once", "halab:at-once")),
+        "  debug: yes\n",
+        "  aws:timers: {token: 5000}\n",
+        "environment: {team: storage}\n",
+    ],
+)
+def test_the_user_s_own_keys_and_halab_s_switches_load_without_a_warning(folder: Path, addition: str) -> None:
+    assert notes(folder, addition) == []
+
+
+def test_an_encrypted_value_of_the_user_s_own_loads_and_is_not_passed_on(folder: Path) -> None:
+    (note,) = notes(folder, "  owner: {secure: 'v1:abc'}\n")
+    assert "'owner' is encrypted" in note
+
+
+@pytest.mark.parametrize(
+    ("addition", "hint"),
+    [
+        ("  networks: {cloud: 10.20.0.0/22}\n", "it belongs below halab:stack, as networks"),
+        ("  netwroks: {cloud: 10.20.0.0/22}\n", "it belongs below halab:stack, as networks"),
+        ("  halab:timers: {token: 5000}\n", "it belongs below halab:stack, as timers"),
+        ("  hlab:timers: {token: 5000}\n", "it belongs below halab:stack, as timers"),
+        ("  compute: {count: 2}\n", "it belongs below halab:stack, as roles.compute"),
+        ("  roles.compute.count: 2\n", "it belongs below halab:stack, as roles.ROLE.count"),
+        ("  halab:stack.timers.token: 5000\n", "it belongs below halab:stack, as timers.token"),
+        ("environment: {vips: {}}\n", "it belongs below halab:stack, as vips"),
+        ("  encryptionsalt: v1:abc\n", "it belongs to the left margin, beside config"),
+        ("  halab:stcak: {trial: true}\n", "did you mean halab:stack?"),
+        ("  hlab:stack: {trial: true}\n", "did you mean halab:stack?"),
+        ("  halab-stack: {trial: true}\n", "did you mean halab:stack?"),
+        ("  stack: {trial: true}\n", "did you mean halab:stack?"),
+        ("  atonce: true\n", "did you mean halab:at-once?"),
+        ("  halab:at_once: true\n", "did you mean halab:at-once?"),
+        ("  overcomit: true\n", "did you mean halab:overcommit?"),
+        ("  hlab:overcommit: true\n", "did you mean halab:overcommit?"),
+    ],
+)
+def test_a_key_that_resembles_one_of_halab_s_loads_with_a_warning(folder: Path, addition: str, hint: str) -> None:
+    (note,) = notes(folder, addition)
+    assert note.startswith(f"Pulumi.mine.yaml:{COLLAPSED.count(chr(10)) + 1}: ")
+    assert note.endswith(f": halab ignores this key; {hint}")
+
+
+def test_an_engine_gets_the_user_s_keys_but_no_second_stack(folder: Path) -> None:
+    file = folder / "stacks" / "Pulumi.mine.yaml"
+    file.write_text(COLLAPSED + "  team: storage\n  stack: blue\n")
+    assert set(config.needed(file)["config"]) == {"halab:stack", "team"}
 
 
 @pytest.mark.parametrize(

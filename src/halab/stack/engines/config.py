@@ -5,13 +5,15 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from components.variant import document
+from components.variant import CONFIG_KEY, document, warnings
 
 
 def needed(file: Path) -> dict[str, Any]:
     """The file without encrypted values, and without the salt that they are of: they are another project's, and so
     may its passphrase be. Nothing of a file that cannot be read: a stack can be taken down without."""
     tree = _tree(file)
+    if isinstance(config := tree.get("config"), dict) and CONFIG_KEY in config:
+        config.pop("stack", None)  # an engine would read it in place of halab:stack
     if not (keys := _sealed(tree)):
         return tree
     return {"config": {key: value for key, value in tree["config"].items() if key not in keys}}
@@ -24,8 +26,18 @@ def _sealed(tree: dict[str, Any]) -> list[str]:
 
 
 def notes(file: Path) -> list[str]:
+    """Warnings about a stack file: keys that resemble halab's own, and encrypted values that `needed` leaves out."""
     keys = _sealed(_tree(file))
-    return [f"{file.name}: {key!r} is encrypted, and halab needs none of it: it is left out" for key in keys]
+    sealed = [f"{file.name}: {key!r} is encrypted, and halab needs none of it: it is left out" for key in keys]
+    return [*lookalikes(file), *sealed]
+
+
+def lookalikes(file: Path) -> list[str]:
+    """Warnings about keys that halab ignores although they resemble its own; none for an unreadable file."""
+    try:
+        return warnings(file.read_bytes(), file.name)
+    except OSError:
+        return []
 
 
 def _is_sealed(value: object) -> bool:
