@@ -8,6 +8,7 @@ from pathlib import Path
 
 from components.variant import Service, reference
 from halab.fault.faults import FAULTS
+from halab.fault.scene import Fault
 
 DOCS = Path(__file__).parents[1] / "docs"
 
@@ -25,9 +26,15 @@ def _service(service: Service) -> tuple[str, ...]:
     return f"`{service}`", str(facts.memory or ""), "yes" * facts.proxied, "can" * facts.managed, ", ".join(needs)
 
 
+def _fault(fault: Fault) -> str:
+    return (
+        fault.does + " (VMs only)" * bool(fault.needs_vms) + " (inconclusive in containers)" * bool(fault.in_containers)
+    )
+
+
 def pages() -> dict[str, str]:
     """Each page that has a generated table, as it should be."""
-    faults = ((f"`{fault.name}`", fault.does + " (VMs only)" * bool(fault.needs_vms)) for fault in FAULTS)
+    faults = ((f"`{fault.name}`", _fault(fault)) for fault in FAULTS)
     return {
         "services": _with_table("services", ("service", "MiB", "VIP", "Pacemaker", "needs"), map(_service, Service)),
         "faults": _with_table("faults", ("fault", "what happens"), faults),

@@ -12,21 +12,24 @@ from typing import Any
 from xml.etree import ElementTree as ET
 
 import pytest
-from rich.console import Console
+from rich.console import Console, RenderableType
 
 from components.topology import Topology, derive
 from components.variant import Variant, load
 from halab.errors import RefusedError
+from halab.fault import command, comparison, figures, headline, result
 from halab.fault import compare as action
-from halab.fault import comparison, figures, headline, result
 from halab.fault import display as display_fault
 from halab.fault import pages as display
 from halab.fault.comparison import Comparison, baseline, compare, mixed, reason
+from halab.fault.faults import FAULTS, find
 from halab.fault.figures import Cost, Figures
 from halab.fault.result import Result
+from halab.stack import nodes
 from halab.stack.timing import CpuTime, RunTimes, StepTime
 from halab.stack.workspace import Workspace, write_json
 from halab.up.report import Parts, note_times
+from tests.pure.test_scale import example
 
 ROOT = Path(__file__).parents[2]
 NAMES = ("collapsed", "keepalived")
@@ -338,6 +341,73 @@ def test_an_outcome_names_the_goals_that_were_missed_and_why() -> None:
     assert "controller-1 ran anew after 31 s" in text
     assert "200 writes confirmed, 0 lost" in text
     assert "vip-owner-off: survived" in text
+
+
+NO_LOSS = find("all-off").limitation("lxc")
+
+
+def printed(shown: RenderableType) -> str:
+    console = Console(width=400, record=True, file=io.StringIO())
+    console.print(shown)
+    return console.export_text()
+
+
+def test_two_faults_have_a_limitation_and_only_in_containers() -> None:
+    limited = {kind: [fault.name for fault in FAULTS if fault.limitation(kind)] for kind in ("lxc", "kvm", "qemu")}
+    assert limited == {"lxc": ["all-off", "storage-cut"], "kvm": [], "qemu": []}
+
+
+@pytest.mark.parametrize("name", ["all-off", "storage-cut"])
+def test_a_fault_with_a_limitation_is_accepted_and_listed_with_it(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(nodes, "expected", lambda workspace: "lxc")
+    workspace = Workspace(ROOT, example("full"), tmp_path)
+    limitation = command.named(workspace, name).limitation("lxc")
+    (row,) = (row for row in command.catalogue(workspace) if row["name"] == name)
+    assert (row["applies"], row["why_not"], row["limitation"]) == (True, "", limitation)
+    assert f"inconclusive here: {limitation}" in printed(display_fault.listing(workspace.topology, "lxc"))
+
+
+def test_a_run_with_a_limitation_is_inconclusive_and_never_survived() -> None:
+    text = printed(display_fault.outcome(run("collapsed", "all-off", 1.0, accelerator="lxc", limitation=NO_LOSS)))
+    assert text.splitlines()[-1] == f"all-off: inconclusive: nothing failed, but {NO_LOSS}"
+    assert "survived" not in text
+
+
+def test_a_run_with_a_limitation_can_still_fail() -> None:
+    failed = run("collapsed", "all-off", 1.0, accelerator="lxc", limitation=NO_LOSS, ok=False, problem="no quorum")
+    assert printed(display_fault.outcome(failed)).splitlines()[-2:] == [f"limitation: {NO_LOSS}", "all-off: no quorum"]
+
+
+@pytest.mark.parametrize("ok", [True, False])
+def test_a_run_with_a_limitation_changes_no_comparison(
+    project: Path, topologies: dict[str, Topology], ok: bool
+) -> None:
+    before, workspaces = documents(project), on(project, "first", topologies)
+    later = run("collapsed", "all-off", 999.0, began="2026-12-01T00:00:00Z", ok=ok, limitation=NO_LOSS)
+    stored = result.read(result.write(workspaces[0], later))
+    assert stored
+    assert stored.limitation == NO_LOSS
+    assert action.run(workspaces, [], carry_out=False, written=workspaces, as_json=False) == 0
+    assert documents(project) == before
+
+
+@pytest.mark.parametrize(("kind", "faults"), [("lxc", ["all-reset"]), ("kvm", ["all-off", "all-reset"])])
+def test_compare_runs_no_fault_that_has_a_limitation(
+    kind: str, faults: list[str], topologies: dict[str, Topology], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    commands: list[tuple[str, ...]] = []
+
+    def halab(workspace: Workspace, console: Console, *arguments: str) -> bool:
+        commands.append(arguments)
+        return True
+
+    monkeypatch.setattr(nodes, "expected", lambda workspace: kind)
+    monkeypatch.setattr(action, "_halab", halab)
+    workspaces = [Workspace(tmp_path, topologies["collapsed"], tmp_path / "state")]
+    assert action.run(workspaces, ["all-off", "all-reset"], carry_out=True, written=[], as_json=False) == 0
+    assert [arguments[2] for arguments in commands if arguments[0] == "fault"] == faults
 
 
 def test_a_machine_without_results_writes_the_same_documents_again(

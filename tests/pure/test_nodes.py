@@ -79,4 +79,4 @@ def test_a_stack_of_vms_keeps_them_where_containers_would_run(state: Path, monke
 def test_containers_refuse_the_faults_that_need_a_disk_or_a_clock_of_their_own(state: Path) -> None:
     topology = stack(state).topology
     refused = [fault.name for fault in FAULTS if fault.why_not(topology, "lxc") != fault.why_not(topology, "kvm")]
-    assert refused == ["all-off", "disk-full", "clock-jump"]
+    assert refused == ["disk-full", "clock-jump"]

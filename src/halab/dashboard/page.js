@@ -172,6 +172,7 @@ function faults({ faults: all, hits, busy }) {
     button.disabled = busy || !hits[fault.name];
     button.addEventListener("click", () => ask(fault, hits[fault.name]));
     const text = [fault.does, fault.applies ? `goals: ${goals(fault)}` : `not here: ${fault.why_not}`];
+    if (fault.applies && fault.limitation) text.push(`inconclusive here: ${fault.limitation}`);
     return row(fault.name, null, text.map((one) => make("span", { class: "line" }, one)), fault.applies ? button : null);
   });
 }
@@ -213,13 +214,15 @@ function outcome(result) {
     make("table", {}, make("thead", {}, make("tr", {}, ...head)), make("tbody", {}, ...rows)),
     make("p", {}, result.well === null ? "" : `Well again after ${duration(result.well)}. `,
       `${result.acknowledged} writes confirmed, ${result.lost} lost.`),
+    ...(result.limitation ? [make("p", {}, `Limitation: ${result.limitation}.`)] : []),
     ...result.hands.map((one) => make("p", {}, `By hand: ${one}`)),
   ];
 }
 
 function course(blow) {
   if (!blow) return [];
-  const word = blow.running ? "is under way" : blow.result?.ok ? "was survived" : `failed${blow.result ? `: ${blow.result.problem}` : ""}`;
+  const passed = blow.result?.limitation ? "was inconclusive" : "was survived";
+  const word = blow.running ? "is under way" : blow.result?.ok ? passed : `failed${blow.result ? `: ${blow.result.problem}` : ""}`;
   const good = blow.running || blow.result?.ok;
   return [
     make("h2", { class: good ? "" : "bad" }, `${blow.fault} ${word}`),

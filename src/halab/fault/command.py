@@ -57,6 +57,7 @@ def catalogue(workspace: Workspace) -> list[dict[str, object]]:
             "expects": fault.expects,
             "applies": not fault.why_not(topology, domain_type),
             "why_not": fault.why_not(topology, domain_type),
+            "limitation": fault.limitation(domain_type),
             "goals": dict(fault.goals(topology)),
         }
         for fault in faults.FAULTS

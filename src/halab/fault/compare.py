@@ -139,15 +139,26 @@ def _all(workspaces: Sequence[Workspace], faults: Sequence[str], console: Consol
             problems.append(f"{workspace.stack}: did not come up; ./halab logs --stack {workspace.stack}")
         else:
             problems += [
-                f"{workspace.stack}: {fault.name} failed"
-                for fault in FAULTS
-                if (not faults or fault.name in faults)
-                and not fault.why_not(workspace.topology, nodes.expected(workspace))
-                and not _halab(workspace, console, "fault", "run", fault.name)
+                f"{workspace.stack}: {name} failed"
+                for name in _comparable(workspace, faults, console)
+                if not _halab(workspace, console, "fault", "run", name)
             ]
         if not _halab(workspace, console, "down"):
             problems.append(f"{workspace.stack}: down left something")
     return problems
+
+
+def _comparable(workspace: Workspace, faults: Sequence[str], console: Console) -> list[str]:
+    """The chosen faults that apply to the stack, without those whose results would enter no comparison."""
+    domain_type, names = nodes.expected(workspace), []
+    for fault in FAULTS:
+        if (faults and fault.name not in faults) or fault.why_not(workspace.topology, domain_type):
+            continue
+        if limitation := fault.limitation(domain_type):
+            console.print(f"{workspace.stack}: {fault.name} is left out: {limitation}")
+        else:
+            names.append(fault.name)
+    return names
 
 
 def _halab(workspace: Workspace, console: Console, *arguments: str) -> bool:

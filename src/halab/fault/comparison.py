@@ -99,7 +99,7 @@ def _faults(stack: str, results: Iterable[Result], kept: Mapping[str, Series]) -
     """By fault: the runs of this machine, or those that were kept where they are newer."""
     runs: dict[str, list[Result]] = {}
     for result in results:
-        if result.stack == stack:
+        if result.stack == stack and not result.limitation:
             runs.setdefault(result.fault, []).append(result)
     mine = {fault: _series(found) for fault, found in runs.items()}
     known = {fault.name: [one[fault.name] for one in (mine, kept) if fault.name in one] for fault in FAULTS}

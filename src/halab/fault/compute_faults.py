@@ -161,6 +161,6 @@ FAULTS = (
         _storage_away,
         lambda topology: {"ping": 5, "instance": 5, "well": 300},
         lacking=_needs_volumes,
-        needs_vms="containers share a folder in place of NFS, which no cable leads to",
+        in_containers="containers share a host folder instead of NFS, so no client loses its storage",
     ),
 )

@@ -20,9 +20,13 @@ def listing(topology: Topology, domain_type: str) -> RenderableType:
     for fault in FAULTS:
         lacking = fault.why_not(topology, domain_type)
         goals = ", ".join(f"{name} ≤ {seconds:.0f} s" for name, seconds in fault.goals(topology).items())
-        found.add_row(
-            fault.name, fault.does, fault.expects, Text(f"not here: {lacking}", style="yellow") if lacking else goals
-        )
+        if lacking:
+            last = Text(f"not here: {lacking}", style="yellow")
+        elif limitation := fault.limitation(domain_type):
+            last = Text.assemble(goals, (f"; inconclusive here: {limitation}", "yellow"))
+        else:
+            last = Text(goals)
+        found.add_row(fault.name, fault.does, fault.expects, last)
     return found
 
 
@@ -58,11 +62,17 @@ def outcome(result: Result) -> RenderableType:
     if missed:
         why = ": guests are emulated on this host" if result.accelerator == "qemu" else ""
         lines.append(f"goals not met: {', '.join(missed)}{why}")
-    verdict = Text(
-        f"{result.fault}: survived" if result.ok else f"{result.fault}: {result.problem}",
-        style="bold green" if result.ok else "bold red",
-    )
-    return Group(probes, "", *(Text(line) for line in lines), verdict)
+    if result.limitation and not result.ok:
+        lines.append(f"limitation: {result.limitation}")
+    return Group(probes, "", *(Text(line) for line in lines), _verdict(result))
+
+
+def _verdict(result: Result) -> Text:
+    if not result.ok:
+        return Text(f"{result.fault}: {result.problem}", style="bold red")
+    if result.limitation:
+        return Text(f"{result.fault}: inconclusive: nothing failed, but {result.limitation}", style="bold yellow")
+    return Text(f"{result.fault}: survived", style="bold green")
 
 
 def _milliseconds(seconds: float | None) -> str:

@@ -138,6 +138,7 @@ class Experiment:
             host=result.host(),
             versions=result.versions(self._workspace),
             key=self._key[:12],
+            limitation=fault.limitation(self._accelerator),
         )
 
     async def _sql(self, remote: Remote, text: str) -> str:

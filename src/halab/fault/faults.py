@@ -189,7 +189,7 @@ FAULTS = (
         _all_off,
         _all_back,
         heal=_recover,
-        needs_vms="a container that is switched off keeps what it never synced; take all-reset",
+        in_containers="containers lose no unsynced write when they are switched off",
     ),
     Fault(
         "all-reset",

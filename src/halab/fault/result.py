@@ -27,6 +27,8 @@ class Result:
 
     `accelerator`: kvm or qemu (emulation, which makes every guest ten to twenty times slower); `key`: the beginning of
     the golden cloud's (halab.snapshot.key), so that results of one and the same cloud are known.
+
+    `limitation`: what this kind of node cannot show of the fault. With one, `ok` only means that nothing failed.
     """
 
     fault: str
@@ -53,6 +55,7 @@ class Result:
     host: Mapping[str, Any]
     versions: Mapping[str, str]
     key: str
+    limitation: str = ""
     version: int = VERSION
 
     def measured(self, what: str) -> float | None:
@@ -109,7 +112,7 @@ def read(path: Path) -> Result | None:
         found = json.loads(path.read_text())
         if found.get("version") != VERSION:
             return None
-        return Result(**{key: found[key] for key in Result.__dataclass_fields__})
+        return Result(**{key: found[key] for key in Result.__dataclass_fields__ if key in found})
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
         return None
 

@@ -64,7 +64,8 @@ class Fault:
     it returns the words for it, "" for nothing.
 
     `lacking`: why a topology cannot have it, "" if it can. `expects` is for people, `goals` for the comparison.
-    `needs_vms`: why containers cannot have it, "" if they can.
+    `needs_vms`: why containers cannot have it, "" if they can. `in_containers`: what containers cannot show of a fault
+    that runs there all the same.
     """
 
     name: str
@@ -75,6 +76,11 @@ class Fault:
     lacking: Callable[[Topology], str] = lambda topology: ""
     heal: Heal | None = None
     needs_vms: str = ""
+    in_containers: str = ""
+
+    def limitation(self, domain_type: str) -> str:
+        """What a run on this kind of node cannot show, or "". A run with a limitation enters no comparison."""
+        return self.in_containers if domain_type == "lxc" else ""
 
     def why_not(self, topology: Topology, domain_type: str) -> str:
         """Why a cloud of such nodes cannot have it, "" if it can."""
