@@ -1,0 +1,193 @@
+"""Observes the halab that this process imports. That is today's in a test, and a released one in record.py."""
+
+from __future__ import annotations
+
+import hashlib
+import importlib
+import importlib.util
+import io
+import json
+import os
+import shutil
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack, redirect_stdout
+from dataclasses import asdict
+from enum import Enum
+from ipaddress import IPv4Address
+from pathlib import Path
+from typing import Any, Literal, get_args, get_origin
+from unittest import mock
+
+import typer.main
+
+from tests.released import SNAPSHOT, STACK
+
+#: The names that modules had in 0.1.0.
+_FORMER = {
+    "bench.command": "actions.bench",
+    "fault.command": "actions.fault",
+    "fault.recover.command": "actions.recover",
+    "snapshot.command": "actions.snapshot",
+    "snapshot.fork": "actions.fork",
+    "stack.hypervisors": "hypervisors",
+    "stack.intent": "snapshot.intent",
+    "stack.keys": "keys",
+    "stack.timing": "timing",
+    "stack.workspace": "workspace",
+    "status.command": "actions.status",
+    "up.preview": "actions.preview",
+    "up.report": "actions.up_report",
+    "up.up": "actions.up",
+    "verify.command": "actions.verify",
+}
+#: A stack that is never up, so that `down` has nothing to delete.
+IDLE = "released-surface"
+
+
+def module(name: str) -> Any:
+    """A module of halab by its present name."""
+    former = importlib.util.find_spec("halab.workspace") is not None
+    return importlib.import_module(f"halab.{_FORMER.get(name, name) if former else name}")
+
+
+def commands() -> dict[str, dict[str, dict[str, Any]]]:
+    """Every command, also the hidden ones, with its options by each spelling and its arguments by position."""
+    return dict(_commands("halab", typer.main.get_command(module("cli.app").app)))
+
+
+def _commands(path: str, command: Any) -> Iterator[tuple[str, dict[str, dict[str, Any]]]]:
+    arguments = [param for param in command.params if param.param_type_name == "argument"]
+    found = {f"argument {position}": _parameter(param) for position, param in enumerate(arguments, 1)}
+    for option in (param for param in command.params if param not in arguments):
+        found |= dict.fromkeys((*option.opts, *option.secondary_opts), _parameter(option))
+    yield path, found
+    for name, below in getattr(command, "commands", {}).items():
+        yield from _commands(f"{path} {name}", below)
+
+
+def _parameter(param: Any) -> dict[str, Any]:
+    kind = param.type_descriptor.annotation
+    enumerated = isinstance(kind, type) and issubclass(kind, Enum)
+    return _facts(
+        default=param.default,
+        required=param.required,
+        flag=getattr(param, "is_flag", None),
+        many=param.multiple or param.nargs < 0,
+        envvar=param.envvar,
+        choices=list(kind) if enumerated else get_args(kind) if get_origin(kind) is Literal else None,
+        min=getattr(param, "min", None),
+        max=getattr(param, "max", None),
+    )
+
+
+def stack_file_keys() -> dict[str, dict[str, Any]]:
+    """Every key below `halab:stack` by its dotted path, with its default and the values that it accepts."""
+    keys, model = (importlib.import_module(f"components.variant.{name}") for name in ("keys", "model"))
+    sections = {"": keys.TOP, **{f"{name}.": found for name, found in keys.SECTIONS.items()}}
+    sections |= {f"roles.{role}.": keys.role_keys(role) for role in model.Role}
+    return {
+        prefix + key.name: _facts(
+            default=sorted(key.default) if isinstance(key.default, frozenset | tuple) else key.default,
+            required=key.required,
+            choices=getattr(key.rule, "words", None),
+            min=getattr(key.rule, "low", None),
+            max=getattr(key.rule, "high", None),
+        )
+        for prefix, found in sections.items()
+        for key in found
+    }
+
+
+def _facts(**facts: object) -> dict[str, Any]:
+    """As JSON has them, without those that are None or False."""
+    given = {name: value for name, value in facts.items() if value is not None and value is not False}
+    found: dict[str, Any] = json.loads(json.dumps(given, default=str))
+    return found
+
+
+def secret_digests(secrets: Any, names: Iterable[str]) -> dict[str, str]:
+    """The SHA-256 of the named secrets, and of SSH keys and certificates for fixed host names."""
+    values = {name: secrets.value(name) for name in names}
+    for owner in ("client", "controller-1"):
+        values |= {f"ssh {owner}": secrets.ssh_private(owner), f"ssh {owner}.pub": secrets.ssh_public(owner)}
+    values["endpoint certificate"] = secrets.endpoint_pem(["keystone.halab"], [IPv4Address("10.0.0.1")])
+    values["libvirt certificate"] = secrets.libvirt_pem(["compute-1"])
+    return {name: hashlib.sha256(value.encode()).hexdigest() for name, value in values.items()}
+
+
+def documents(project: Path, folder: Path) -> dict[str, Any]:
+    """The `--json` documents that need no cloud, by command. `folder` holds an unpacked sample, which this uses up.
+
+    Where a command would ask a cloud or examine the host, only that call is replaced.
+    """
+    own = folder / "project"
+    (own / "stacks").mkdir(parents=True, exist_ok=True)
+    (own / "Pulumi.yaml").write_text((project / "Pulumi.yaml").read_text())
+    described = (folder / "state" / "stacks" / STACK / "stack.yaml").read_text()
+    for name in (STACK, IDLE):
+        (own / "stacks" / f"Pulumi.{name}.yaml").write_text(described)
+    # Otherwise `list` and `prune` would look for the sample's cloud on this host's libvirtd.
+    for name in ("stacks", "pulumi"):
+        shutil.rmtree(folder / "state" / name)
+    environment = {
+        "HALAB_PROJECT": str(own),
+        "HALAB_STATE": str(folder / "state"),
+        "HALAB_CACHE": str(folder / "cache"),
+        "HALAB_DOMAIN_TYPE": "qemu",
+        "HALAB_STACK": IDLE,
+    }
+    summary = mock.Mock(steps=(), failures=(), counts={}, ok=True)
+    status = module("status").Report(IDLE, (), (), (), (), (), ())
+    findings = module("verify.report").Report(IDLE, ())
+    with ExitStack() as patches:
+        patches.enter_context(mock.patch.dict(os.environ, environment))
+        patches.enter_context(mock.patch.object(module("stack.hypervisors"), "SOCKETS", ()))
+        for name, function, answer in (
+            ("host.doctor", "examine", []),
+            ("up.preview", "changes", summary),
+            ("status.command", "look", status),
+            ("verify.command", "ask", findings),
+            ("bench.command", "_take", []),
+        ):
+            patches.enter_context(mock.patch.object(module(name), function, return_value=answer))
+        verify = module("verify.command")
+        patches.enter_context(mock.patch.object(getattr(verify, "hypervisors", None) or verify.cloud, "reach"))
+        lines = {
+            name: name
+            for name in (
+                *("list", "prune", "preview", "preview --model", "doctor", "status", "verify", "down"),
+                *("snapshot list", "fault list", "image list"),
+            )
+        }
+        lines |= {
+            "compare": f"compare --stack {STACK}",
+            "snapshot show": f"snapshot show {SNAPSHOT} --stack {STACK}",
+            "bench": "bench graph",
+        }
+        found = {name: _printed(module("cli.app").run, [*line.split(), "--json"]) for name, line in lines.items()}
+        return found | _built(module("stack.workspace").Workspace.load(own, STACK), summary)
+
+
+def _built(workspace: Any, summary: object) -> dict[str, Any]:
+    """Documents of commands that change a cloud, from the functions that build them."""
+    report, store, result = module("up.report"), module("snapshot.store"), module("fault.result")
+    place = store.find(workspace.state, STACK, SNAPSHOT)
+    told = (workspace, place, store.read(place), "saved", 0.0, mock.Mock(seconds={}), True)
+    snapshot = _printed(module("snapshot.command")._told, *told)
+    runner, built = mock.Mock(outputs=dict), report.Built(summary, None, None)
+    accepted = mock.Mock(ok=True, proof={}, checks=())
+    (fault,) = map(asdict, result.read_all(workspace.state, [STACK]))
+    return {
+        "up without golden": report.document(workspace, runner, built, accepted, report.Parts()),
+        "snapshot save": snapshot,
+        "snapshot restore": snapshot,
+        "fault run": fault,
+        "fault watch": fault,
+    }
+
+
+def _printed(function: Any, *arguments: object) -> Any:
+    with redirect_stdout(io.StringIO()) as out:
+        code = function(*arguments)
+    assert out.getvalue(), f"{arguments}: exit code {code} and no document"
+    return json.loads(out.getvalue())
