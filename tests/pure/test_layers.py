@@ -1,4 +1,4 @@
-"""Who may know what: the model is pure, one file knows libvirt, one knows remote commands."""
+"""Rules of structure that the import-linter contracts in pyproject.toml cannot express."""
 
 from __future__ import annotations
 
@@ -26,18 +26,8 @@ def importers(*prefixes: str) -> set[str]:
     }
 
 
-def test_one_file_knows_pulumis_libvirt() -> None:
-    assert importers("pulumi_libvirt") == {"components/machine.py"}
-
-
 def test_one_file_makes_remote_commands() -> None:
     assert importers("pulumi_command.remote") == {"components/bootstrap.py"}
-
-
-def test_the_model_is_pure() -> None:
-    resources = {f"components/{name}.py" for name in ("machine", "bootstrap", "lab", "sdk")}
-    found = {path for path in importers("pulumi.", "pulumi_", "pulumi") if not path.startswith("src/")}
-    assert found == {"__main__.py", *resources}
 
 
 def test_the_program_is_wiring() -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shutil
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
 from xml.etree import ElementTree as ET
@@ -31,19 +31,25 @@ def sized(stack: Stack, **counts: int) -> Stack:
     return replace(stack, roles=tuple(replace(s, count=counts.get(str(s.role), s.count)) for s in stack.roles))
 
 
-def clusters() -> Iterator[object]:
+def clusters(wanted: Callable[[Topology, Cluster], object] = lambda topology, cluster: True) -> Iterator[object]:
     for name in Variant:
         topology = derive(load(PROJECT, name))
         for cluster in topology.clusters:
-            yield pytest.param(topology, cluster, id=f"{name}-{cluster.name}")
+            if wanted(topology, cluster):
+                yield pytest.param(topology, cluster, id=f"{name}-{cluster.name}")
     for path in sorted((PROJECT / "stacks" / "examples").glob("Pulumi.*.yaml")):
         example = path.stem.removeprefix("Pulumi.")
         topology = derive(parse(example, yaml.safe_load(path.read_text())["config"][CONFIG_KEY]))
         for cluster in topology.clusters:
-            yield pytest.param(topology, cluster, id=f"{example}-{cluster.name}")
+            if wanted(topology, cluster):
+                yield pytest.param(topology, cluster, id=f"{example}-{cluster.name}")
 
 
 every_cluster = pytest.mark.parametrize(("topology", "cluster"), list(clusters()))
+
+
+def clusters_where(wanted: Callable[[Topology, Cluster], object]) -> pytest.MarkDecorator:
+    return pytest.mark.parametrize(("topology", "cluster"), list(clusters(wanted)))
 
 
 def newest_schema() -> str:
@@ -135,7 +141,7 @@ def test_every_resource_starts_at_once_and_where_it_belongs(
         assert set(starts[node.name]) <= members
 
 
-@every_cluster
+@clusters_where(lambda topology, cluster: len(cluster.members) > 1 or cluster.remotes)
 def test_every_node_of_a_cluster_can_be_fenced(topology: Topology, cluster: Cluster) -> None:
     root = ET.fromstring(cib.document(topology, cluster, managed(topology)))
     levels = {level.get("target"): (level.get("devices") or "").split(",") for level in root.iter("fencing-level")}
@@ -158,13 +164,16 @@ def test_every_vm_of_a_stack_can_be_fenced_by_one_cluster() -> None:
             assert sorted(targets) == sorted(node.name for node in topology.nodes)
 
 
-@every_cluster
-def test_no_promotable_resource_has_a_monitor_without_a_role(topology: Topology, cluster: Cluster) -> None:
+def promotable(topology: Topology, cluster: Cluster) -> list[ET.Element]:
     root = ET.fromstring(cib.document(topology, cluster, managed(topology)))
-    for clone in root.iter("clone"):
-        if clone.find("meta_attributes/nvpair[@name='promotable']") is not None:
-            roles = {op.get("role") for op in clone.iter("op") if op.get("name") == "monitor"}
-            assert roles == {"Promoted", "Unpromoted"}
+    return root.findall(".//clone/meta_attributes/nvpair[@name='promotable']/../..")
+
+
+@clusters_where(promotable)
+def test_no_promotable_resource_has_a_monitor_without_a_role(topology: Topology, cluster: Cluster) -> None:
+    for clone in promotable(topology, cluster):
+        roles = {op.get("role") for op in clone.iter("op") if op.get("name") == "monitor"}
+        assert roles == {"Promoted", "Unpromoted"}
 
 
 @every_cluster

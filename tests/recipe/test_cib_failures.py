@@ -30,10 +30,11 @@ def release() -> tuple[int, ...]:
 
 #: Older schedulers let clones change nodes where VIPs with preferences hang on them.
 SHUFFLES = release() < (3, 0)
+STACKS = ("collapsed", "cloned", "segregated")
 
 
 def clusters(with_remotes: bool = False) -> Iterator[object]:
-    for name in ("collapsed", "cloned", "segregated"):
+    for name in STACKS:
         topology = derive(load(PROJECT, name))
         for cluster in topology.clusters:
             if cluster.remotes or not with_remotes:
@@ -132,19 +133,26 @@ def test_a_lost_remote_node_is_fenced_and_nothing_else_moves(
     assert {what for _, what, _ in reaction.done} <= {remote}
 
 
-@every_cluster
-def test_a_failed_service_is_started_again_on_its_node(topology: Topology, cluster: Cluster, tmp_path: Path) -> None:
-    for resource in managed(topology):
-        homes = [node.name for node in cluster.members if resource.service in node.services]
-        if not homes or resource.service is Service.GALERA or (SHUFFLES and resource.service is Service.HAPROXY):
-            continue
-        folder = tmp_path / resource.service
-        folder.mkdir()
-        simulation = Simulation(topology, cluster, folder)
-        reaction = simulation.fail(resource.service, homes[0], interval(topology, resource.service))
-        assert reaction.on("start", resource.service) == {homes[0]}
-        assert reaction.fenced == set()
-        assert simulation.running()[resource.service] == set(homes)
+def restartable() -> Iterator[object]:
+    """Each managed service with its cluster and its nodes there."""
+    left_out = {Service.GALERA, Service.HAPROXY} if SHUFFLES else {Service.GALERA}
+    for name in STACKS:
+        topology = derive(load(PROJECT, name))
+        for cluster in topology.clusters:
+            for service in (one.service for one in managed(topology) if one.service not in left_out):
+                if homes := [node.name for node in cluster.members if service in node.services]:
+                    yield pytest.param(topology, cluster, service, homes, id=f"{name}-{cluster.name}-{service}")
+
+
+@pytest.mark.parametrize(("topology", "cluster", "service", "homes"), list(restartable()))
+def test_a_failed_service_is_started_again_on_its_node(
+    topology: Topology, cluster: Cluster, service: Service, homes: list[str], tmp_path: Path
+) -> None:
+    simulation = Simulation(topology, cluster, tmp_path)
+    reaction = simulation.fail(service, homes[0], interval(topology, service))
+    assert reaction.on("start", service) == {homes[0]}
+    assert reaction.fenced == set()
+    assert simulation.running()[service] == set(homes)
 
 
 #: What Pacemaker takes down with a service on the same node, by the order of the clones (keystone.scenario of the
@@ -159,10 +167,8 @@ TAKEN = {
 }
 
 
-@pytest.mark.parametrize("service", TAKEN, ids=str)
+@pytest.mark.parametrize("service", [one for one in TAKEN if not (SHUFFLES and one is Service.HAPROXY)], ids=str)
 def test_a_failed_clone_takes_along_what_needs_it_on_its_node_only(cloned: Simulation, service: Service) -> None:
-    if SHUFFLES and service is Service.HAPROXY:
-        pytest.skip("the host's Pacemaker is older than the guests' 3.0, and moves clones about")
     node, *others = [member.name for member in cloned.cluster.members]
     before = cloned.running()
     reaction = cloned.fail(service, node, interval(cloned.topology, service))

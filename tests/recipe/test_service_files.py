@@ -10,9 +10,10 @@ import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -44,15 +45,15 @@ class Placed:
         return PLACEHOLDER.sub(lambda match: SECRETS.value(match[1]), self.file.content)
 
 
+@cache
 def _topology(stack: str) -> Topology:
     return derive(load(PROJECT, stack)) if stack in set(Variant) else example(stack)
 
 
-def _steps(stack: str) -> Iterator[Step]:
+@cache
+def _steps(stack: str) -> tuple[Step, ...]:
     topology = _topology(stack)
-    for service, part in PARTS.items():
-        if topology.running(service):
-            yield from part.steps(topology)
+    return tuple(step for service, part in PARTS.items() if topology.running(service) for step in part.steps(topology))
 
 
 PLACED = [Placed(stack, step, file) for stack in STACKS for step in _steps(stack) for file in step.files]
@@ -62,6 +63,20 @@ def files(path: str) -> pytest.MarkDecorator:
     """One test per file placed at `path`."""
     found = [one for one in PLACED if one.file.path == path]
     return pytest.mark.parametrize("placed", found, ids=[f"{one.stack}-{one.step.node}" for one in found])
+
+
+def distinct(placed: Iterable[Placed]) -> pytest.MarkDecorator:
+    """One test per different file, for tests that depend on neither the stack nor the node."""
+    first: dict[File, Placed] = {}
+    for one in placed:
+        first.setdefault(one.file, one)
+    ids = [f"{one.stack}-{one.step.name}-{Path(one.file.path).name}" for one in first.values()]
+    return pytest.mark.parametrize("placed", first.values(), ids=ids)
+
+
+def texts(path: str) -> pytest.MarkDecorator:
+    """One test per different file placed at `path`."""
+    return distinct(one for one in PLACED if one.file.path == path)
 
 
 def program(name: str) -> str:
@@ -86,7 +101,7 @@ def put(tmp_path: Path) -> Callable[[str, str], Path]:
     return put
 
 
-@files("/etc/haproxy/haproxy.cfg")
+@texts("/etc/haproxy/haproxy.cfg")
 def test_haproxy_reads_its_configuration(placed: Placed, put: Callable[[str, str], Path], tmp_path: Path) -> None:
     pem = put("endpoint.pem", base64.b64decode(SECRETS.endpoint_pem(["a.halab"], [])).decode())
     text = placed.text().replace("/etc/haproxy/endpoint.pem", str(pem))
@@ -94,7 +109,7 @@ def test_haproxy_reads_its_configuration(placed: Placed, put: Callable[[str, str
     accepts([program("haproxy"), "-c", "-f", str(put("haproxy.cfg", text))])
 
 
-@files("/etc/keepalived/halab.conf.in")
+@texts("/etc/keepalived/halab.conf.in")
 def test_keepalived_reads_its_configuration(placed: Placed, put: Callable[[str, str], Path]) -> None:
     if os.geteuid():
         pytest.skip("keepalived looks for the interface it names: root is needed to make one")
@@ -117,20 +132,22 @@ def test_keepalived_reads_its_configuration(placed: Placed, put: Callable[[str, 
 def test_keepalived_gives_no_two_nodes_the_same_priority_for_an_address() -> None:
     topology = _topology("keepalived")
     for vip in topology.vips:
-        texts = [one.text() for one in PLACED if one.stack == "keepalived" and "keepalived" in one.file.path]
-        found = [re.search(rf"virtual_router_id {vip.vrid}\n    priority (\d+)", text, re.MULTILINE) for text in texts]
+        configs = [one.text() for one in PLACED if one.stack == "keepalived" and "keepalived" in one.file.path]
+        found = [
+            re.search(rf"virtual_router_id {vip.vrid}\n    priority (\d+)", text, re.MULTILINE) for text in configs
+        ]
         priorities = [match[1] for match in found if match]
         assert len(set(priorities)) == len(vip.nodes)
 
 
-@files("/etc/nftables.conf")
+@texts("/etc/nftables.conf")
 def test_nft_reads_the_gateways_rules(placed: Placed, put: Callable[[str, str], Path]) -> None:
     if os.geteuid():
         pytest.skip("nft checks rules against the kernel: root is needed")
     accepts(["unshare", "--net", program("nft"), "-c", "-f", str(put("nftables.conf", placed.text()))])
 
 
-@files("/etc/dnsmasq.conf")
+@texts("/etc/dnsmasq.conf")
 def test_dnsmasq_reads_its_configuration(placed: Placed, put: Callable[[str, str], Path]) -> None:
     accepts([program("dnsmasq"), "--test", f"--conf-file={put('dnsmasq.conf', placed.text())}"])
 
@@ -223,7 +240,7 @@ def test_uwsgi_listens_on_the_nodes_own_address_with_one_process(placed: Placed)
 UNITS = [one for one in PLACED if re.search(r"/etc/systemd/system/[^/]+\.(service|mount)$", one.file.path)]
 
 
-@pytest.mark.parametrize("placed", UNITS, ids=lambda one: f"{one.stack}-{one.step.name}-{Path(one.file.path).name}")
+@distinct(UNITS)
 def test_systemd_reads_every_unit(placed: Placed, tmp_path: Path) -> None:
     unit = tmp_path / Path(placed.file.path).name
     # What a unit runs is on the guests only.
@@ -278,20 +295,20 @@ def test_haproxy_reads_what_backends_enter_beside_its_own_file(
     placed: Placed, put: Callable[[str, str], Path], tmp_path: Path
 ) -> None:
     pem = put("endpoint.pem", base64.b64decode(SECRETS.endpoint_pem(["a.halab"], [])).decode())
-    texts = {
+    configs = {
         one.file.path.removeprefix("/etc/haproxy/"): one.text().replace("/etc/haproxy/endpoint.pem", str(pem))
         for one in PLACED
         if (one.stack, one.step.node) == (placed.stack, placed.step.node) and one.file.path.startswith("/etc/haproxy/")
     }
     (tmp_path / "entered").mkdir()
-    main = texts.pop("haproxy.cfg")
+    main = configs.pop("haproxy.cfg")
     first = put("haproxy.cfg", main.replace("user haproxy", "user root").replace("group haproxy", "group root"))
     command = [program("haproxy"), "-c", "-f", str(first), "-f", str(tmp_path / "entered")]
     accepts(command)
-    for name, text in texts.items():
+    for name, text in configs.items():
         put(name, text)
         accepts(command)
-    served = re.findall(r"^listen (\S+)", "".join((main, *texts.values())), re.M)
+    served = re.findall(r"^listen (\S+)", "".join((main, *configs.values())), re.M)
     assert sorted(set(served)) == sorted(served)
     assert {"galera", "keystone", "glance", "placement"} <= set(served)
 
@@ -324,11 +341,16 @@ def test_the_arbitrators_file_is_shell_that_sets_the_members(placed: Placed, put
     assert done.stdout.split() == [f"{node.ip}:4567" for node in members]
 
 
+@cache
+def _syntax_check(script: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(["bash", "-n"], input=script, capture_output=True, text=True)
+
+
 @pytest.mark.parametrize("stack", STACKS)
 def test_every_step_has_its_action_and_a_script_that_bash_reads(stack: str) -> None:
     for step in _steps(stack):
         assert step.action in step.recipe.actions(), step.name
-        done = subprocess.run(["bash", "-n"], input=step.script(), capture_output=True, text=True)
+        done = _syntax_check(step.script())
         assert done.returncode == 0, (step.name, done.stderr)
 
 
@@ -339,10 +361,11 @@ def test_a_step_names_every_secret_that_its_files_hold(stack: str) -> None:
         assert held <= step.secrets, step.name
 
 
-@pytest.mark.parametrize("placed", PLACED, ids=lambda one: f"{one.stack}-{one.step.name}-{Path(one.file.path).name}")
-def test_a_file_with_a_secret_is_not_for_everyone(placed: Placed) -> None:
-    if PLACEHOLDER.search(placed.file.content):
-        assert placed.file.mode & 0o007 == 0
+@pytest.mark.parametrize("stack", STACKS)
+def test_a_file_with_a_secret_is_not_for_everyone(stack: str) -> None:
+    secret = [file for step in _steps(stack) for file in step.files if PLACEHOLDER.search(file.content)]
+    assert secret
+    assert [file.path for file in secret if file.mode & 0o007] == []
 
 
 @pytest.mark.parametrize("stack", STACKS)
