@@ -1,8 +1,13 @@
 name: halab
-description: Highly available OpenStack test clouds as libvirt VMs, one stack per architecture
+description: Highly available OpenStack test clouds on libvirt, one stack per architecture
 runtime: {name: python, options: {toolchain: pip, virtualenv: .venv}}
 stackConfigDir: stacks
 requiredPulumiVersion: ">=3.260.0"
+# Only stacks of containers ask for these versions (components/plugins.py). VMs use pulumi-libvirt and pulumi-command.
+plugins:
+  providers:
+    - {name: libvirt, version: 0.5.4-halab, path: plugins}
+    - {name: command, version: 1.2.1-halab, path: plugins}
 config:
   stack:
     type: object
@@ -11,5 +16,5 @@ config:
     default: {}
 template:
   quickstart: |
-    Once on a host: ./halab image build && ./halab doctor
-    Then a stack of stacks/: pulumi stack init collapsed && pulumi up
+    Once on a host: ./halab doctor --install
+    For a stack NAME: ./halab new NAME && ./halab image build --stack NAME && pulumi stack init NAME && pulumi up

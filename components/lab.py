@@ -9,7 +9,7 @@ from typing import Any
 import pulumi
 from pulumi_command import Provider, local
 
-from components import clients
+from components import clients, plugins
 from components.bootstrap import Bootstrap
 from components.cluster import fencing
 from components.images import Image, Tree
@@ -40,8 +40,8 @@ class Lab(pulumi.ComponentResource):
         super().__init__("halab:lab:Lab", topology.stack.name, opts=opts)
         self._topology, self._secrets, self._uri = topology, secrets, uri
         mine = pulumi.ResourceOptions(parent=self)
-        self._commands = _command_provider(self)
-        self.fabric = Fabric(topology, images, uri, [self._commands], mine)
+        self._commands = _command_provider(self, uri)
+        self.fabric = Fabric(topology, images, uri, [self._commands], mine, cloud_id=secrets.cloud_id)
         self.machines = {
             node.name: Machine(self.fabric, node, seed(topology, node, secrets), domain_type, mine)
             for node in topology.nodes
@@ -99,11 +99,12 @@ class Lab(pulumi.ComponentResource):
         )
 
 
-def _command_provider(lab: Lab) -> Provider:
+def _command_provider(lab: Lab, uri: str) -> Provider:
     """The provider of all steps, there before any VM is looked at.
 
     Pulumi undoes steps before it has loaded a provider of its own choice ("unknown provider"). That is what halab 0.1.0
     left the steps to, whose clouds know this one by that name.
     """
     former = f"urn:pulumi:{pulumi.get_stack()}::{pulumi.get_project()}::pulumi:providers:command::default_1_2_1"
-    return Provider("command", opts=pulumi.ResourceOptions(parent=lab, aliases=[former]))
+    version = plugins.version("command", uri)
+    return Provider("command", opts=pulumi.ResourceOptions(parent=lab, aliases=[former], version=version))

@@ -12,15 +12,15 @@ from typing import Any
 import pulumi
 import pulumi_libvirt as lv
 
-from components.cmdline import EMULATED, GUEST, canonical
+from components import plugins
+from components.definition import POOLS, Definition, define, more_cards
+from components.identity import object_uuid
 from components.images import Image, ImageFile, Tree
 from components.seed import Seed
 from components.stylesheet import stylesheet
-from components.topology import Node, Topology, digest
-from components.variant import Role, Service
+from components.topology import Node, Topology
+from components.variant import Role
 
-#: Where a pool's folder is made; the usual place of a system's libvirtd, and inside the embedded hypervisor.
-_POOLS = "/var/lib/libvirt/images"
 _GIB = 1024**3
 #: What the provider would accept and then not do to a running domain; property names of the schema.
 _DOMAIN_REPLACES = [
@@ -65,22 +65,25 @@ class Fabric(pulumi.ComponentResource):
         uri: str,
         after: Iterable[pulumi.Resource] = (),
         opts: pulumi.ResourceOptions | None = None,
+        *,
+        cloud_id: str = "",
     ) -> None:
         """`images` by name, for every `Node.image` of the topology; `uri`: the libvirt to use, a remote one too.
 
         Nothing of it is looked at before `after` is there.
         """
         super().__init__("halab:libvirt:Fabric", "fabric", opts=opts)
-        self.topology, self.images = topology, images
+        self.topology, self.images, self.cloud_id = topology, images, cloud_id
+        version = plugins.version("libvirt", uri)
         self.provider = lv.Provider(
-            "libvirt", uri=uri, opts=pulumi.ResourceOptions(parent=self, depends_on=list(after))
+            "libvirt", uri=uri, opts=pulumi.ResourceOptions(parent=self, depends_on=list(after), version=version)
         )
-        self.folder = f"{_POOLS}/{topology.prefix}"
         self.pool = lv.Pool(
             "pool",
             name=topology.prefix,
             type="dir",
-            target=lv.PoolTargetArgs(path=self.folder),
+            target=lv.PoolTargetArgs(path=f"{POOLS}/{topology.prefix}"),
+            xml=lv.PoolXmlArgs(xslt=stylesheet("pool", uuid=cloud_id)) if cloud_id else None,
             opts=_options(self, self.provider, ["*"]),
         )
         self._volumes: dict[str, lv.Volume] = {}
@@ -103,7 +106,7 @@ class Fabric(pulumi.ComponentResource):
         prefix = self.topology.prefix
         options = _options(self, self.provider, ["*"])
         self.shared = lv.Volume("shared", name=f"{prefix}-shared", pool=self.pool.name, format="dir", opts=options)
-        for key in sorted({card for node in self.topology.nodes for card in _more_cards(self.topology, node)}):
+        for key in sorted({card for node in self.topology.nodes for card in more_cards(self.topology, node)}):
             self.networks[key] = self._network(key, f"{prefix}-{key}", self.topology.cloud.bridge[:-1] + key[0], None)
 
     def _upload(self, what: str, file: ImageFile, format_: str) -> None:
@@ -125,6 +128,7 @@ class Fabric(pulumi.ComponentResource):
         return self._volumes[file.digest]
 
     def _network(self, key: str, name: str, bridge: str, addresses: list[str] | None) -> lv.Network:
+        uuid = object_uuid(self.cloud_id, name) if self.cloud_id else ""
         return lv.Network(
             key,
             name=name,
@@ -133,7 +137,7 @@ class Fabric(pulumi.ComponentResource):
             addresses=addresses,
             dhcp=lv.NetworkDhcpArgs(enabled=False),
             autostart=True,
-            xml=lv.NetworkXmlArgs(xslt=stylesheet("network", stack=self.topology.stack.cloud)),
+            xml=lv.NetworkXmlArgs(xslt=stylesheet("network", stack=self.topology.stack.cloud, uuid=uuid)),
             # Another stylesheet would replace the network, and every VM with it, for what is the same network.
             opts=_options(self, self.provider, ["mtu", "dnsmasqOptions", "dhcp", "routes"], ignore_changes=["xml"]),
         )
@@ -149,7 +153,8 @@ class Machine(pulumi.ComponentResource):
         super().__init__("halab:libvirt:Machine", node.name, opts=opts)
         self.node = node
         image = fabric.images[node.image]
-        kind = _Vm(fabric, node, image, domain_type) if isinstance(image, Image) else _Container(fabric, node, image)
+        defined = define(fabric.topology, node, image, seed, domain_type, fabric.cloud_id)
+        kind = _Vm(fabric, node, image, domain_type, defined) if isinstance(image, Image) else _Container(fabric, node)
         self.seed = lv.CloudInitDisk(
             f"{node.name}-seed",
             name=f"{node.domain}-seed.iso",
@@ -159,16 +164,13 @@ class Machine(pulumi.ComponentResource):
             network_config=seed.network_config,
             opts=_options(self, fabric.provider, ["*"]),
         )
-        # A hash of everything that defines the node: with any of it the disk is new too, never the last one's.
-        parts = [*kind.image, seed.user_data, seed.meta_data, seed.network_config, kind.stylesheet, domain_type]
-        epoch = digest(*parts, *map(str, (node.vcpus, node.memory, node.disk, kind.cmdline))).hex()
         self.overlay = lv.Volume(
             f"{node.name}-root",
             pool=fabric.pool.name,
             **kind.volume,
-            opts=_options(self, fabric.provider, ["*"], replacement_trigger=epoch),
+            opts=_options(self, fabric.provider, ["*"], replacement_trigger=defined.epoch),
         )
-        macs = {nic.network: nic.mac for nic in node.nics} | kind.cards
+        macs = {nic.network: nic.mac for nic in node.nics} | dict(defined.cards)
         networks = [fabric.networks[key] for key in macs]
         self.domain: lv.Domain = lv.Domain(
             f"{node.name}-domain",
@@ -182,7 +184,7 @@ class Machine(pulumi.ComponentResource):
                 for network, mac in zip(networks, macs.values(), strict=True)
             ],
             autostart=False,
-            xml=lv.DomainXmlArgs(xslt=kind.stylesheet),
+            xml=lv.DomainXmlArgs(xslt=defined.stylesheet),
             opts=_options(
                 self,
                 fabric.provider,
@@ -199,26 +201,14 @@ class Machine(pulumi.ComponentResource):
 class _Vm:
     """What a node that is a VM has of its own."""
 
-    def __init__(self, fabric: Fabric, node: Node, image: Image, domain_type: str) -> None:
-        stack = fabric.topology.stack
+    def __init__(self, fabric: Fabric, node: Node, image: Image, domain_type: str, defined: Definition) -> None:
         self._fabric, self._node, self._image, self._type = fabric, node, image, domain_type
         self.volume = {
             "name": f"{node.domain}.qcow2",
             "base_volume_id": fabric.volume(image.disk).id,
             "size": node.disk * _GIB,
         }
-        self.stylesheet = stylesheet(
-            "domain",
-            uuid=node.uuid,
-            stack=stack.cloud,
-            node=node.name,
-            pool=fabric.folder,
-            cache=stack.hypervisor.disk_cache,
-            translations=str(node.translations),
-        )
-        self.cards: dict[str, str] = {}
-        self.cmdline = canonical(GUEST if domain_type == "kvm" else (*GUEST, *EMULATED))
-        self.image = [file.digest for file in (image.disk, image.kernel, image.initrd)]
+        self._cmdline = defined.cmdline
 
     def domain(self, overlay: lv.Volume) -> dict[str, Any]:
         return {
@@ -228,39 +218,18 @@ class _Vm:
             "cpu": lv.DomainCpuArgs(mode="host-passthrough" if self._type == "kvm" else "custom"),
             "kernel": self._fabric.volume(self._image.kernel).id,
             "initrd": self._fabric.volume(self._image.initrd).id,
-            "cmdlines": self.cmdline,
+            "cmdlines": self._cmdline,
             "disks": [lv.DomainDiskArgs(volume_id=overlay.id)],
             "consoles": [lv.DomainConsoleArgs(type="pty", target_type="serial", target_port="0")],
         }
 
 
-def _more_cards(topology: Topology, node: Node) -> tuple[str, ...]:
-    """The cards that a container has and a VM has not, each named as its network is (provider.py, chassis.sh)."""
-    provides = Service.OVN in node.services or (node.role is Role.GATEWAY and topology.running(Service.OVN))
-    chassis = {Service.OVN, Service.COMPUTE} & set(node.services)
-    return (*(["provider"] if provides else []), *(["tunnel"] if chassis else []))
-
-
 class _Container:
     """What a node that is a container has of its own. The hypervisor mounts its root before each start."""
 
-    def __init__(self, fabric: Fabric, node: Node, image: Tree) -> None:
-        topology = fabric.topology
-        self._fabric, self._node, self.cmdline = fabric, node, ""
-        self.image = [str(image.folder)]
+    def __init__(self, fabric: Fabric, node: Node) -> None:
+        self._fabric, self._node = fabric, node
         self.volume = {"name": node.domain, "format": "dir"}
-        #: Network to MAC address, beyond the node's own cards.
-        self.cards = {key: f"52:{digest(node.uuid, key)[:5].hex(':')}" for key in _more_cards(topology, node)}
-        names = [*(f"eth{index}" for index in range(len(node.nics))), *self.cards]
-        self.stylesheet = stylesheet(
-            "container",
-            uuid=node.uuid,
-            stack=topology.stack.cloud,
-            node=node.name,
-            image=str(image.folder),
-            cards="".join(name.ljust(16) for name in names),
-            taps="yes" if "tunnel" in self.cards else "no",
-        )
 
     def domain(self, overlay: lv.Volume) -> dict[str, Any]:
         mounts: dict[str, pulumi.Input[str]] = {

@@ -3,6 +3,8 @@
 <xsl:stylesheet version="1.0" xmlns:xsl="http://www.w3.org/1999/XSL/Transform">
   <xsl:output omit-xml-declaration="yes" indent="yes"/>
   <xsl:variable name="stack"/>
+  <!-- Empty for a cloud without an id: libvirt then chooses the UUID. -->
+  <xsl:variable name="uuid"/>
 
   <xsl:template match="node()|@*">
     <xsl:copy><xsl:apply-templates select="node()|@*"/></xsl:copy>
@@ -10,6 +12,7 @@
   <xsl:template match="/network">
     <xsl:copy>
       <xsl:apply-templates select="@*|name"/>
+      <xsl:if test="$uuid != '' and not(uuid)"><uuid><xsl:value-of select="$uuid"/></uuid></xsl:if>
       <metadata><halab:owner xmlns:halab="urn:halab:owner" stack="{$stack}"/></metadata>
       <xsl:apply-templates select="node()[not(self::name)]"/>
     </xsl:copy>

@@ -9,9 +9,10 @@ from __future__ import annotations
 import base64
 import hashlib
 import hmac
+import uuid
 from collections.abc import Iterable
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from ipaddress import IPv4Address
 
@@ -47,6 +48,10 @@ NAMED = frozenset({ENDPOINT_PEM, LIBVIRT_PEM})
 #: By it nova logs in to the other computes.
 NOVA_SSH = "NOVA_SSH"
 CA_PEM = "CA_PEM"
+#: Of a new cloud's seed. A cloud of version 1 has no id, and its certificates expire after 825 days.
+VERSION = 2
+#: How a certificate says that it does not expire (RFC 5280, 4.1.2.5).
+_NEVER = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
 _P256_ORDER = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
 
 
@@ -58,10 +63,24 @@ def _pem(key: ec.EllipticCurvePrivateKey) -> bytes:
 
 @dataclass(frozen=True)
 class Secrets:
-    """`seed`: 32 random bytes of the stack; `made`: when the stack was made (UTC), the start of its certificates."""
+    """`seed`: 32 random bytes of the stack; `made`: when the stack was made (UTC), the start of its certificates.
+
+    A cloud keeps the `version` that it was made with: everything that follows from its seed must stay the same.
+    """
 
     seed: bytes
     made: datetime
+    version: int = VERSION
+
+    @property
+    def cloud_id(self) -> str:
+        """The UUID that marks the cloud's libvirt objects. It is not secret. Empty for a cloud of version 1."""
+        return str(uuid.UUID(bytes=self.bytes("cloud-id", 16), version=4)) if self.version > 1 else ""
+
+    @property
+    def expires(self) -> datetime:
+        """When the cloud's certificates expire."""
+        return _NEVER if self.version > 1 else self.made.replace(microsecond=0) + timedelta(days=824)
 
     def bytes(self, name: str, size: int) -> bytes:
         """`size` bytes that only (seed, name) determine (HMAC-SHA256 in counter mode, NIST SP 800-108)."""
@@ -121,7 +140,7 @@ class Secrets:
             .public_key(key.public_key())
             .serial_number(int.from_bytes(self.bytes(f"serial/{subject}", 16), "big") >> 1 | 1)
             .not_valid_before(start)
-            .not_valid_after(start + timedelta(days=825))
+            .not_valid_after(self.expires)
         )
         for extension, critical in extensions:
             builder = builder.add_extension(extension, critical)

@@ -40,6 +40,11 @@ def digest(*parts: str) -> bytes:
     return hashlib.sha256("\0".join(parts).encode()).digest()
 
 
+def node_uuid(cloud: str, node: str) -> str:
+    """What nova knows the node by. In a cloud without an id it is also the UUID of the node's domain."""
+    return str(uuid.UUID(bytes=digest("uuid", cloud, node)[:16], version=4))
+
+
 @dataclass(frozen=True, slots=True)
 class Network:
     """One libvirt network; the hypervisor host is its first address. `name` is libvirt's, `bridge` ≤ 15 characters."""
@@ -239,7 +244,7 @@ def _nodes(stack: Stack, cloud: Network, outer: Network) -> Iterable[Node]:
                 role=spec.role,
                 ordinal=ordinal,
                 domain=f"halab-{stack.cloud}-{name}",
-                uuid=str(uuid.UUID(bytes=digest("uuid", stack.cloud, name)[:16], version=4)),
+                uuid=node_uuid(stack.cloud, name),
                 memory=spec.memory,
                 vcpus=spec.vcpus,
                 disk=spec.disk,

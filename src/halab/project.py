@@ -15,8 +15,10 @@ _PACKAGE = Path(__file__).resolve().parent
 INSTALLED = (_PACKAGE / "share").is_dir()
 #: The folder with Pulumi.yaml, __main__.py, images/ and stacks/.
 ROOT = _PACKAGE / "share" if INSTALLED else _PACKAGE.parents[1]
+#: PYTHONPATH cannot hold a path with a colon: ./halab then reaches the checkout through a link, which this keeps.
+_SOURCE = Path(__file__).absolute().parents[1] if os.pathsep in str(_PACKAGE) else _PACKAGE.parent
 #: Where Python finds the packages `components` and `halab`.
-MODULES = (_PACKAGE.parent,) if INSTALLED else (ROOT, _PACKAGE.parent)
+MODULES = (_SOURCE,) if INSTALLED else (_SOURCE.parent, _SOURCE)
 
 
 def cache_root() -> Path:
@@ -43,11 +45,11 @@ def own() -> Path:
 def _around(stacks: Path) -> Path:
     """A project of links in the cache: both engines want the program, ./halab and stacks/ in one folder."""
     folder = cache_root() / "projects" / hashlib.sha256(os.fsencode(f"{sys.executable} {stacks}")).hexdigest()[:16]
-    if (folder / "halab").exists():
+    if (folder / "halab").exists() and (folder / "plugins").exists():
         return folder
     folder.mkdir(parents=True, exist_ok=True)
     links = {"stacks": stacks, "shipped": ROOT / "stacks", ".venv": Path(sys.prefix)}
-    for name, target in (links | {name: ROOT / name for name in ("Pulumi.yaml", "__main__.py")}).items():
+    for name, target in (links | {name: ROOT / name for name in ("Pulumi.yaml", "__main__.py", "plugins")}).items():
         with suppress(FileExistsError):
             (folder / name).symlink_to(target)
     launcher = folder / f".halab.{os.getpid()}"

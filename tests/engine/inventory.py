@@ -41,8 +41,9 @@ def real(hypervisor: Hypervisor) -> set[str]:
     inside = {str(INSIDE_POOL / path.relative_to(hypervisor.paths.pool)) for path in _files(hypervisor.paths.pool)}
     assert {line.split()[2] for line in volumes} == inside
     roles = [one.role for one in hypervisor.processes()]
-    assert sorted(one for one in roles if one.startswith("qemu")) == sorted(f"qemu:{name}" for name in running), roles
-    assert [roles.count(one) for one in ("holder", "libvirtd", "virtlogd")] == [1, 1, 1], roles
+    driver = hypervisor.paths.driver
+    assert sorted(one for one in roles if one.startswith(driver)) == sorted(f"{driver}:{name}" for name in running)
+    assert [roles.count(one) for one in ("holder", "libvirtd", "virtlogd")] == [1, 1, driver == "qemu"], roles
     links = {line.split()[1] for line in hypervisor.leftovers() if line.startswith("link ")}
     assert {link for link in links if not link.startswith("vnet")} == bridges
     return found | volumes
@@ -56,4 +57,4 @@ def _volumes(pool: libvirt.virStoragePool) -> Iterator[str]:
 
 
 def _files(folder: Path) -> Iterator[Path]:
-    return (path for path in folder.glob("*/*") if path.is_file())
+    return folder.glob("*/*")

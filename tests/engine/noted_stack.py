@@ -37,7 +37,7 @@ class Stack:
 
     def runs(self, program: Path) -> None:
         """The program is another checkout's from now on."""
-        for part in ("Pulumi.yaml", "__main__.py", "components", "src", "cloud-init", "images"):
+        for part in ("Pulumi.yaml", "__main__.py", "components", "src", "cloud-init", "images", "plugins"):
             (self.project / part).unlink(missing_ok=True)
             (self.project / part).symlink_to(program / part)
 

@@ -8,10 +8,12 @@ import sys
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from uuid import uuid4
 
 import libvirt  # type: ignore[import-untyped]
 import pytest
 
+from components.identity import object_uuid
 from components.topology import derive
 from components.variant import load
 from halab.admission import admission
@@ -105,11 +107,14 @@ def test_the_stack_s_own_are_in_the_way_only_while_their_state_is_lost(
     cloud = mine.topology.cloud
     owner = "<metadata><halab:owner xmlns:halab='urn:halab:owner' stack='mine'/></metadata>"
     address = f"<ip address='{cloud.host.ip}' prefix='{cloud.cidr.prefixlen}'/>"
-    define_network(connection, cloud.name, cloud.bridge, owner + address)
+    cloud_id = str(uuid4())
+    uuid = f"<uuid>{object_uuid(cloud_id, cloud.name)}</uuid>"
+    define_network(connection, cloud.name, cloud.bridge, uuid + owner + address)
     exists = f"network {cloud.name}: exists on {host.uri} as this stack's, "
-    (line,) = clashes(mine, host)
-    assert line.startswith(f"{exists}of which {mine.state} knows nothing: another user's")
     mine.note(hypervisor=host.uri)
+    (line,) = clashes(mine, host)
+    assert line.startswith(f"a cloud of this name exists on {host.uri}, and {mine.state} has neither its keys nor")
+    mine.note(cloud_id=cloud_id)
     (line,) = clashes(mine, host)
     assert line == f"{exists}whose state is lost: ./halab down --stack mine removes it"
     mine.checkpoint.parent.mkdir(parents=True)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -17,7 +16,7 @@ import yaml
 
 from halab.embedded.engine.cipher import Cipher
 from halab.project import ROOT
-from halab.selftest import tracked
+from halab.selftest.checkout import copy_checkout
 
 pytestmark = pytest.mark.skipif(
     os.geteuid() != 0 or not Path(sys.prefix, ".ready").exists(), reason="needs root and the launcher's environment"
@@ -53,9 +52,7 @@ class Caller:
 def caller() -> Iterator[Caller]:
     with tempfile.TemporaryDirectory(prefix="hl") as name:
         made = Caller(Path(name))
-        for file in tracked(ROOT):
-            (made.checkout / file).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(ROOT / file, made.checkout / file)
+        copy_checkout(ROOT, made.checkout)
         (made.folder / "cache/pycache").mkdir(parents=True)
         (made.folder / "cache/venv").symlink_to(Path(sys.prefix).resolve().parent)
         (made.folder / "s").mkdir()

@@ -25,7 +25,7 @@ from tests.engine.cli import build, home
 from tests.engine.noted_stack import Stack
 from tests.engine.notes import Note
 
-pytestmark = [pytest.mark.skipif(bool(build.reason()), reason=build.reason()), pytest.mark.timeout(1800)]
+pytestmark = [*build.needed(), pytest.mark.timeout(1800)]
 _GONE, _MADE = ("delete",), ("create", "update")
 
 

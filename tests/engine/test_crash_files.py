@@ -16,7 +16,7 @@ from components.topology import derive
 from components.variant import load
 from halab.cli import app, options
 from halab.image import cache
-from halab.stack import image
+from halab.stack import image, pinned
 from halab.stack.workspace import Workspace, write_json, write_text
 from halab.up import down
 
@@ -102,7 +102,7 @@ def test_an_image_that_was_cut_short_is_named_and_built_again(
     workspace: Workspace, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HALAB_CACHE", str(tmp_path / "cache"))
-    for name in image.needed(workspace):
+    for name in pinned.names(workspace.topology):
         folder = cache.image_directory(name)
         folder.mkdir(parents=True)
         for file in cache.FILES:

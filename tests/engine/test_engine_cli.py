@@ -23,7 +23,7 @@ from tests.engine.pulumi_cli import Cli, CliRun, plain_state
 Graph = list[dict[str, Any]]
 
 pytestmark = [
-    pytest.mark.skipif(bool(build.reason()), reason=build.reason()),
+    *build.needed(),
     pytest.mark.timeout(600),
 ]
 

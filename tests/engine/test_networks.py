@@ -21,9 +21,9 @@ from halab.embedded.hypervisor import FenceConfig, FenceGroup, Hypervisor
 from halab.errors import HalabError, RefusedError
 from halab.host.install import exists
 from halab.host.waiting import wait_for
+from halab.stack import networks
 from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Workspace, write_json
-from halab.up import networks
 from tests.engine import inventory
 from tests.engine.crash_world import PROJECT, STACK
 from tests.engine.private_libvirt import needs_libvirt

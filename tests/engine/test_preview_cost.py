@@ -98,6 +98,7 @@ def test_a_preview_of_a_large_cloud_costs_as_much_as_it_has_nodes(
     assert cost.mib < mib
 
 
+@pytest.mark.thorough
 @pytest.mark.skipif(bool(build.reason()), reason=build.reason())
 @pytest.mark.timeout(1800)
 def test_the_pulumi_cli_previews_a_hundred_computes_where_it_keeps_no_checkpoints(

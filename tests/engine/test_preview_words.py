@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from rich.console import Console
 
+from halab.admission.impact import change, words
 from halab.image import cache, spec
 from halab.up import diff
-from halab.up.impact import change, words
 from halab.up.preview import document, show_changes
 from tests.engine.noted_stack import Stack
 

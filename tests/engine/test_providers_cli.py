@@ -21,7 +21,7 @@ from tests.engine.ssh_server import CLIENT, HOST, PEM, Library
 
 pytestmark = [
     needs_libvirt,
-    pytest.mark.skipif(bool(build.reason()), reason=build.reason()),
+    *build.needed(),
     pytest.mark.timeout(600),
 ]
 

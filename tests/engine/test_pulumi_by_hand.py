@@ -23,7 +23,7 @@ from tests.engine.noted_stack import ROOT, Stack
 from tests.engine.notes import NOTES
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 
-pytestmark = [pytest.mark.skipif(bool(build.reason()), reason=build.reason()), pytest.mark.timeout(1800)]
+pytestmark = [*build.needed(), pytest.mark.timeout(1800)]
 #: The program as it was first released, of which users have copies.
 RELEASED = Path(__file__).with_name("programs") / "released_main.py"
 #: One VM with the least that a cloud can have.

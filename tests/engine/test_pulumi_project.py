@@ -24,7 +24,7 @@ from tests.engine.cli import build, home
 from tests.engine.noted_stack import ROOT
 from tests.engine.notes import NOTES
 
-pytestmark = [pytest.mark.skipif(bool(build.reason()), reason=build.reason()), pytest.mark.timeout(900)]
+pytestmark = [*build.needed(), pytest.mark.timeout(900)]
 Run = Callable[..., str]
 
 
@@ -125,7 +125,7 @@ def test_pulumi_new_makes_a_project_whose_stacks_can_be_brought_up(run: Run, che
 
 def test_pulumi_tells_what_a_stack_is_and_whose(run: Run, checkout: Path, state: Path) -> None:
     run("pulumi stack init endpoint", checkout)
-    with admission.by_hand(Workspace(checkout, derive(load(checkout, "endpoint")), state), {}, "test:///default"):
+    with admission.by_hand(Workspace(checkout, derive(load(checkout, "endpoint")), state), {}, "test:///default", int):
         found = json.loads(run("pulumi stack tag ls --stack endpoint --json", checkout))
     assert found.keys() == {"architecture", "owner", "created"}
     assert "endpoint" in run("pulumi stack ls --tag architecture=endpoint", checkout)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from components.plan import plan
-from halab.up.impact import Change, change
+from halab.admission.impact import Change, change
 from tests.engine.noted_stack import Stack
 
 GONE = ("controller-4", "controller-5")

@@ -9,9 +9,9 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -20,9 +20,11 @@ import yaml
 
 from halab import children
 from halab.embedded.hypervisor import Hypervisor, container, state_folder
+from halab.host.capacity import existing
 from halab.image import cache_root
 from halab.stack.workspace import Workspace
-from tests.lab.test_resilience import hand_on
+from tests.lab.trial import hand_on
+from tests.released import missing_keys
 
 ROOT = Path(__file__).parents[2]
 #: Seconds for one command.
@@ -33,6 +35,7 @@ LIMIT = 1500
 class Cloud:
     stack: str
     folder: Path
+    settings: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def workspace(self) -> Workspace:
@@ -45,7 +48,7 @@ class Cloud:
     @property
     def environment(self) -> dict[str, str]:
         folders = {"HALAB_STATE": str(self.folder / "s"), "HALAB_PROJECT": str(self.folder / "p")}
-        return {**os.environ, **folders, "HALAB_STACK": self.stack}
+        return {**os.environ, **folders, "HALAB_STACK": self.stack, **self.settings}
 
     def run(self, *arguments: str, code: int = 0) -> str:
         """What a command prints; of one that is to fail, its errors too. All it said is shown if it ends otherwise."""
@@ -57,7 +60,10 @@ class Cloud:
         return done.stdout + (done.stderr if code else "")
 
     def json(self, *arguments: str) -> Any:
-        return json.loads(self.run(*arguments, "--json"))
+        document = json.loads(self.run(*arguments, "--json"))
+        command = " ".join(arguments[: 2 if arguments[0] in ("fault", "snapshot") else 1])
+        assert missing_keys(command + " A B" * ("results" in document), document) == set()
+        return document
 
     def watch(self, *arguments: str) -> Any:
         """What clients notice of another command."""
@@ -93,20 +99,21 @@ class Cloud:
 
 
 @contextmanager
-def described(stack: str, text: str, domain_type: str = "lxc") -> Iterator[Cloud]:
-    """The stack of that file, not up yet; it is down afterwards."""
+def described(stack: str, text: str, domain_type: str | None = "lxc") -> Iterator[Cloud]:
+    """The stack of that file, not up yet; it is down afterwards. With no `domain_type`, the file decides."""
     if os.geteuid() != 0:
         pytest.skip("the embedded hypervisor needs root")
-    if domain_type == "lxc" and (lacking := container.lacking(cache_root(), Path("/var/tmp"))):
+    if domain_type != "qemu" and (lacking := container.lacking(existing(cache_root()), Path("/var/tmp"))):
         pytest.skip(f"no containers here: {lacking}")
     with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as name:
         cloud, tree = Cloud(stack, Path(name)), yaml.safe_load(text)
         project = cloud.folder / "p"
         (project / "stacks").mkdir(parents=True)
         shutil.copy(ROOT / "Pulumi.yaml", project)
-        for linked in ("__main__.py", "halab", "components", "src"):
+        for linked in ("__main__.py", "halab", "components", "src", "plugins"):
             (project / linked).symlink_to(ROOT / linked)
-        tree["config"]["halab:stack"]["hypervisor"] = {"uri": "embedded", "domain_type": domain_type}
+        if domain_type:
+            tree["config"]["halab:stack"]["hypervisor"] = {"uri": "embedded", "domain_type": domain_type}
         (project / "stacks" / f"Pulumi.{stack}.yaml").write_text(yaml.safe_dump(tree, sort_keys=False))
         hand_on(state_folder(), cloud.folder / "s")
         try:
@@ -120,3 +127,15 @@ def shipped(stack: str) -> str:
     """The text of a stack file that comes with halab."""
     example = ROOT / "stacks" / "examples" / f"Pulumi.{stack}.yaml"
     return (example if example.exists() else ROOT / "stacks" / example.name).read_text()
+
+
+def survives_vip_owner_off(cloud: Cloud, start: str) -> None:
+    """`start`: --restore or --no-restore."""
+    result = cloud.json("fault", "run", "vip-owner-off", start, "--limit", "400")
+    assert (result["accelerator"], result["lost"]) == ("lxc", 0)
+    assert result["acknowledged"] > 0
+    assert result["probes"]["database"]["outage"] > 0
+    assert list(result["fenced"]) == result["victims"]
+    # or a query that was under way would hold its API for two hours
+    assert cloud.ssh(result["victims"][0], "cat /proc/sys/net/ipv4/tcp_keepalive_time") == "5"
+    cloud.run("verify")

@@ -1,9 +1,17 @@
-"""`python -m tests.lab.images` builds all that the lab's nodes run on."""
+"""`python -m tests.lab.images` builds what the default cloud runs on; with `all`, all that the lab needs."""
+
+import sys
 
 from halab import children
 from halab.image import build, spec
+from tests.stock import host
 
 if __name__ == "__main__":
     children.terminable()
-    roots = map(spec.root, ("controller", "compute", "storage", "gateway", "controller-full", "compute-full"))
-    build([*roots, *map(spec.disk, ("controller", "storage", "gateway"))])
+    layers = [*map(spec.root, ("controller", "compute", "storage", "gateway"))]
+    if sys.argv[1:] == ["all"]:
+        layers += [*map(spec.root, ("controller-full", "compute-full"))]
+        layers += [*map(spec.disk, ("controller", "storage", "gateway"))]
+    build(layers)
+    if sys.argv[1:] == ["all"]:
+        host.tree()

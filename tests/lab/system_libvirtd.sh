@@ -21,7 +21,7 @@ if [[ $KVM = no && -e /dev/kvm ]]; then
     mount -o remount,bind,ro /dev/kvm
 fi
 # what packages bring and libvirt does not make
-mkdir -p /var/lib/libvirt/dnsmasq /var/log/libvirt/qemu /var/lib/libvirt/images
+mkdir -p /var/log/libvirt/qemu /var/lib/libvirt/images
 chmod 0711 /var/lib/libvirt/images
 # as Debian's package has it: whoever is in the group libvirt may do everything
 cat >/etc/libvirt/libvirtd.conf <<'CONF'

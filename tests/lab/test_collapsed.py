@@ -16,7 +16,7 @@ from components.secrets import NAMED
 from halab import children
 from halab.host.waiting import wait_for
 from halab.stack.keys import Keys
-from tests.lab.cloud import LIMIT, ROOT, Cloud, described, shipped
+from tests.lab.cloud import LIMIT, ROOT, Cloud, described, shipped, survives_vip_owner_off
 
 pytestmark = pytest.mark.timeout(LIMIT)
 UP = ("up", "--overcommit")
@@ -42,6 +42,10 @@ def test_status_tells_the_kind_of_nodes_their_limits_and_that_each_was_fenced_on
     assert {line["target"] for line in report["fencing"] if line["proof"]} == cloud.containers().keys()
 
 
+def test_it_survives_the_loss_of_the_node_that_holds_its_database_s_vip(cloud: Cloud) -> None:
+    survives_vip_owner_off(cloud, "--no-restore")
+
+
 def test_root_in_a_node_is_not_root_on_the_host_and_has_no_disk_of_it(cloud: Cloud) -> None:
     assert all(Path(f"/proc/{pid}").stat().st_uid > 65535 for pid in cloud.containers().values())
     assert cloud.ssh("controller-1", "id -u; find /dev -type b -o -name kvm -o -name mem -o -name tun") == "0"
@@ -49,25 +53,30 @@ def test_root_in_a_node_is_not_root_on_the_host_and_has_no_disk_of_it(cloud: Clo
     assert cloud.ssh("gateway-1", "ls /srv") == ""
 
 
+@pytest.mark.thorough
 def test_units_take_none_of_the_kernel_s_keys_which_all_containers_share(cloud: Cloud) -> None:
     shown = cloud.ssh("controller-1", "systemctl show --value -p KeyringMode keystone var-lib-glance-images.mount")
     assert shown.split() == ["inherit", "inherit"]
 
 
+@pytest.mark.thorough
 def test_systemd_goes_on_when_nobody_reads_the_console(cloud: Cloud) -> None:
     assert cloud.ssh("gateway-1", "systemctl show --value -p ShowStatus") == "no"
 
 
+@pytest.mark.thorough
 def test_openstack_s_own_client_talks_to_the_cloud_from_this_host(cloud: Cloud) -> None:
     assert "glance" in cloud.run("env", "--", "openstack", "catalog", "list")
     cloud.run("env", "--", "openstack", "image", "list")
 
 
+@pytest.mark.thorough
 def test_a_client_that_pauses_gets_its_whole_image_and_could_tell_a_cut(cloud: Cloud) -> None:
     said = cloud.run("env", "--", sys.executable, "-I", str(Path(__file__).with_name("slow_client.py")))
     assert json.loads(said) == {"upload": 204, "whole": True, "length announced": True}
 
 
+@pytest.mark.thorough
 def test_a_transaction_changes_a_row_that_another_has_changed_since_it_began(cloud: Cloud) -> None:
     add = "UPDATE twice.t SET n = n + 1"
     made = "CREATE DATABASE twice; CREATE TABLE twice.t (id INT PRIMARY KEY, n INT); INSERT INTO twice.t VALUES (1, 0);"
@@ -75,22 +84,26 @@ def test_a_transaction_changes_a_row_that_another_has_changed_since_it_began(clo
     assert cloud.ssh("controller-1", f"mysql -N <<<'{made}{both}'").split() == ["0", "2"]
 
 
+@pytest.mark.thorough
 def test_a_second_up_changes_nothing_also_after_a_refresh(cloud: Cloud) -> None:
     assert cloud.json(*UP)["changed"] is False
     assert cloud.json(*UP, "--refresh")["changed"] is False
     assert cloud.json("preview")["changes"].keys() <= {"same"}
 
 
+@pytest.mark.thorough
 def test_list_counts_the_containers_and_their_memory(cloud: Cloud) -> None:
     (row,) = (row for row in cloud.json("list")["stacks"] if row["state"] == str(cloud.workspace.state))
     assert (row["running"], row["defined"]) == (6, 6)
     assert 2**30 < row["memory"] < row["promised"] * 2**20
 
 
+@pytest.mark.thorough
 def test_the_console_s_log_has_the_boot(cloud: Cloud) -> None:
     assert "Started ssh.service" in cloud.run("console", "gateway-1", "--log")
 
 
+@pytest.mark.thorough
 def test_a_bundle_of_logs_holds_no_secret(cloud: Cloud, tmp_path: Path) -> None:
     cloud.run("logs", "--bundle", str(tmp_path / "b.tgz"))
     workspace = cloud.workspace
@@ -110,15 +123,16 @@ def test_a_bundle_of_logs_holds_no_secret(cloud: Cloud, tmp_path: Path) -> None:
             assert [name for name, value in sought.items() if value in text] == [], member.name
 
 
+@pytest.mark.thorough
 def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Cloud) -> None:
     row = "mysql -N -e 'SELECT n FROM kept.t'; cat /srv/halab-shared/glance/kept; test ! -e /etc/issue"
     cloud.ssh("controller-1", "mysql -e 'CREATE DATABASE kept; CREATE TABLE kept.t (n INT PRIMARY KEY) SELECT 7 AS n'")
     cloud.ssh("controller-1", "echo saved >/srv/halab-shared/glance/kept; rm /etc/issue")
-    cloud.run("snapshot", "save", "lab")
+    cloud.json("snapshot", "save", "lab")
     assert "all files ok" in cloud.run("snapshot", "show", "lab")
     cloud.ssh("controller-1", "mysql -e 'UPDATE kept.t SET n = 8'; echo later >/srv/halab-shared/glance/kept")
     original, fork = cloud.containers(), Cloud("mine", cloud.folder)
-    cloud.run("fork", cloud.stack, fork.stack, "--snapshot", "lab", "--overcommit")
+    cloud.json("fork", cloud.stack, fork.stack, "--snapshot", "lab", "--overcommit")
     fork.token()
     assert fork.ssh("controller-1", row).split() == ["7", "saved"]
     assert fork.json("preview")["changes"].keys() <= {"same"}
@@ -130,6 +144,7 @@ def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Clo
     cloud.run("status")
 
 
+@pytest.mark.thorough
 def test_a_controller_is_rebuilt_while_the_other_nodes_run_on(cloud: Cloud) -> None:
     before = cloud.containers()
     cloud.ssh("controller-2", "touch /root/old")
@@ -138,6 +153,7 @@ def test_a_controller_is_rebuilt_while_the_other_nodes_run_on(cloud: Cloud) -> N
     assert cloud.ssh("controller-2", "ls /root") == ""
 
 
+@pytest.mark.thorough
 def test_a_killed_libvirtd_costs_no_node_and_a_container_it_left_behind_does_not_run_twice(cloud: Cloud) -> None:
     before = cloud.containers()
     for role in ("libvirtd", "lxc:halab-collapsed-gateway-1"):
@@ -147,6 +163,7 @@ def test_a_killed_libvirtd_costs_no_node_and_a_container_it_left_behind_does_not
     becomes_well(cloud)
 
 
+@pytest.mark.thorough
 def test_after_a_reboot_of_the_host_up_brings_the_cloud_back_with_its_data(cloud: Cloud) -> None:
     cloud.ssh("controller-3", "mysql -e 'CREATE DATABASE before_reboot'")
     assert cloud.hypervisor.stop() == []
@@ -155,9 +172,18 @@ def test_after_a_reboot_of_the_host_up_brings_the_cloud_back_with_its_data(cloud
     assert "before_reboot" in cloud.ssh("controller-1", "mysql -e 'SHOW DATABASES'")
 
 
+@pytest.mark.thorough
 def test_after_a_down_an_up_brings_the_golden_cloud_back(cloud: Cloud) -> None:
     cloud.down()
     document = cloud.json(*UP)
     assert document["golden"]["from"]
     assert document["changed"] is False
     cloud.run("verify")
+
+
+@pytest.mark.thorough
+def test_all_off_runs_in_containers_and_says_what_they_cannot_show(cloud: Cloud) -> None:
+    said = cloud.run("fault", "run", "all-off", "--no-restore", "--limit", "400")
+    assert "0 lost" in said
+    assert "all-off: inconclusive: nothing failed, but containers lose no unsynced write" in said
+    assert "survived" not in said

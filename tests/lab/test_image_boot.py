@@ -25,7 +25,7 @@ MAC = "52:54:00:12:34:56"
 #: Seconds; alone on the small machine a boot takes 13, beside a cloud that comes up ten times that.
 LIMIT = 400.0
 
-pytestmark = pytest.mark.timeout(1500)
+pytestmark = [pytest.mark.thorough, pytest.mark.timeout(1500)]
 
 
 def key_pair() -> tuple[str, str]:

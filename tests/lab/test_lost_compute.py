@@ -9,7 +9,7 @@ from components.services.cloud import GUEST
 from halab.host.waiting import wait_for
 from tests.lab.cloud import LIMIT, Cloud, described, shipped
 
-pytestmark = pytest.mark.timeout(2 * LIMIT)
+pytestmark = [pytest.mark.thorough, pytest.mark.timeout(2 * LIMIT)]
 
 
 @pytest.fixture(scope="module")
@@ -47,8 +47,9 @@ def test_a_cold_migration_and_a_resize_move_an_instance(cloud: Cloud) -> None:
 
 
 def test_an_instance_answers_on_the_other_compute_after_its_own_was_switched_off(cloud: Cloud) -> None:
-    assert "needs VMs" in cloud.run("fault", "run", "storage-cut", code=2)
-    result = cloud.json("fault", "run", "compute-off", "--no-restore", "--limit", "600")
+    cut, result = cloud.json("fault", "run", "storage-cut", "compute-off", "--no-restore", "--limit", "600")["results"]
+    assert "NFS" in cut["limitation"]
+    assert not result["limitation"]
     assert list(result["fenced"]) == result["victims"]
     assert result["probes"]["instance"]["outage"] > 0
     assert result["lost"] == 0

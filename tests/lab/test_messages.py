@@ -15,7 +15,7 @@ from halab.fault.messages import CHECK
 from halab.stack.cloud import keys
 from tests.lab.cloud import LIMIT, ROOT, Cloud, described
 
-pytestmark = pytest.mark.timeout(LIMIT)
+pytestmark = [pytest.mark.thorough, pytest.mark.timeout(LIMIT)]
 STACK = """
 config:
   halab:stack:

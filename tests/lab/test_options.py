@@ -17,7 +17,7 @@ from halab import children
 from halab.image import build, spec
 from tests.recipe.test_service_files import PLACED, PROJECT, SECRETS
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")
+pytestmark = [pytest.mark.thorough, pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")]
 INSIDE = Path(__file__).with_name("inside")
 OSLO = sorted(
     {one.file.path.split("/")[2] for one in PLACED if re.search(r"^\[oslo_|^\[keystone_", one.file.content, re.M)}

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -16,10 +15,14 @@ import pytest
 from halab import children
 from halab.image import build, spec
 from halab.project import ROOT
-from halab.selftest import tracked
+from halab.selftest.checkout import copy_checkout
 from tests.lab.cloud import LIMIT
 
-pytestmark = [pytest.mark.timeout(LIMIT), pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")]
+pytestmark = [
+    pytest.mark.thorough,
+    pytest.mark.timeout(LIMIT),
+    pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
+]
 USER = "runuser -u dev --"
 
 
@@ -27,10 +30,7 @@ USER = "runuser -u dev --"
 def host() -> Iterator[Path]:
     with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as name:
         subprocess.run(["cp", "-a", build([spec.DEBIAN])[0] / "root", name], check=True)
-        for file in tracked(ROOT):
-            copy = Path(name, "root/srv/halab", file)
-            copy.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(ROOT / file, copy)
+        copy_checkout(ROOT, Path(name, "root/srv/halab"))
         yield Path(name, "root")
 
 

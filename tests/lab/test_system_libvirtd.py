@@ -27,10 +27,11 @@ from halab.host.requirements import Need, missing
 from halab.host.waiting import wait_for
 from tests.engine.cli import build, home
 from tests.lab.system_libvirtd import system_libvirtd
-from tests.lab.test_resilience import ALL, LIMIT, ROOT, STACK, UP, Trial, hand_on
+from tests.lab.trial import ALL, LIMIT, ROOT, STACK, UP, Trial, hand_on
 
 LACKING = [one.name for one in missing(exists, [Need.ALWAYS, Need.EMBEDDED])]
 pytestmark = [
+    pytest.mark.thorough,
     pytest.mark.timeout(900),
     pytest.mark.skipif(
         os.geteuid() != 0 or bool(LACKING), reason=f"needs root and what `halab doctor` installs; missing: {LACKING}"
@@ -140,6 +141,35 @@ def test_it_comes_up_beside_what_is_there_and_a_second_up_changes_nothing(stack:
     assert (row["running"], row["hypervisor"], row["file"]) == (3, "qemu:///system", str(stack.project / FILE))
 
 
+def pulumi(stack: SystemTrial, line: str, code: int = 0, **settings: str) -> str:
+    """The official CLI without ./halab, on the backend in the state folder."""
+    environment = stack.environment | settings
+    backend = Path(environment["HALAB_STATE"], "pulumi")
+    backend.mkdir(parents=True, exist_ok=True)
+    environment |= {"PULUMI_BACKEND_URL": f"file://{backend}", "PULUMI_SKIP_UPDATE_CHECK": "true"}
+    environment = {"PULUMI_CONFIG_PASSPHRASE": (stack.state / "passphrase").read_text().strip()} | environment
+    for unwanted in ("PULUMI_DIY_BACKEND_GZIP", "SSH_AUTH_SOCK"):
+        del environment[unwanted]
+    cli = [f"{environment['PULUMI_HOME']}/bin/pulumi", "--cwd", str(stack.project), *line.split(), "--non-interactive"]
+    done = subprocess.run([*stack.inside, *cli], env=environment, capture_output=True, text=True, timeout=LIMIT)
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def test_a_second_user_who_takes_the_name_is_refused_and_deletes_nothing_with_down(stack: SystemTrial) -> None:
+    before, described = (stack.kept(), stack.ids(), sorted(stack.pool.iterdir())), (stack.project / FILE).read_text()
+    theirs = str(stack.state.with_name("theirs"))
+    pulumi(stack, "stack init bare", HALAB_STATE=theirs)
+    for command in ("preview -s bare", "up -s bare --yes --skip-preview"):
+        assert "a cloud of this name exists on qemu:///system" in pulumi(stack, command, 1, HALAB_STATE=theirs)
+    assert "take another name" in stack.run(*UP, code=2, HALAB_STATE=theirs)
+    said = stack.run("down", HALAB_STATE=theirs)
+    assert "left alone, since it is not this stack's: pool halab-bare (of another cloud with the same name)" in said
+    (stack.project / FILE).write_text(described)
+    assert (stack.kept(), stack.ids(), sorted(stack.pool.iterdir())) == before
+    assert len(list(stack.host.glob("var/log/libvirt/qemu/halab-bare-*-console.log"))) == len(ALL)
+
+
 def test_a_second_copy_is_refused_in_a_line_that_says_how_to_have_another(stack: SystemTrial) -> None:
     (line,) = stack.halab("fork", "bare", "mine", code=2).splitlines()
     assert "the addresses of a fork would meet the original's" in line
@@ -199,6 +229,18 @@ def test_a_second_cloud_comes_up_beside_it_and_each_fences_its_own_vms(stack: Sy
     assert stack.hypervisor.fence.listening()
 
 
+def test_plain_pulumi_up_starts_the_vms_and_the_fence_daemon_that_a_reboot_has_ended(stack: SystemTrial) -> None:
+    described = (stack.project / FILE).read_text()
+    for node in ALL:
+        stack.virsh("destroy", f"halab-bare-{node}")
+    stack.hypervisor.fence.stop()
+    said = pulumi(stack, "up -s bare --yes")
+    (stack.project / FILE).write_text(described)
+    assert f"{', '.join(ALL)}: not running; the update starts them and fencing" in said
+    assert stack.running() == ALL
+    assert stack.hypervisor.fence.listening()
+
+
 def test_a_paused_vm_goes_on(stack: SystemTrial) -> None:
     before = stack.ids()
     stack.virsh("suspend", "halab-bare-controller-2")
@@ -221,13 +263,13 @@ def test_a_vm_that_was_removed_by_hand_is_made_again_and_no_other(stack: SystemT
 
 def test_after_down_what_others_have_is_there_and_nothing_else(stack: SystemTrial) -> None:
     began = time.monotonic()
+    (stack.host / "var/log/libvirt/qemu/halab-bare-compute-7-console.log.0").write_text("of a node that left earlier")
     assert "bare is down" in stack.run("down")
     print(f"[lab] down on a system libvirtd: {time.monotonic() - began:.1f} s")
     assert stack.kept() == ([], ["lab"], [])
     assert {link for link in links(stack.inside) if link.startswith(("hl", "vnet", "virbr"))} == {"virbr77"}
     assert not {name for name in stack.programs() if name.startswith(("qemu", "fence"))}
     left = {path.relative_to(stack.host) for path in stack.host.rglob("*") if "halab-bare" in path.name}
-    # libvirt's own word on each VM it ever ran
-    assert {str(path) for path in left} == {f"var/log/libvirt/qemu/halab-bare-{name}.log" for name in ALL}
+    assert left == set()
     assert not stack.root.exists()
     assert not stack.checkpoint.exists()

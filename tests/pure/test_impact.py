@@ -8,7 +8,7 @@ import pytest
 
 from components.topology import Topology, derive
 from components.variant import load, parse
-from halab.up.impact import Change, change, lonely, quorum, short_of_votes, too_many, words
+from halab.admission.impact import Change, change, lonely, quorum, short_of_votes, too_many, words
 from tests.pure.test_scale import example
 
 ROOT = Path(__file__).parents[2]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import io
 import os
 import subprocess
@@ -13,13 +14,12 @@ from rich.console import Console
 from components.topology import derive
 from components.variant import Variant, load
 from halab import children
-from halab.errors import HalabError, RefusedError
+from halab.admission.impact import Change, refusal
+from halab.errors import HalabError
 from halab.stack import cloud
 from halab.stack.workspace import Workspace
 from halab.up import leave, replace
 from halab.up import leaving as action
-from halab.up.impact import Change
-from halab.up.up import refuse_too_many
 from tests.recipe.test_cib import sized
 
 ROOT = Path(__file__).parents[2]
@@ -88,14 +88,25 @@ def test_the_databases_clients_go_elsewhere_before_it_stops(tmp_path: Path) -> N
     ]
 
 
-def test_up_refuses_what_no_quorum_survives_and_names_the_way(tmp_path: Path) -> None:
-    workspace = Workspace(ROOT, derive(load(ROOT, "collapsed")), tmp_path)
-    refuse_too_many(workspace, Change(rebuilt=("controller-2",)))
-    with pytest.raises(RefusedError) as refused:
-        refuse_too_many(workspace, Change(rebuilt=("controller-1", "controller-2", "controller-3")))
-    lines = str(refused.value).splitlines()
-    assert "./halab replace controller-1 controller-2 controller-3 --stack collapsed" in lines[-2]
-    assert "--at-once" in lines[-1]
+def test_up_refuses_what_no_quorum_survives_and_names_the_ways_on() -> None:
+    topology = derive(load(ROOT, "collapsed"))
+    assert refusal(topology, topology, Change(rebuilt=("controller-2",), emptied=("controller-2",)), "FORCE") == ""
+    said = refusal(topology, topology, Change(rebuilt=("controller-1", "controller-2", "controller-3")), "FORCE")
+    assert "./halab replace controller-1 controller-2 controller-3 --stack collapsed" in said
+    assert said.endswith("to go on and lose their data: FORCE")
+
+
+def test_up_refuses_to_empty_or_remove_a_node_that_alone_holds_data() -> None:
+    before = derive(load(ROOT, "collapsed"))
+    without = dataclasses.replace(before, nodes=tuple(node for node in before.nodes if node.name != "storage-1"))
+    for after, change in (
+        (before, Change(rebuilt=("storage-1",), emptied=("storage-1",))),
+        (without, Change(removed=("storage-1",), emptied=("storage-1",))),
+    ):
+        said = refusal(before, after, change, "FORCE")
+        assert "storage-1 alone holds the images of glance (nfs), which would be deleted" in said
+        assert "./halab replace" not in said
+    assert refusal(before, before, Change(rebuilt=("storage-1",)), "FORCE") == "", "its disk is lost already"
 
 
 class Remote:

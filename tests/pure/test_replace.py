@@ -11,10 +11,10 @@ import pytest
 from components.cluster import fencing
 from components.topology import Topology, derive
 from components.variant import load
+from halab.admission import impact
 from halab.embedded.hypervisor import Fence
 from halab.stack.workspace import Workspace
 from halab.status import Member, NodeLine, Report, ServiceLine
-from halab.up import impact
 from halab.up.replace import each, refusals, scope, working
 
 ROOT = Path(__file__).parents[2]

@@ -24,9 +24,11 @@ from halab.host.budget import Use
 from halab.host.capacity import occupied
 from halab.image import cache
 from halab.provider import ProviderError
-from halab.stack import claims, nodes, objects
+from halab.stack import claims, nodes, objects, pinned
 from halab.stack.claims import EMBEDDED, Claim, Taken
+from halab.stack.deployed import Deployed
 from halab.stack.destroyed import is_destroyed
+from halab.stack.ownership import Owner
 from halab.stack.workspace import Workspace, now, write_text
 
 #: Bytes that an image is taken to have before it is built, once in the cache and once in the stack's pool.
@@ -45,10 +47,11 @@ class Obstacles:
     strangers: frozenset[str] = frozenset()
 
 
-def look(workspace: Workspace, at: str, emulated: bool) -> Obstacles:
+def look(workspace: Workspace, at: str, emulated: bool, deployed: Deployed | None = None) -> Obstacles:
     """What stands against the stack's coming up at `at` ("embedded" or a libvirt URI), from this host's own network.
 
-    Nothing is changed. Raises ProviderError where the libvirt at the URI does not answer.
+    `deployed`: the state of a plain `pulumi up`. Nothing is changed.
+    Raises ProviderError where the libvirt at the URI does not answer.
     """
     processes = running()
     stacks = known(workspace.project, processes, workspace.state)
@@ -58,12 +61,22 @@ def look(workspace: Workspace, at: str, emulated: bool) -> Obstacles:
     if (at == EMBEDDED or claims.on_this_host(at)) and not (mine and _was_let_in(workspace.topology, mine)):
         elsewhere = [one for one in processes if mine is None or one not in mine.machines]
         shortages = [*_memory(workspace, others, elsewhere, emulated), *_disk(workspace, at, others)]
-    bearing = [] if at == EMBEDDED else objects.named(workspace.topology, at)
+    bearing = [] if at == EMBEDDED else objects.named(workspace.topology, at, Owner.of(workspace, deployed))
+    if any(one.stranger == objects.NAMESAKE for one in bearing):
+        taken = (
+            f"a cloud of this name exists on {at}, and {workspace.state} has neither its keys nor its state: if it is "
+            "another user's, take another name (./halab new NAME); if it is yours, set HALAB_STATE as it was"
+        )
+        return Obstacles((taken,), tuple(shortages), frozenset({taken}))
     strangers = {_strange(one, at): one.kind for one in bearing if one.stranger}
-    clashes = (*strangers, *_clashes(workspace, at, others, bearing))
+    clashes = (*strangers, *_clashes(workspace, at, others, bearing, _made(workspace, deployed)))
     # what is in the stack's pool takes no place of a volume of its own
     in_place = frozenset(line for line, kind in strangers.items() if kind != "volume")
     return Obstacles(clashes, tuple(shortages), in_place)
+
+
+def _made(workspace: Workspace, deployed: Deployed | None) -> bool:
+    return workspace.made if deployed is None else bool(deployed.uri)
 
 
 def emulates(workspace: Workspace) -> bool:
@@ -71,21 +84,25 @@ def emulates(workspace: Workspace) -> bool:
     return nodes.expected(workspace) == nodes.EMULATED
 
 
-def refuse(workspace: Workspace, at: str, emulated: bool, *, overcommit: bool) -> list[str]:
+def refuse(
+    workspace: Workspace, at: str, emulated: bool, *, overcommit: bool, deployed: Deployed | None = None
+) -> list[str]:
     """Raises RefusedError for what stands against it; what is let pass is returned, a line each.
 
     Let pass are shortages and the host's routes with `overcommit`, and of a stack whose networks are there already all
-    clashes but with strangers.
+    clashes but with strangers. `deployed`: the state of a plain `pulumi up`.
     """
     try:
-        found = look(workspace, at, emulated)
+        found = look(workspace, at, emulated, deployed)
     except ProviderError as error:
         raise RefusedError(f"{workspace.stack}: {error}; nothing was created") from error
-    hard = [line for line in found.clashes if not workspace.made or line in found.strangers]
+    made = _made(workspace, deployed)
+    override = "add --overcommit" if deployed is None else f"run pulumi config set overcommit true -s {workspace.stack}"
+    hard = [line for line in found.clashes if not made or line in found.strangers]
     hard = [line for line in hard if not (overcommit and routes.ROUTE in line)]
-    fatal = [f"{line}; nothing was created{_instead(workspace, at, line)}" for line in hard]
+    fatal = [f"{line}; nothing was created{_instead(workspace, at, line, override)}" for line in hard]
     if not overcommit:
-        room = "make room (./halab list, ./halab prune) or add --overcommit"
+        room = f"make room (./halab list, ./halab prune) or {override}"
         fatal += [f"{line}; nothing was created; {room}" for line in found.shortages]
     if fatal:
         raise RefusedError("\n".join(f"{workspace.stack}: {line}" for line in fatal))
@@ -127,14 +144,18 @@ def admitted(
 
 
 @contextmanager
-def by_hand(workspace: Workspace, described: object, at: str) -> Iterator[None]:
-    """The same for a stack that `pulumi up` changes without halab: Pulumi has begun already, so nothing is refused but
-    a stack that another command changes. `described`: what stands under `halab:stack`, wherever Pulumi has it from.
+def by_hand(workspace: Workspace, described: object, at: str, check: Callable[[], object]) -> Iterator[None]:
+    """The same for a plain `pulumi up`. `described`: what stands under `halab:stack`, wherever Pulumi has it from.
+
+    `check` raises for what stands against the update, before anything is noted.
     """
-    anew = is_destroyed(workspace)
-    with alone(workspace):
-        _note(workspace, at, "cli", anew=anew)
-        write_text(workspace.description, yaml.safe_dump({"config": {CONFIG_KEY: described}}, sort_keys=False))
+    with ExitStack() as until_the_end:
+        with _one_at_a_time(workspace.up_lock.parent):
+            check()
+            anew = is_destroyed(workspace)
+            until_the_end.enter_context(alone(workspace))
+            _note(workspace, at, "cli", anew=anew)
+            write_text(workspace.description, yaml.safe_dump({"config": {CONFIG_KEY: described}}, sort_keys=False))
         if workspace.checkpoint.exists():  # else Pulumi has the state elsewhere, and the tags too
             tags.write(workspace)
         workspace.note(built="", verified="")
@@ -160,14 +181,8 @@ def under_fault(workspace: Workspace) -> Iterator[None]:
         yield
 
 
-@contextmanager
-def _locked(file: Path) -> Iterator[None]:
-    lock = Lock(file, lambda _line: None)
-    lock.acquire()
-    try:
-        yield
-    finally:
-        lock.release()
+def _locked(file: Path) -> Lock:
+    return Lock(file, lambda _line: None)
 
 
 def _note(workspace: Workspace, at: str, engine: str, *, anew: bool) -> None:
@@ -198,16 +213,16 @@ def _strange(one: objects.Object, at: str) -> str:
 
 
 def _clashes(
-    workspace: Workspace, at: str, others: Sequence[Known], bearing: Sequence[objects.Object]
+    workspace: Workspace, at: str, others: Sequence[Known], bearing: Sequence[objects.Object], made: bool
 ) -> Iterator[str]:
     mine = Claim.of(workspace.topology, at)
     theirs = [claim for one in others if (claim := one.claim)]
     if at == EMBEDDED:
         return
     own_ones = [one for one in bearing if not one.stranger]
-    if own_ones and not workspace.made:
+    if own_ones and not made:
         more = f" and {len(own_ones) - 1} more" if own_ones[1:] else ""
-        yield f"{own_ones[0]}{more}: exists on {at} as this stack's, {_of_whom(workspace, at)}"
+        yield f"{own_ones[0]}{more}: exists on {at} as this stack's, {_where_its_state_is(workspace)}"
     there = {one.name for one in own_ones if one.kind == "network"}
     own = {network.bridge for network in workspace.topology.networks if network.name in there}
     stacks = {taken.bridge for claim in theirs for taken in claims.taken_by(claim)}
@@ -217,13 +232,11 @@ def _clashes(
             yield f"networks.{network.key}: this host has a bridge {network.bridge}, which is of no network of libvirt"
 
 
-def _of_whom(workspace: Workspace, at: str) -> str:
+def _where_its_state_is(workspace: Workspace) -> str:
     record, down = workspace.record(), f"./halab down --stack {workspace.stack} removes it"
-    if record is not None and record.hypervisor == at:
-        if record.engine == "cli":
-            return f"whose state is not in file://{workspace.engine_state}: pulumi up, where it is, changes it; {down}"
-        return f"whose state is lost: {down}"
-    return f"of which {workspace.state} knows nothing: another user's, most likely: take another name (./halab new)"
+    if record is not None and record.engine == "cli":
+        return f"whose state is in another Pulumi backend: pulumi up with that backend changes it; {down}"
+    return f"whose state is lost: {down}"
 
 
 def in_use(at: str) -> list[Taken]:
@@ -237,14 +250,14 @@ def _not(bridges: set[str], taken: Iterable[Taken]) -> list[Taken]:
     return [one for one in taken if not one.bridge or one.bridge not in bridges]
 
 
-def _instead(workspace: Workspace, at: str, clash: str) -> str:
+def _instead(workspace: Workspace, at: str, clash: str, override: str) -> str:
     """Where networks would not clash, for the stack file."""
     if not clash.startswith("networks."):
         return ""
     networks = workspace.topology.networks
     taken = _not({network.bridge for network in networks}, in_use(at))
     free = ", ".join(f"{key}: {network}" for key, network in claims.moved(networks, taken).items())
-    return f"; free is, for {workspace.file.name}: networks: {{{free}}}" if free else "; add --overcommit"
+    return f"; free is, for {workspace.file.name}: networks: {{{free}}}" if free else f"; {override}"
 
 
 def _was_let_in(wanted: Topology, mine: Known) -> bool:
@@ -293,7 +306,7 @@ def _disk(workspace: Workspace, at: str, others: Sequence[Known]) -> Iterator[st
             if capacity.existing(pool).stat().st_dev == device:
                 uses.append(Use(_called(one, workspace), _to_write(one.topology, pool)))
     need = _to_write(workspace.topology, pool_folder(workspace.topology, at, workspace.paths.pool))
-    need += sum(_UNBUILT for name in _images(workspace.topology) if cache.Image.cached(name) is None)
+    need += sum(_UNBUILT for name in pinned.names(workspace.topology) if cache.Image.cached(name) is None)
     if (line := budget.short_of_disk(need, uses, capacity.free(where), str(where))) is not None:
         yield line
 
@@ -303,13 +316,9 @@ def pool_folder(topology: Topology, at: str, embedded: Path) -> Path:
     return (embedded if at == EMBEDDED else INSIDE_POOL) / topology.prefix
 
 
-def _images(topology: Topology) -> list[str]:
-    return sorted({node.image for node in topology.nodes})
-
-
 def _to_write(topology: Topology, pool: Path) -> int:
     """Bytes that the stack will still write there: its images and every node's allowance, less what is there."""
-    images = sum(_image(name) for name in _images(topology))
+    images = sum(_image(name) for name in pinned.names(topology))
     return max(0, images + sum(map(budget.allowance, topology.nodes)) - occupied(pool))
 
 

@@ -23,6 +23,7 @@ from halab.stack import claims, hypervisors
 from halab.stack.claims import Claim, Taken
 
 _TOP = ("config", CONFIG_KEY)
+_OF_STACK_INIT = {"encryptionsalt", "secretsprovider", "encryptedkey"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,7 +60,8 @@ def run(project: Path, name: str, variant: Variant, settings: Sequence[str]) -> 
     """Raises StackError for what the rules of stack files forbid, RefusedError for what this host does."""
     path = stack_file(project, name)
     source = str(path.relative_to(project))
-    if path.exists():
+    pulumis = _written_by_pulumi(path) if path.exists() else ""
+    if pulumis is None:
         raise RefusedError(f"{name}: {source} is there already: edit it, or choose another name")
     owner.require_writable(path)
     written = _described(project, variant, [Setting.read(one) for one in settings])
@@ -75,12 +77,21 @@ def run(project: Path, name: str, variant: Variant, settings: Sequence[str]) -> 
         written = edit.put(written, (*_TOP, "networks", key), str(network))
     topology = _topology(name, written, source)
     left = claims.clashes(Claim.of(topology, hypervisors.SYSTEM), (), taken)
-    owner.write(path, written, "x")
+    owner.write(path, pulumis + written, "w" if pulumis else "x")
     _tell(topology, source, variant, [line for line in reasons if line not in left])
     for line in left:
         way = "the embedded hypervisor does not mind, a system libvirtd needs up --overcommit"
         text.console().print(f"  note: {line}, and no other is free: {way}")
     return DONE
+
+
+def _written_by_pulumi(path: Path) -> str | None:
+    """The text of a file that has only what `pulumi stack init` writes; None for any other."""
+    try:
+        tree = document.tree(path.read_bytes())
+    except (OSError, ValueError):
+        return None
+    return yaml.safe_dump(tree) if tree and tree.keys() <= _OF_STACK_INIT else None
 
 
 def _described(project: Path, variant: Variant, settings: Sequence[Setting]) -> str:

@@ -31,7 +31,7 @@ def timed(
 
     Raises HalabError when one fails: a failed command's time says nothing.
     """
-    environment = children.environment(PYTHONPATH=f"{project}:{project / 'src'}", PYTHONSAFEPATH="1")
+    environment = children.environment(**children.modules())
     for what, command in commands.items():
         _once(what, command, environment)
     seconds: dict[str, list[float]] = {what: [] for what in commands}

@@ -25,6 +25,7 @@ from halab.cli import (
     image,
     logs,
     new,
+    plugin,
     preview,
     process,
     prune,
@@ -76,6 +77,7 @@ for module in (
     graph,
     bench,
     test,
+    plugin,
 ):
     module.register(app)
 app.add_typer(snapshot.app, name="snapshot")

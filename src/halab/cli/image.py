@@ -13,7 +13,8 @@ HELP = """The nodes' images: one per package set, built from images/ once per ho
 app = typer.Typer(
     help=HELP,
     no_args_is_help=True,
-    epilog="Examples: ./halab image build · ./halab image list · ./halab image build controller --rebuild",
+    epilog="Examples: ./halab image build · ./halab image list · ./halab image build controller --rebuild · "
+    "./halab image update",
 )
 
 Names = Annotated[list[str] | None, typer.Argument(metavar="NAME", help="Images; all that the stack uses if none.")]
@@ -35,6 +36,23 @@ def build(
     from halab.stack.image import build as run
 
     return run(found, tuple(names or ()), rebuild=rebuild, disks=disks)
+
+
+@app.command(
+    "update",
+    epilog="A stack keeps its images when the cache is rebuilt or cleaned. The next up rebuilds the nodes of the "
+    "images that differ, and refuses where that would lose a quorum or data.",
+)
+def update(
+    names: Names = None,
+    undo: Annotated[bool, typer.Option("--undo", help="Keep the images that the nodes run on after all.")] = False,
+    stack: options.Stack = options.DEFAULT_STACK,
+) -> int:
+    """Have a running stack take today's images at its next up."""
+    found = options.workspace(stack)
+    from halab.stack.image import update as run
+
+    return run(found, tuple(names or ()), undo=undo)
 
 
 @app.command("list")

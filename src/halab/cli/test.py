@@ -9,26 +9,28 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """Run halab's own tests, tier by tier: lint, pure, recipe, program, engine, and the lab itself.
+    """Run halab's own tests: the linters, the quick tests, and the default cloud through up, a fault and down.
 
-The lab tier brings up real clouds: all five architectures, each verified and hit by a fault; one with instances, which
-loses a compute; and a small one of emulated VMs. It needs the host that `up` needs, and leaves your own stacks alone.
-As root, the command first installs the programs that the tests use."""
+There are four levels: --fast, this default, --all and --long. Each says at its start what it installs and how long it
+takes. Tests with clouds need the host that `up` needs, and leave your own stacks alone. As root, the command first
+installs the programs that the tests use."""
 )
 
 EPILOG = """Examples:
 
-./halab test --fast             without the lab tier
+./halab test --fast             no cloud, and nothing is compiled
 
-./halab test                    all, as CI does
+./halab test --all              what CI runs
 
-./halab test --tier recipe      one tier; may be repeated
+./halab test --tier recipe      one tier of --all: lint, pure, recipe, program, engine or lab; may be repeated
+
+./halab test --long --tier lab --match stock_cloud
 
 ./halab test --all-variants     every architecture: up, verify, a fault, verify, down
 
 HALAB_TEST_VARIANT=keepalived ./halab test --tier lab
 
-The last line counts the tests of all tiers; exit code 1 when one failed."""
+The last line counts the tests of all tiers; the exit code is 1 if a test failed."""
 
 
 def register(app: typer.Typer) -> None:
@@ -36,17 +38,21 @@ def register(app: typer.Typer) -> None:
 
 
 def run_tests(
-    fast: Annotated[bool, typer.Option("--fast", help="Skip the lab tier.")] = False,
+    fast: Annotated[bool, typer.Option("--fast", help="Run the linters and the quick tests; no cloud.")] = False,
+    every: Annotated[bool, typer.Option("--all", help="Run what CI runs. A skipped test fails the run.")] = False,
+    long: Annotated[bool, typer.Option("--long", help="Run --all, and whole clouds on the stock host.")] = False,
     install: Annotated[
         bool, typer.Option("--install/--no-install", help="Install the programs that tests need, or skip those tests.")
     ] = True,
-    _yes: Annotated[bool, typer.Option("--yes", "-y", help="Change nothing: test asks no question.")] = False,
+    _yes: Annotated[bool, typer.Option("--yes", "-y", help="Ignored; kept for compatibility.")] = False,
     all_variants: Annotated[
         bool, typer.Option("--all-variants", help="Run only the five architectures: up, a fault, verify, down.")
     ] = False,
     tier: Annotated[list[str] | None, typer.Option(metavar="TIER", help="Run only this tier.")] = None,
+    match: Annotated[str, typer.Option(metavar="WORDS", help="Run only the tests that pytest's -k selects.")] = "",
 ) -> int:
     found = options.workspace(options.DEFAULT_STACK)
-    from halab.selftest import run
+    from halab.selftest import Asked, levels, run
 
-    return run(found, fast=fast, install=install, only=tuple(tier or ()), all_variants=all_variants)
+    named = tuple(level for level, given in ((levels.FAST, fast), (levels.ALL, every), (levels.LONG, long)) if given)
+    return run(found, Asked(named, tuple(tier or ()), match, all_variants, install))

@@ -16,8 +16,8 @@ the hypervisor, runs the program, asks the cloud itself whether it works, keeps 
 has each VM fenced once. Interrupted or failed: run it again, it goes on where it stopped. Run again when all is well,
 it changes nothing.
 
-Where an edit of the stack file would rebuild or remove more members at once than a quorum survives, it refuses, and
-names the command that does one after the other (./halab replace)."""
+Where an edit of the stack file would rebuild or remove more members at once than a quorum survives, or a node that
+alone holds data, it refuses and names the ways on (./halab replace, --at-once)."""
 )
 
 EPILOG = """Examples:
@@ -55,7 +55,7 @@ def up(
     install: Annotated[
         bool, typer.Option("--install/--no-install", help="Install the packages that the host lacks, or refuse.")
     ] = True,
-    _yes: Annotated[bool, typer.Option("--yes", "-y", help="Change nothing: up asks no question.")] = False,
+    _yes: Annotated[bool, typer.Option("--yes", "-y", help="Ignored; kept for compatibility.")] = False,
     checks: Annotated[bool, typer.Option("--doctor/--no-doctor", help="Check the host first.")] = True,
     refresh: Annotated[
         bool, typer.Option("--refresh", help="Compare the state with libvirt first, and repair what differs.")
@@ -67,7 +67,7 @@ def up(
     overcommit: Annotated[bool, typer.Option("--overcommit", help="Go on even if memory or disk is short.")] = False,
     at_once: Annotated[
         bool,
-        typer.Option("--at-once", help="Go on even if a quorum is lost, with the rebuilt nodes' data."),
+        typer.Option("--at-once", help="Rebuild nodes even if a quorum is lost. Destroys their data."),
     ] = False,
     keep: Annotated[
         bool,

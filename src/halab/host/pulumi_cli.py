@@ -77,7 +77,7 @@ def cli() -> Path | None:
     return Path(found) if found else None
 
 
-def lacking() -> list[str]:
+def lacking(*, plugins: bool = True) -> list[str]:
     """What is not there of CLI and plugins at usable versions, a few words each; empty: the CLI engine can be used."""
     path = cli()
     if path is None:
@@ -87,7 +87,8 @@ def lacking() -> list[str]:
     found = []
     if version < pins.OLDEST_CLI:
         found.append(f"pulumi {done.stdout.strip() or 'of unknown version'}, older than {_dotted(pins.OLDEST_CLI)}")
-    return found + [f"no plugin {plugin} {wanted}" for plugin, wanted in pins.PLUGINS.items() if not _has(plugin)]
+    wanted = pins.PLUGINS.items() if plugins else ()
+    return found + [f"no plugin {plugin} {pinned}" for plugin, pinned in wanted if not _has(plugin)]
 
 
 def _has(plugin: str) -> bool:

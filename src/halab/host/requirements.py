@@ -22,11 +22,12 @@ CODENAME = {Release.DEBIAN_12: "bookworm", Release.DEBIAN_13: "trixie", Release.
 
 
 class Need(StrEnum):
-    """Who needs it: every stack, only the embedded hypervisor, only `halab test`."""
+    """Who needs it: every stack, only the embedded hypervisor, only `halab test`, only `halab test --all`."""
 
     ALWAYS = "always"
     EMBEDDED = "embedded"
     TEST = "test"
+    ALL_TESTS = "all tests"
 
 
 @dataclass(frozen=True, slots=True)
@@ -188,6 +189,7 @@ REQUIREMENTS: tuple[Requirement, ...] = (
         Need.TEST,
         on=((Release.UBUNTU_2404, ()),),
     ),
+    Requirement("go", "builds the Pulumi CLI", ("go",), ("golang-go",), Need.ALL_TESTS, backports=_OLD),
 )
 
 UNWANTED_UNITS: tuple[str, ...] = (

@@ -171,7 +171,7 @@ def note_use(path: Path) -> None:
 
 
 def pin(tree: Path, user: Path) -> None:
-    """Keep the layer with that `root/` for as long as the path `user` exists. Raises OSError."""
+    """Keep the layer or image that has this `root/` or file for as long as the path `user` exists. Raises OSError."""
     users = tree.parent / "users"
     users.mkdir(exist_ok=True)
     with suppress(FileExistsError):
@@ -179,7 +179,7 @@ def pin(tree: Path, user: Path) -> None:
 
 
 def unused(root: Path) -> list[Path]:
-    """The images and layers that nothing has used for two weeks, and that no container or snapshot needs."""
+    """The images and layers that nothing has used for two weeks, and that no stack or snapshot needs."""
     oldest = time.time() - _KEPT * 86400
     return [
         path

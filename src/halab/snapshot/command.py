@@ -236,17 +236,17 @@ def tell_kept(workspace: Workspace, console: Console) -> None:
         )
 
 
-def let_go(workspace: Workspace, at: str, console: Console) -> str:
+def let_go(workspace: Workspace, at: str, console: Console, *, sweep: bool = True) -> str:
     """Before a stack goes: nothing of its save or restore is under way, and its pool holds what the engine made only.
 
     Answers the stack file that is to go at the end, that of a fork which was cut short, or "". Raises LockedError while
-    another command changes the stack.
+    another command changes the stack. Without `sweep` the pool is not touched.
     """
     from halab.embedded.engine.lock import locked
 
     pool = admission.pool_folder(workspace.topology, at, workspace.paths.pool)
     # a system libvirtd's pool is root's to read: who cannot has saved nothing there
-    layers = claims.on_this_host(at) and os.access(pool, os.R_OK | os.X_OK)
+    layers = sweep and claims.on_this_host(at) and os.access(pool, os.R_OK | os.X_OK)
     if not layers and not intent.file(workspace).exists():
         return ""
     with locked(workspace.checkpoint, console.print):

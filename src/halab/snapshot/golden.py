@@ -9,7 +9,6 @@ from pathlib import Path
 
 from rich.console import Console
 
-from halab import program
 from halab.embedded.engine.errors import EngineError
 from halab.embedded.hypervisor import HypervisorError
 from halab.errors import HalabError, RefusedError
@@ -18,7 +17,8 @@ from halab.screen.steps import Steps
 from halab.snapshot import store
 from halab.snapshot.manifest import DamagedError, NewerSnapshotError
 from halab.snapshot.store import Place
-from halab.stack import hypervisors, nodes
+from halab.stack import hypervisors, nodes, pinned
+from halab.stack.deployed import Deployed
 from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Workspace
 from halab.status import command as status
@@ -33,8 +33,8 @@ def key(workspace: Workspace, kind: str, domain_type: str = "") -> str:
     from halab.snapshot.key import key as compute
 
     domain_type = domain_type or hypervisors.domain_type(workspace)
-    images = program.trees if domain_type == nodes.CONTAINERS else program.images
-    return compute(workspace.topology.stack, images(workspace.topology, False), host.here(kind, domain_type))
+    images = pinned.select(workspace, Deployed.of(workspace), containers=domain_type == nodes.CONTAINERS)
+    return compute(workspace.topology.stack, images, host.here(kind, domain_type))
 
 
 def known_key(workspace: Workspace, kind: str) -> str:

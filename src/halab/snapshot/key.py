@@ -29,6 +29,8 @@ _SECRETS = Secrets(bytes(32), datetime(2000, 1, 1, tzinfo=UTC))
 #: What turns the model into resources: a change there may change a VM without a change in the model.
 _RESOURCES = (
     "machine.py",
+    "definition.py",
+    "identity.py",
     "lab.py",
     "bootstrap.py",
     "stylesheet.py",
@@ -36,6 +38,7 @@ _RESOURCES = (
     "domain.xsl",
     "container.xsl",
     "network.xsl",
+    "pool.xsl",
 )
 
 

@@ -19,6 +19,7 @@ from components.variant import Role
 from halab.embedded.hypervisor import INSIDE_POOL, Paths
 from halab.embedded.hypervisor.links import links
 from halab.embedded.providers.libvirt.domain import remove, switch_off
+from halab.embedded.providers.libvirt.domain_live import paused, set_paused
 from halab.embedded.providers.libvirt.host import api, define, find
 from halab.embedded.providers.libvirt.network import stop_bridgeless
 from halab.errors import HalabError, again
@@ -69,11 +70,13 @@ class Live:
         words = {
             lv.VIR_DOMAIN_RUNNING: "running",
             lv.VIR_DOMAIN_BLOCKED: "running",
-            lv.VIR_DOMAIN_PAUSED: "paused",
             lv.VIR_DOMAIN_SHUTOFF: "off",
             lv.VIR_DOMAIN_CRASHED: "off",
         }
-        return {node: words.get(one.state()[0], str(one.state()[0])) for node, one in self.domains().items()}
+        return {
+            node: "paused" if paused(domain) else words.get(state := domain.state()[0], str(state))
+            for node, domain in self.domains().items()
+        }
 
     def definition(self, node: str) -> str:
         flags = self._libvirt.VIR_DOMAIN_XML_INACTIVE | self._libvirt.VIR_DOMAIN_XML_SECURE
@@ -116,10 +119,10 @@ class Live:
         return {node: one.result() for node, one in begun.items()}
 
     def suspend(self, nodes: Iterable[str]) -> None:
-        self.each("suspending", nodes, lambda _, domain: domain.suspend())
+        self.each("suspending", nodes, lambda _, domain: set_paused(domain, paused=True))
 
     def resume(self, nodes: Iterable[str]) -> None:
-        self.each("resuming", nodes, lambda _, domain: domain.resume())
+        self.each("resuming", nodes, lambda _, domain: set_paused(domain, paused=False))
 
     def start(self, nodes: Iterable[str]) -> None:
         """Boot VMs that are off."""
@@ -140,12 +143,12 @@ class Live:
 
     def load_ram(self, folder: Path, nodes: Iterable[str]) -> None:
         """VMs that are off, as `save_ram` saved them, paused."""
-        paused, secure = self._libvirt.VIR_DOMAIN_SAVE_PAUSED, self._libvirt.VIR_DOMAIN_SAVE_IMAGE_XML_SECURE
+        flags, secure = self._libvirt.VIR_DOMAIN_SAVE_PAUSED, self._libvirt.VIR_DOMAIN_SAVE_IMAGE_XML_SECURE
 
         def load(node: str, _: Any) -> None:
             path = str(ram.image(folder, node))
-            xml = _unchained(self._connection.saveImageGetXMLDesc(path, secure))
-            self._connection.restoreFlags(path, xml, paused)
+            xml = _restorable(self._connection.saveImageGetXMLDesc(path, secure))
+            self._connection.restoreFlags(path, xml, flags)
 
         self.each("bringing back RAM", nodes, load)
 
@@ -213,7 +216,7 @@ class Live:
     def define_pool(self, xml: str) -> None:
         """The pool is defined with that identity, runs, and knows what is in its folder."""
         found = find(lambda: self._connection.storagePoolLookupByName(self._prefix), "VIR_ERR_NO_STORAGE_POOL")
-        same = found is not None and found.UUIDString() == _uuid(xml)
+        same = found is not None and found.UUIDString() == uuid_of(xml)
         self._run(found, same, self._connection.storagePoolDefineXML, xml).refresh()
 
     def _run(self, found: Any, same: bool, define: Callable[[str], Any], xml: str) -> Any:
@@ -232,7 +235,7 @@ class Live:
     def define_domains(self, definitions: Mapping[str, str]) -> None:
         """Node to definition; one of that name with another identity is replaced. The VMs are to be off."""
         for node, domain in self.domains().items():
-            if node in definitions and domain.UUIDString() != _uuid(definitions[node]):
+            if node in definitions and domain.UUIDString() != uuid_of(definitions[node]):
                 remove(domain)
         with ThreadPoolExecutor() as at_once:
             list(at_once.map(partial(define, self._connection), definitions.values()))
@@ -255,21 +258,23 @@ def _interrupted_later() -> Iterator[None]:
         signal.raise_signal(one)
 
 
-def _unchained(xml: str) -> str:
-    """A domain whose disks' layers libvirt finds out by itself.
+def _restorable(xml: str) -> str:
+    """A domain whose disk layers and security labels libvirt works out by itself. A fork has no AppArmor label.
 
-    One that was restarted while the VM ran (11.3) has written them into the RAM image as they were before the disks
-    were frozen, and would pass over the layer that came since: the guest would see its disk as it was a save earlier.
+    A libvirtd that was restarted while the VM ran (11.3) has written the layers into the RAM image as they were before
+    the disks were frozen, and would skip the newest layer: the guest would see its disk as it was a save earlier.
     """
     domain = etree.fromstring(xml)
+    for label in domain.findall("seclabel"):
+        domain.remove(label)
     for disk in domain.iterfind("devices/disk"):
         for layers in disk.findall("backingStore"):
             disk.remove(layers)
     return str(etree.tostring(domain, encoding="unicode"))
 
 
-def _uuid(xml: str) -> str | None:
-    return etree.fromstring(xml).findtext("uuid")
+def uuid_of(xml: str) -> str:
+    return etree.fromstring(xml).findtext("uuid", "")
 
 
 def pool_folder(xml: str) -> Path:

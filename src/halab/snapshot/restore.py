@@ -11,6 +11,7 @@ import asyncio
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from datetime import UTC, datetime
 from pathlib import Path
 
 from halab.embedded.engine.lock import locked
@@ -18,12 +19,13 @@ from halab.embedded.hypervisor import FenceConfig
 from halab.errors import RefusedError
 from halab.image import cache
 from halab.snapshot import disks, folders, guests, host, state, store
-from halab.snapshot.live import Live, pool_folder
+from halab.snapshot.live import Live, pool_folder, uuid_of
 from halab.snapshot.manifest import DamagedError, Manifest
 from halab.snapshot.site import Say, Site, Step
 from halab.snapshot.store import Place
-from halab.stack import fence_daemon, intent
+from halab.stack import fence_daemon, intent, pinned
 from halab.stack.intent import Intent, Phase
+from halab.stack.keys import read_seed
 from halab.stack.workspace import Workspace
 from halab.status import command as status
 
@@ -71,6 +73,11 @@ def checked(site: Site, place: Place, step: Step) -> Manifest:
         opened = beside.submit(state.load, workspace, place.folder)
         store.check(place, found)
         opened.result()
+    if (expired := read_seed(place.folder / state.SEED).expires) < datetime.now(UTC):
+        raise RefusedError(
+            f"snapshot {place.name}: its certificates expired on {expired:%Y-%m-%d}, so its services would not start; "
+            "./halab up --fresh builds a cloud whose certificates do not expire"
+        )
     return found
 
 
@@ -82,6 +89,7 @@ def bring(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> No
     with site.live() as live:
         with step("disks and definitions put in place"):
             live.clear(nodes)
+            workspace.note(cloud_id=uuid_of(found.pool))
             _objects(live, place.folder, found)
             config = _state(site, place.folder, found)
             # as it was saved, which its file may not say any more
@@ -135,6 +143,7 @@ def _state(site: Site, folder: Path, found: Manifest) -> FenceConfig | None:
     """The engine's state, keys and record of the stack; how fencing is configured by that."""
     workspace = site.workspace
     loaded = state.put_back(workspace, folder, state.Names(found.stack, found.root))
+    pinned.forget(workspace)
     saved = {
         key: value for key, value in found.record.items() if key in ("engine", "fenced", "verified", "built", "nodes")
     }

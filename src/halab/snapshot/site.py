@@ -65,6 +65,8 @@ class Site:
         """The hypervisor runs, and this process is where the guests' addresses are. With no other thread alive."""
         if self.embedded is None:
             return
+        if self.workspace.topology.stack.cloud != self.workspace.stack:
+            self.embedded.leave_unconfined()
         self.embedded.start()
         holder = next(one for one in self.embedded.processes() if one.role == "holder")
         if os.stat("/proc/self/ns/net").st_ino != holder.netns:

@@ -14,11 +14,11 @@ from halab.errors import HalabError, RefusedError
 from halab.image import cache
 from halab.provider import ProviderError
 from halab.stack import intent
+from halab.stack.deployed import DOMAIN, VOLUME
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 
-DOMAIN, NETWORK, _POOL = (f"libvirt:index/{kind}" for kind in ("domain:Domain", "network:Network", "pool:Pool"))
-_VOLUMES = ("libvirt:index/volume:Volume", "libvirt:index/cloudInitDisk:CloudInitDisk")
+_VOLUMES = (VOLUME, "libvirt:index/cloudInitDisk:CloudInitDisk")
 _LEFT = ("domain", "network /", "pool", "volume")
 
 
@@ -71,20 +71,29 @@ def require(workspace: Workspace, *, embedded: bool) -> None:
     """
     _try_passphrase(workspace)
     found, keys = expected(workspace), Keys.load(workspace.stack, workspace.state)
-    anew = f"./halab down --stack {workspace.stack}, then ./halab up --stack {workspace.stack}"
-    if found is not None and found.domains and keys is None:
-        raise RefusedError(
-            f"{workspace.stack}: its keys are gone from {workspace.paths.keys}: nobody can log in to its "
-            f"{len(found.domains)} VMs any more, and an up would build them all anew, with empty disks; "
-            f"put the folder back, or: {anew}"
-        )
+    if found is not None:
+        require_keys(workspace, keys, len(found.domains))
     if found is None and embedded and intent.read(workspace) is None:
         left = [line for line in Hypervisor(workspace.stack, workspace.state).leftovers() if line.startswith(_LEFT)]
         if left:
             raise RefusedError(
                 f"{workspace.stack}: its state is lost, or a down was cut off: there is still {left[0]}"
-                f"{f' and {len(left) - 1} more' if left[1:] else ''}: {anew}"
+                f"{f' and {len(left) - 1} more' if left[1:] else ''}: {_anew(workspace)}"
             )
+
+
+def require_keys(workspace: Workspace, keys: Keys | None, nodes: int) -> None:
+    """Raises RefusedError for a stack that has nodes and no keys."""
+    if nodes and keys is None:
+        raise RefusedError(
+            f"{workspace.stack}: its keys are gone from {workspace.paths.keys}: nobody can log in to its "
+            f"{nodes} VMs any more, and an up would build them all anew, with empty disks; "
+            f"put the folder back or set HALAB_STATE as it was, or: {_anew(workspace)}"
+        )
+
+
+def _anew(workspace: Workspace) -> str:
+    return f"./halab down --stack {workspace.stack}, then ./halab up --stack {workspace.stack}"
 
 
 def _try_passphrase(workspace: Workspace) -> None:

@@ -8,33 +8,59 @@ from pathlib import Path
 
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
+from rich.text import Text
 
 from halab import image as images
+from halab.embedded.engine.lock import Lock
 from halab.errors import DONE, HalabError, RefusedError
 from halab.host.capacity import occupied
 from halab.image import cache, spec
 from halab.screen import text
 from halab.screen.model import table
-from halab.stack import hypervisors, nodes
+from halab.stack import hypervisors, nodes, pinned
+from halab.stack.deployed import Deployed
 from halab.stack.workspace import Workspace
 
 
-def needed(workspace: Workspace) -> tuple[str, ...]:
-    return tuple(sorted({node.image for node in workspace.topology.nodes}))
-
-
 def ensure(workspace: Workspace, console: Console, *, containers: bool = False) -> None:
-    """Build those of the stack's images that are missing. Those of containers stay for as long as the stack does."""
-    layers = {name: spec.top(name, containers=containers) for name in needed(workspace)}
+    """Build the images that the stack needs and does not keep yet, where the cache lacks them."""
+    kept = pinned.kept(workspace, Deployed.of(workspace), containers=containers)
+    for line in pinned.outdated(workspace, kept):
+        console.print(Text.assemble(("note: ", "yellow"), line))
+    names = [name for name in pinned.names(workspace.topology) if name not in kept]
+    layers = {name: spec.top(name, containers=containers) for name in names}
     missing = [name for name, layer in layers.items() if cache.built(layer) is None]
     for name in missing:
         if not containers and (folder := cache.image_directory(name)).exists():
             console.print(f"image {name} is damaged: {cache.damage(folder)}")
     if missing:
         console.print(f"building {text.counted(len(missing), 'image')}, once for this host: {', '.join(missing)}")
-    folders = _build(list(layers.values()), console)
-    for folder in folders if containers else ():
-        cache.pin(folder / "root", workspace.paths.root)
+    _build(list(layers.values()), console)
+
+
+def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
+    """Have the stack take today's images at its next up. No node is touched."""
+    stack, used = workspace.stack, pinned.names(workspace.topology)
+    for name in names:
+        if name not in used:
+            raise RefusedError(f"NAME: {name!r}: stack {stack} uses {', '.join(used)}")
+    if undo and names:
+        raise RefusedError(f"NAME: {names[0]!r}: --undo applies to all images; leave the names out")
+    if workspace.record() is None:
+        raise RefusedError(f"{stack}: not up; a new cloud gets today's images anyway: ./halab up --stack {stack}")
+    with Lock(workspace.up_lock, print):
+        if undo:
+            pinned.forget(workspace)
+            print(f"{stack} keeps the images that its nodes run on")
+            return DONE
+        containers, names = nodes.contained(workspace), names or tuple(used)
+        _build([spec.top(name, containers=containers) for name in names], text.console())
+        newest = {name: image for name in names if (image := pinned.newest(name, containers=containers))}
+        pinned.record(workspace, pinned.recorded(workspace) | newest)
+    print(f"{stack} takes today's images {', '.join(names)} from its next up; no node was changed")
+    print(f"  see which nodes that rebuilds: ./halab preview --stack {stack}")
+    print(f"  go back: ./halab image update --undo --stack {stack}")
+    return DONE
 
 
 def build(workspace: Workspace, names: tuple[str, ...], *, rebuild: bool, disks: bool = False) -> int:
@@ -43,10 +69,10 @@ def build(workspace: Workspace, names: tuple[str, ...], *, rebuild: bool, disks:
     for name in names:
         if name not in known:
             raise RefusedError(f"NAME: {name!r}: there are {', '.join(known)}")
-    # `pulumi up` makes VMs wherever a system libvirtd is.
+    # Stacks on a system libvirtd have VMs. A disk is built from the tree that containers run on, so this serves both.
     disks = disks or any(Path(socket).exists() for socket in hypervisors.SOCKETS)
     containers = not disks and nodes.choose(workspace).domain_type == nodes.CONTAINERS
-    names = names or needed(workspace)
+    names = names or tuple(pinned.names(workspace.topology))
     built = _build([spec.top(name, containers=containers) for name in names], text.console(), fresh=rebuild)
     for name, path in zip(names, built, strict=True):
         print(f"{name}: {path}")
@@ -69,7 +95,7 @@ def _build(layers: Sequence[spec.Layer], console: Console, *, fresh: bool = Fals
 def show(workspace: Workspace, *, as_json: bool) -> int:
     rows = []
     containers = nodes.expected(workspace) == nodes.CONTAINERS
-    for name in needed(workspace):
+    for name in pinned.names(workspace.topology):
         layer = spec.top(name, containers=containers)
         found = cache.built(layer)
         rows.append(

@@ -33,6 +33,12 @@ def _write(path: Path, text: str, mode: int = 0o600) -> None:
     os.replace(temporary, path)
 
 
+def read_seed(path: Path) -> Secrets:
+    """Raises OSError, and ValueError, KeyError or TypeError for a damaged file."""
+    found = json.loads(path.read_text())
+    return Secrets(bytes.fromhex(found["seed"]), datetime.fromisoformat(found["made"]), int(found.get("version", 1)))
+
+
 @dataclass(frozen=True)
 class Keys:
     """Folder 0700, files 0600. `ephemeral` keys have none: a preview before the first up writes nothing."""
@@ -60,8 +66,7 @@ class Keys:
         folder = Paths.of(stack, state).keys
         path = folder / _SEED
         try:
-            found = json.loads(path.read_text())
-            return cls(folder, Secrets(bytes.fromhex(found["seed"]), datetime.fromisoformat(found["made"])))
+            return cls(folder, read_seed(path))
         except FileNotFoundError:
             return None
         except PermissionError as error:
@@ -84,7 +89,7 @@ class Keys:
         keys = cls.ephemeral(stack, state)
         keys.folder.mkdir(parents=True, exist_ok=True)
         keys.folder.chmod(0o700)
-        seed = {"seed": keys.secrets.seed.hex(), "made": keys.secrets.made.isoformat()}
+        seed = {"version": keys.secrets.version, "seed": keys.secrets.seed.hex(), "made": keys.secrets.made.isoformat()}
         fd, temporary = tempfile.mkstemp(prefix=f".{_SEED}.", dir=keys.folder)
         try:
             with os.fdopen(fd, "w") as out:

@@ -45,7 +45,7 @@ def choose(workspace: Workspace, *, containers: bool = True) -> Kind:
     probe = virt_type(workspace.state)
     if probe.kvm or workspace.made:
         return Kind(probe.domain_type, why if workspace.made else probe.seen)
-    without = _lacking(workspace) or _driver() if containers else "the Pulumi CLI makes none"
+    without = _lacking(workspace) or _driver() if containers else "Pulumi.yaml does not list halab's plugins"
     seen = f"no KVM: {probe.seen}"
     return Kind(EMULATED, f"{seen}; no containers: {without}") if without else Kind(CONTAINERS, seen)
 

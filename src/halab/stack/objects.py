@@ -1,8 +1,9 @@
 """The libvirt objects that bear a stack's names: which are the stack's, which another's, and the end of the former.
 
-A domain or network is a stack's when its metadata says so (`<halab:owner stack=…>`; libvirt before 9.7 keeps none of a
-network: then its bridge, whose name derives from the stack's, tells), a pool when it is on the stack's own folder, a
-volume when it is in that pool and its name begins as all of the stack's do.
+A domain or network is the stack's if its metadata names the stack (`<halab:owner stack=…>`; libvirt before 9.7 keeps
+none for a network, so its bridge's name counts instead) and its UUID derives from the cloud's id (ownership.py).
+An older cloud has no id: its objects are the stack's if its pool or one of its networks is. A volume is the stack's
+if it is in that pool and its name has the stack's prefix.
 """
 
 from __future__ import annotations
@@ -16,14 +17,18 @@ from typing import Any
 
 from lxml import etree
 
-from components.topology import Topology
+from components.topology import Topology, node_uuid
 from components.variant import Role
 from halab.embedded.hypervisor.paths import INSIDE_POOL
 from halab.embedded.providers.libvirt import LibvirtProvider
 from halab.embedded.providers.libvirt.host import Host, api, find
+from halab.embedded.providers.libvirt.seed import seed_texts
 from halab.provider import Call, ProviderError
 from halab.stack.claims import Taken
+from halab.stack.ownership import Owner
 
+#: Why an object that has the stack's name and mark is not the stack's.
+NAMESAKE = "of another cloud with the same name"
 _OWNER = "metadata/{urn:halab:owner}owner"
 _TYPES = {
     "domain": "libvirt:index/domain:Domain",
@@ -47,10 +52,19 @@ class Object:
         return f"{self.kind} {self.name}" + (f" ({self.stranger})" if self.stranger else "")
 
 
-def named(topology: Topology, uri: str) -> list[Object]:
+def named(topology: Topology, uri: str, owner: Owner) -> list[Object]:
     """Everything at that libvirt with a name that the stack's objects have. Raises ProviderError: no answer."""
     with _connected(uri) as host, _words(uri):
-        return [*_domains(topology, host), *_networks(topology, host), *_storage(topology, host)]
+        storage = list(_storage(topology, host, owner))
+        in_state = any(network.UUIDString() in owner.networks for network in host.connection().listAllNetworks())
+        adopted = in_state or any(item.kind == "pool" and not item.stranger for item in storage)
+        return [*_domains(topology, host, owner, adopted), *_networks(topology, host, owner, adopted), *storage]
+
+
+def node_of(topology: Topology, name: str) -> str:
+    """The node that a domain of this name would be, whether the stack has it now or not; else empty."""
+    found = re.fullmatch(rf"{re.escape(topology.prefix)}-((?:{'|'.join(Role)})-[0-9]+)", name)
+    return found[1] if found else ""
 
 
 def owners(uri: str) -> dict[str, list[str]]:
@@ -115,37 +129,47 @@ class _words:
             raise ProviderError(f"libvirt at {self._uri}: {error}: run ./halab doctor") from error
 
 
-def _domains(topology: Topology, host: Host) -> Iterator[Object]:
-    pattern = re.compile(rf"{re.escape(topology.prefix)}-({'|'.join(Role)})-[0-9]+")
+def _domains(topology: Topology, host: Host, owner: Owner, adopted: bool) -> Iterator[Object]:
     for domain in host.connection().listAllDomains():
-        if pattern.fullmatch(domain.name()):
-            owner = etree.fromstring(domain.XMLDesc(0)).find(_OWNER)
-            yield Object("domain", domain.name(), domain.UUIDString(), stranger=_other(topology, owner))
+        name, uuid = domain.name(), domain.UUIDString()
+        if node := node_of(topology, name):
+            mine = uuid in owner.uuids(name) or (adopted and uuid == node_uuid(topology.stack.cloud, node))
+            other = _other(topology, etree.fromstring(domain.XMLDesc(0)).find(_OWNER))
+            yield Object("domain", name, uuid, stranger=other or ("" if mine else NAMESAKE))
 
 
-def _networks(topology: Topology, host: Host) -> Iterator[Object]:
+def _networks(topology: Topology, host: Host, owner: Owner, adopted: bool) -> Iterator[Object]:
     bridges = {network.name: network.bridge for network in topology.networks}
     for network in host.connection().listAllNetworks():
         if (name := network.name()) in bridges:
-            tree = etree.fromstring(network.XMLDesc(0))
-            owner, bridge = tree.find(_OWNER), _bridge(tree)
-            mine = owner is None and bridge == bridges[name]
-            yield Object("network", name, network.UUIDString(), stranger="" if mine else _other(topology, owner))
+            tree, uuid = etree.fromstring(network.XMLDesc(0)), network.UUIDString()
+            mark = tree.find(_OWNER)
+            other = "" if mark is None and _bridge(tree) == bridges[name] else _other(topology, mark)
+            mine = adopted or uuid in owner.uuids(name)
+            yield Object("network", name, uuid, stranger=other or ("" if mine else NAMESAKE))
 
 
-def _storage(topology: Topology, host: Host) -> Iterator[Object]:
+def _storage(topology: Topology, host: Host, owner: Owner) -> Iterator[Object]:
     name = topology.prefix
     pool = find(lambda: host.connection().storagePoolLookupByName(name), "VIR_ERR_NO_STORAGE_POOL")
     if pool is None:
         return
-    path = etree.fromstring(pool.XMLDesc(0)).findtext("target/path")
+    path, uuid = etree.fromstring(pool.XMLDesc(0)).findtext("target/path"), pool.UUIDString()
     if path != str(INSIDE_POOL / name):
-        yield Object("pool", name, pool.UUIDString(), stranger=f"its folder is {path}")
+        yield Object("pool", name, uuid, stranger=f"its folder is {path}")
         return
-    yield Object("pool", name, pool.UUIDString())
+    if uuid not in owner.ids and not (owner.ssh_key and _has_key(host, host.pool(name), owner.ssh_key)):
+        yield Object("pool", name, uuid, stranger=NAMESAKE)
+        return
+    yield Object("pool", name, uuid)
     for volume in host.pool(name).listAllVolumes():
         stranger = "" if volume.name().startswith(f"{name}-") else "put there by somebody"
         yield Object("volume", volume.name(), volume.key(), name, stranger)
+
+
+def _has_key(host: Host, pool: Any, ssh_key: str) -> bool:
+    seeds = (volume for volume in pool.listAllVolumes() if volume.name().endswith("-seed.iso"))
+    return any(ssh_key in seed_texts(host, seed)["userData"] for seed in seeds)
 
 
 def _other(topology: Topology, owner: Any) -> str:

@@ -12,6 +12,7 @@ from halab import children
 from halab.embedded.providers.libvirt.domain import switch_off
 from halab.embedded.providers.libvirt.host import Host, api
 from halab.errors import HalabError, RefusedError
+from halab.host import freezer
 from halab.provider import ProviderError
 
 _LIMIT = 30.0
@@ -52,10 +53,12 @@ class Power:
         self._virsh("start", self._domain(node))
 
     def freeze(self, node: str) -> None:
-        self._virsh("suspend", self._domain(node))
+        if not (self._containers and freezer.set_frozen(self.vms()[node].id, frozen=True)):
+            self._virsh("suspend", self._domain(node))
 
     def thaw(self, node: str) -> None:
-        self._virsh("resume", self._domain(node))
+        if not (self._containers and freezer.set_frozen(self.vms()[node].id, frozen=False)):
+            self._virsh("resume", self._domain(node))
 
     def link(self, node: str, *, up: bool) -> None:
         """All cables of the VM; one that is switched off and on again has them in.
@@ -83,7 +86,8 @@ class Power:
         for line in self._virsh("list", "--all").splitlines():
             fields = line.split(None, 2)
             if len(fields) == 3:
-                found[fields[1]] = Vm(fields[0].strip("-"), fields[2].strip())
+                frozen = self._containers and freezer.is_frozen(fields[0])
+                found[fields[1]] = Vm(fields[0].strip("-"), "paused" if frozen else fields[2].strip())
         return {node.name: found.get(node.domain, Vm("", "absent")) for node in self._topology.nodes}
 
     def _domain(self, node: str) -> str:

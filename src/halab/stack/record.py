@@ -19,11 +19,10 @@ from halab.errors import NewerError
 from halab.stack.claims import EMBEDDED
 
 FILE = "halab.json"
-#: Of what halab itself keeps of a stack; a file without a number is of the first.
-VERSION = 1
+#: The newest version of each file that halab keeps of a stack. A file without a number has version 1.
+VERSIONS: Mapping[str, int] = {FILE: 1, "keys/seed.json": 2, "snapshot.json": 1, "images.json": 1}
 #: The last version of Pulumi's checkpoints that the embedded engine reads (its checkpoint.py, which costs an import).
 STATE_VERSION = 4
-_KEPT = (FILE, "keys/seed.json", "snapshot.json")
 _NUMBER = re.compile(rb'\s*\{\s*"version"\s*:\s*([0-9]{1,9})\b')
 _PROVIDER = "pulumi:providers:libvirt"
 #: Bytes of a state without resources, at most: it has a salt and the names of things.
@@ -37,7 +36,7 @@ class Record:
     `fenced`: fence device to the seconds of its proof. Times are UTC, ISO 8601: `since` of the first up, by the user
     `owner`; `built` of the last run of the program that did all it should; `verified` of the last verification that
     passed; `used` of when the cloud was first handed over to whoever uses it. "" where that is not so (yet).
-    `nodes`: why its nodes are VMs or containers.
+    `nodes`: why its nodes are VMs or containers. `cloud_id`: the UUID of its pool (stack/ownership.py).
     """
 
     hypervisor: str = ""
@@ -49,16 +48,17 @@ class Record:
     built: str = ""
     used: str = ""
     nodes: str = ""
+    cloud_id: str = ""
 
 
 def refuse_newer(state: Path, stack: str) -> None:
     """Raises NewerError for a stack that a newer halab has changed: this one would misread what that keeps of it."""
-    for name in _KEPT:
+    for name, known in VERSIONS.items():
         file = state / "stacks" / stack / name
         with suppress(OSError, ValueError, AttributeError):
-            version = json.loads(file.read_bytes()).get("version", VERSION)
-            if isinstance(version, int) and version > VERSION:
-                raise NewerError(file, version, VERSION)
+            version = json.loads(file.read_bytes()).get("version", 1)
+            if isinstance(version, int) and version > known:
+                raise NewerError(file, version, known)
     file = checkpoint(state, stack)
     with suppress(OSError), file.open("rb") as opened:
         # Both engines write it first, and a state may have many megabytes.
@@ -90,11 +90,11 @@ def checkpoint(state: Path, stack: str) -> Path:
 def emptied(file: Path) -> bool:
     """Whether a state is there and has no resources: before the first up, and after `pulumi destroy`."""
     with suppress(OSError):
-        return file.stat().st_size < _BARE and _resources(file) == []
+        return file.stat().st_size < _BARE and resources_in(file) == []
     return False
 
 
-def _resources(file: Path) -> list[dict[str, Any]] | None:
+def resources_in(file: Path) -> list[dict[str, Any]] | None:
     """What a state has but the stack itself, None without one that can be read."""
     try:
         latest = json.loads(file.read_bytes())["checkpoint"].get("latest") or {}
@@ -106,7 +106,7 @@ def _resources(file: Path) -> list[dict[str, Any]] | None:
 def _told(state: Path, stack: str) -> Record | None:
     """A stack with a state is where its provider is."""
     file = checkpoint(state, stack)
-    provider = next((one for one in _resources(file) or [] if one["type"] == _PROVIDER), None)
+    provider = next((one for one in resources_in(file) or [] if one["type"] == _PROVIDER), None)
     if provider is None or not (uri := (provider.get("inputs") or {}).get("uri")):
         return None
     own = Paths(stack, state / "stacks" / stack).serve(str(uri))

@@ -13,7 +13,7 @@ from components.steps import BOOT, StepGraph
 from halab.embedded.engine.events import Event, Op, PropertyDiff, ResourceFinished
 from halab.errors import HalabError
 from halab.labels import name_of, type_of
-from halab.stack.consistency import DOMAIN
+from halab.stack.deployed import DOMAIN
 
 _MADE: frozenset[Op] = frozenset({"create", "create-replacement"})
 

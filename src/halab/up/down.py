@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import json
-import os
 import shutil
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 
 from rich.console import Console
@@ -22,11 +21,13 @@ from halab.errors import DONE, FAILED, HalabError
 from halab.labels import is_work, label
 from halab.screen import text
 from halab.snapshot import command as snapshot
-from halab.stack import claims, engines, hypervisors, nodes, objects
-from halab.stack import console as console_logs
+from halab.stack import engines, hypervisors, nodes, objects
 from halab.stack.destroyed import is_destroyed
 from halab.stack.keys import Keys, KeysError
+from halab.stack.ownership import Owner
+from halab.stack.record import FILE
 from halab.stack.workspace import DESCRIPTION, Workspace
+from halab.up import traces
 from halab.up.display import RunDisplay
 from halab.up.interrupt import interruptible
 from halab.up.progress import Progress
@@ -41,7 +42,8 @@ KINDS: Mapping[str, tuple[str, ...]] = {
     "namespaces": ("network namespace",),
     "mounts": ("mount",),
     "leases": ("lease",),
-    "logs": ("console log",),
+    "logs": ("log",),
+    "AppArmor profiles": ("AppArmor",),
     "processes": ("process", "pid file", "socket"),
     "keys": ("key", "fencing"),
     "state": ("state", "folder"),
@@ -79,20 +81,16 @@ def take_down(workspace: Workspace, console: Console, *, verbose: bool = False) 
     began = time.monotonic()
     uri = _where(workspace)
     record = workspace.record()
-    known = any((record, workspace.checkpoint.exists(), workspace.paths.keys.exists()))
+    owner = Owner.of(workspace)
     by_cli = record is not None and record.engine == "cli"
     elsewhere = by_cli and not workspace.checkpoint.exists() and not is_destroyed(workspace)
     with admission.alone(workspace):
-        problems = _take_down(workspace, uri, console, verbose)
+        problems = _take_down(workspace, uri, owner, console, verbose)
     if elsewhere:
         forget = f"pulumi stack rm --force --preserve-config {workspace.stack}"
         console.print(f"its state is in another Pulumi backend than halab's, and no longer true: {forget}")
-    bearing = _bearing_its_names(workspace, uri)
-    if not known:
-        # Another user's stack of the same name: this one was never up.
-        bearing = [replace(one, stranger=one.stranger or f"{workspace.state} knows nothing of it") for one in bearing]
-    logs = (f"console log {path}" for path in _console_logs(workspace, uri))
-    left = sorted({*problems, *leftovers(workspace, bearing), *logs})
+    bearing = _bearing_its_names(workspace, uri, owner)
+    left = sorted({*problems, *leftovers(workspace, bearing)})
     strangers = sorted(str(one) for one in bearing if one.stranger)
     return Gone(tuple(left), tuple(strangers), time.monotonic() - began)
 
@@ -107,17 +105,21 @@ def _where(workspace: Workspace) -> str:
     return workspace.paths.uri if at in ("", hypervisors.EMBEDDED) else at
 
 
-def _take_down(workspace: Workspace, uri: str, console: Console, verbose: bool) -> list[str]:
+def _take_down(workspace: Workspace, uri: str, owner: Owner, console: Console, verbose: bool) -> list[str]:
     """Everything goes, in order; what cannot is a line of the answer, and the rest goes nevertheless."""
     record = workspace.record()
     embedded = Hypervisor(workspace.stack, workspace.state)
     own = embedded.paths.serve(uri)
-    unfinished = snapshot.let_go(workspace, hypervisors.EMBEDDED if own else uri, console)
+    bearing = [] if own else objects.named(workspace.topology, uri, owner)
+    # The engine deletes volumes by their paths, which are another cloud's now.
+    displaced = any(one.stranger == objects.NAMESAKE for one in bearing)
+    unfinished = snapshot.let_go(workspace, hypervisors.EMBEDDED if own else uri, console, sweep=not displaced)
+    remains = traces.Traces() if displaced else traces.of(workspace, uri, owner, bearing)
     if nodes.contained(workspace):
         # All that the engine would delete one by one goes with the hypervisor, and a folder needs no libvirtd for that.
         with locked(workspace.checkpoint, console.print):
             embedded.stop()
-    elif workspace.checkpoint.exists():
+    elif workspace.checkpoint.exists() and not displaced:
         try:
             if own:
                 embedded.start()
@@ -129,14 +131,13 @@ def _take_down(workspace: Workspace, uri: str, console: Console, verbose: bool) 
     problems: list[str] = []
     if not own:
         # What the engine left on a libvirt that is not our own, because the state was missing or it failed.
-        problems += objects.remove(uri, objects.named(workspace.topology, uri))
+        problems += objects.remove(uri, objects.named(workspace.topology, uri, owner))
         Fence(embedded.paths, uri).remove()
-        for log in _console_logs(workspace, uri):
-            log.unlink(missing_ok=True)
     if not problems:
         # Without state and record the next down would not know where to look for what is left.
         _forget(workspace)
     problems += embedded.remove()
+    problems += traces.remove(remains)
     if unfinished and not problems:
         Path(unfinished).unlink(missing_ok=True)
     return problems
@@ -182,7 +183,7 @@ def _forget(workspace: Workspace) -> None:
         pulumi / "locks" / "organization" / "halab",
     ):
         shutil.rmtree(folder / workspace.stack, ignore_errors=True)
-    for name in ("halab.json", DESCRIPTION, f"Pulumi.{workspace.stack}.yaml", "pulumi.events", "snapshot.json"):
+    for name in (FILE, DESCRIPTION, f"Pulumi.{workspace.stack}.yaml", "pulumi.events", "snapshot.json", "images.json"):
         _unlink(workspace.paths.root, name)
     # A stack that comes up has a record before it has a state.
     if not any(pulumi.glob("stacks/*/*.json")) and not any(workspace.state.glob("stacks/*/halab.json")):
@@ -214,26 +215,19 @@ def leftovers(workspace: Workspace, bearing: Sequence[objects.Object]) -> Iterat
         yield f"folder {workspace.paths.root}"
 
 
-def _console_logs(workspace: Workspace, uri: str) -> Iterator[Path]:
-    """What the stack's VMs said to a libvirtd of this host, which keeps it, where this user may remove it."""
-    if not workspace.paths.serve(uri) and claims.on_this_host(uri) and os.access(console_logs.SYSTEM_LOGS, os.W_OK):
-        for node in workspace.topology.nodes:
-            yield from console_logs.SYSTEM_LOGS.glob(f"{node.domain}-console.log*")
-
-
 def _is_fork(workspace: Workspace) -> bool:
     """What bears its names outside of its own hypervisor is the original's."""
     return workspace.topology.stack.cloud != workspace.stack
 
 
-def _bearing_its_names(workspace: Workspace, uri: str) -> list[objects.Object]:
+def _bearing_its_names(workspace: Workspace, uri: str, owner: Owner) -> list[objects.Object]:
     """At the libvirt that the stack was on, and at the system's, whichever was recorded."""
     if _is_fork(workspace):
         return []
     there = set() if workspace.paths.serve(uri) else {uri}
     if any(Path(path).exists() for path in hypervisors.SOCKETS) and hypervisors.answers(hypervisors.SYSTEM):
         there.add(hypervisors.SYSTEM)
-    return [one for at in sorted(there) for one in objects.named(workspace.topology, at)]
+    return [one for at in sorted(there) for one in objects.named(workspace.topology, at, owner)]
 
 
 def show(workspace: Workspace, gone: Gone, console: Console) -> None:

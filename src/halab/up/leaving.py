@@ -8,11 +8,11 @@ from dataclasses import replace
 from rich.console import Console
 from rich.text import Text
 
+from halab.admission.impact import Change
 from halab.errors import HalabError
 from halab.stack import cloud
 from halab.stack.workspace import Workspace
 from halab.up import leave
-from halab.up.impact import Change
 
 #: Seconds that a node has: its database may have to write all it has in memory.
 _LIMIT = 600.0

@@ -9,7 +9,7 @@ from typing import Any
 from rich.console import Console
 from rich.text import Text
 
-from halab.admission import admission
+from halab.admission import admission, impact
 from halab.admission.admission import Obstacles
 from halab.embedded.engine.events import Diagnostic, Event, Summary
 from halab.errors import DONE, FAILED, RefusedError
@@ -22,7 +22,7 @@ from halab.stack.engines import config
 from halab.stack.engines.embedded import Embedded
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
-from halab.up import diff, impact
+from halab.up import diff
 
 
 def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> int:
@@ -91,10 +91,15 @@ def show_changes(workspace: Workspace, summary: Summary, console: Console) -> No
     if touched := impact.words(workspace.topology, change):
         console.print("what that touches:")
         console.print("\n".join(f"  {line}" for line in touched))
-    if problems := impact.too_many(workspace.topology, change):
-        each = impact.one_by_one(workspace.topology, change) or "fewer nodes at a time"
-        console.print(Text.assemble(("up refuses to do that at once: ", "yellow"), each, " instead, or --at-once"))
+    if problems := _losses(workspace, change):
+        each = impact.one_by_one(workspace.topology, change) or ("fewer nodes at a time" if change.removed else "")
+        way = f"{each} instead, or --at-once" if each else "--at-once accepts the loss"
+        console.print(Text.assemble(("up refuses to do that at once: ", "yellow"), way))
         console.print("\n".join(f"  {line}" for line in problems))
+
+
+def _losses(workspace: Workspace, change: impact.Change) -> list[str]:
+    return impact.losses(workspace.as_it_stands().topology, workspace.topology, change)
 
 
 def document(workspace: Workspace, summary: Summary | None) -> dict[str, Any]:
@@ -137,6 +142,6 @@ def document(workspace: Workspace, summary: Summary | None) -> dict[str, Any]:
         ]
         change = impact.change(summary.steps)
         document["touches"] = impact.words(topology, change)
-        document["too_many_at_once"] = impact.too_many(topology, change)
+        document["too_many_at_once"] = _losses(workspace, change)
         document["failures"] = [{"urn": f.urn, "error": f.error} for f in summary.failures]
     return document

@@ -14,6 +14,7 @@ from components.cluster import fencing
 from components.topology import TIE_BREAKERS, Node, Topology
 from components.variant import Service
 from halab import children
+from halab.admission import impact
 from halab.embedded.hypervisor import Fence
 from halab.errors import DONE, FAILED, RefusedError
 from halab.labels import label
@@ -22,7 +23,7 @@ from halab.stack import cloud, engines, ssh
 from halab.stack.workspace import Workspace
 from halab.status import Report
 from halab.status import command as status_action
-from halab.up import diff, impact, preview, up
+from halab.up import diff, preview, up
 from halab.up.options import UpOptions
 
 

@@ -5,25 +5,25 @@ from __future__ import annotations
 import json
 import os
 import time
-from pathlib import Path
 
 from rich.console import Console
 from rich.text import Text
 
+from components.topology import Topology
 from components.variant.problems import did_you_mean, shown
-from halab.admission import admission, doctor, sharing
+from halab.admission import admission, doctor, impact, sharing
 from halab.embedded.engine.events import Event
-from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.errors import DONE, FAILED, RefusedError
 from halab.screen import text
 from halab.snapshot import golden
-from halab.stack import cloud, consistency, cpu, engines, hypervisors, image, nodes
+from halab.stack import cloud, consistency, cpu, engines, hypervisors, image, networks, nodes, startup
+from halab.stack.deployed import Deployed
 from halab.stack.engines import config
 from halab.stack.engines.embedded import Embedded
 from halab.stack.power import Power
 from halab.stack.timing import CpuTime, History, RunTimes, dependencies, spent
 from halab.stack.workspace import Record, Workspace, now, write_json
-from halab.up import impact, leaving, networks
+from halab.up import leaving
 from halab.up.acceptance import accept
 from halab.up.boots import Boots, turns
 from halab.up.display import RunDisplay
@@ -38,8 +38,10 @@ def run(workspace: Workspace, options: UpOptions) -> int:
     parts = Parts()
     console = text.console(error=options.json)
     targets = options.only or _targets(workspace, options.until)
-    containers = options.engine != "cli"
-    engines.choose(options.engine, workspace.topology.stack.hypervisor.domain_type)
+    containers = options.engine != "cli" or engines.has_plugins(workspace.project)
+    if not containers and workspace.topology.stack.hypervisor.domain_type == nodes.CONTAINERS:
+        raise RefusedError(f"--engine cli: {engines.NO_PLUGINS}; use --engine embedded")
+    engines.choose(options.engine, nodes.expected(workspace) if containers else "")
     hypervisor = hypervisors.choose(workspace, containers=containers)
     consistency.require(workspace, embedded=hypervisor.embedded)
     with parts.timed("host"):
@@ -58,9 +60,10 @@ def run(workspace: Workspace, options: UpOptions) -> int:
         sharing.require(workspace, hypervisor.uri, engine.name)
     console.print(f"{engine}\n{hypervisor}\n{kind}")
     emulated = domain_type == nodes.EMULATED
+    before = workspace.as_it_stands().topology
     with admission.admitted(workspace, hypervisor.name, engine.name, emulated, overcommit=options.overcommit):
         workspace.note(nodes=kind.why)
-        return _bring_up(workspace, options, engine, hypervisor, domain_type, targets, parts, console)
+        return _bring_up(workspace, before, options, engine, hypervisor, domain_type, targets, parts, console)
 
 
 def _room(workspace: Workspace, hypervisor: hypervisors.Choice, options: UpOptions) -> list[str]:
@@ -71,6 +74,7 @@ def _room(workspace: Workspace, hypervisor: hypervisors.Choice, options: UpOptio
 
 def _bring_up(
     workspace: Workspace,
+    before: Topology,
     options: UpOptions,
     engine: engines.Engine,
     hypervisor: hypervisors.Choice,
@@ -82,10 +86,11 @@ def _bring_up(
     with parts.timed("images"):
         image.ensure(workspace, console, containers=domain_type == nodes.CONTAINERS)
     with parts.timed("hypervisor"):
-        _start(workspace, hypervisor, domain_type)
+        if embedded := startup.hypervisor(workspace, hypervisor, domain_type):
+            embedded.enter()  # before any thread is started
         hypervisor = hypervisors.choose(workspace)
     source = golden.settle(workspace, hypervisor, console)
-    for line in networks.mend(workspace, hypervisor):
+    for line in networks.mend(workspace, hypervisor, Deployed.of(workspace)):
         console.print(Text(f"{line}: it is again as it was made", style="yellow"))
     if engine.name == "cli":
         _resume(workspace, hypervisor.uri, console)
@@ -95,7 +100,7 @@ def _bring_up(
     with parts.timed("build"):
         runner = engines.runner(workspace, engine, hypervisor, domain_type, options.parallel)
         refresh = _refresh_needed(workspace, hypervisor, options)
-        built = _build(workspace, runner, hypervisor.uri, domain_type, options, targets, refresh, console)
+        built = _build(workspace, before, runner, hypervisor.uri, domain_type, options, targets, refresh, console)
     ok = built.summary.ok
     if ok and not options.until:
         workspace.note(built=now())
@@ -141,23 +146,6 @@ def _targets(workspace: Workspace, until: tuple[str, ...]) -> tuple[str, ...]:
     return (*sorted(needed | stages), "bootstrap", "fencing", workspace.stack, "urn:pulumi:**libvirt:**")
 
 
-def _start(workspace: Workspace, hypervisor: hypervisors.Choice, domain_type: str) -> None:
-    """The hypervisor and a fencing daemon it had run, and this process is where the VMs can be reached.
-
-    Before any thread is started.
-    """
-    if hypervisor.embedded:
-        kvm, containers = domain_type == nodes.KVM, domain_type == nodes.CONTAINERS
-        embedded = Hypervisor(workspace.stack, workspace.state, kvm, containers=containers)
-        embedded.start()
-        embedded.enter()
-        return
-    fence = Fence(workspace.paths, hypervisor.uri)
-    there = Path("/sys/class/net", fence.setting("interface") or "").exists()
-    if fence.config_file.exists() and there and not fence.held and not fence.listening():
-        fence.start(())
-
-
 def _resume(workspace: Workspace, uri: str, console: Console) -> None:
     """Pulumi's libvirt plugin would try to start a paused VM, and fail."""
     power = Power(workspace.topology, uri)
@@ -174,6 +162,7 @@ def _refresh_needed(workspace: Workspace, hypervisor: hypervisors.Choice, option
 
 def _build(
     workspace: Workspace,
+    standing: Topology,
     runner: engines.Runner,
     uri: str,
     domain_type: str,
@@ -200,8 +189,9 @@ def _build(
         for line in impact.words(workspace.topology, touched):
             console.print(line)
     if not options.at_once:
-        if not options.replace:
-            refuse_too_many(workspace, touched)
+        override = f"./halab up --at-once --stack {workspace.stack}"
+        if not options.replace and (refusal := impact.refusal(standing, workspace.topology, touched, override)):
+            raise RefusedError(refusal)
         leaving.ahead(workspace, touched, console)
     domains = [node.domain for node in workspace.topology.nodes]
     cores = len(os.sched_getaffinity(0))
@@ -235,17 +225,3 @@ def _build(
     elif summary.ok:
         workspace.note(built=before.built, verified=before.verified)
     return Built(summary, found if found.steps else None, log)
-
-
-def refuse_too_many(workspace: Workspace, touched: impact.Change) -> None:
-    """Raises RefusedError where more nodes would go at once than a quorum or a service survives."""
-    problems = impact.too_many(workspace.topology, touched)
-    if not problems:
-        return
-    ways = []
-    if each := impact.one_by_one(workspace.topology, touched):
-        ways.append(f"one after the other, while the cloud works on: {each}")
-    if touched.removed:
-        ways.append("take fewer nodes out of the stack file at a time")
-    ways.append(f"all the same, with the loss of what they hold: ./halab up --at-once --stack {workspace.stack}")
-    raise RefusedError("\n".join(["up: nothing was changed:", *problems, *ways]))

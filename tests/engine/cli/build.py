@@ -10,6 +10,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from halab.image.cache import cache_root
 
 MODULE = Path(__file__).with_name("go.mod")
@@ -21,6 +23,11 @@ STAMP = "github.com/pulumi/pulumi/sdk/v3/go/common/version.Version"
 def reason() -> str:
     """Why no CLI can be had on this host; "" where one can."""
     return "" if _folder().joinpath("pulumi").exists() or shutil.which("go") else "neither a built Pulumi CLI nor Go"
+
+
+def needed() -> list[pytest.MarkDecorator]:
+    """The markers of a test that runs the CLI."""
+    return [pytest.mark.thorough, pytest.mark.skipif(bool(reason()), reason=reason())]
 
 
 def cli() -> Path:

@@ -8,10 +8,9 @@ import shutil
 import sys
 from pathlib import Path
 
+from halab import children
 from halab.host import pins
 from tests.engine.cli.build import cli
-
-ROOT = Path(__file__).parents[3]
 
 
 def make(folder: Path) -> Path:
@@ -33,7 +32,7 @@ def make(folder: Path) -> Path:
 
 def _script(file: Path, module: str, *arguments: str) -> None:
     """A program that runs a module of this package, wherever it is started."""
-    path = os.pathsep.join(map(str, (ROOT, ROOT / "src")))
+    path = children.modules()["PYTHONPATH"]
     command = shlex.join([sys.executable, "-m", f"tests.engine.cli.{module}", *arguments])
     file.write_text(f'#!/bin/sh\nPYTHONPATH={shlex.quote(path)} exec {command} "$@"\n')
     file.chmod(0o755)

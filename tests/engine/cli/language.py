@@ -19,8 +19,8 @@ from google.protobuf import empty_pb2  # type: ignore[import-untyped]
 from pulumi.automation._server import LanguageServer
 from pulumi.runtime.proto import language_pb2, language_pb2_grpc, plugin_pb2
 
+from halab.embedded.serving import serve, server
 from tests.engine.cli import packs
-from tests.engine.cli.serving import serve, server
 
 PACKAGES = ("pulumi_libvirt", "pulumi_command")
 

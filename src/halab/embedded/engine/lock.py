@@ -15,7 +15,7 @@ import sys
 import textwrap
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -35,6 +35,12 @@ class Lock:
         self._cli = cli
         self._handle: int | None = None
         self._mark: Path | None = None
+
+    def __enter__(self) -> None:
+        self.acquire()
+
+    def __exit__(self, *_: object) -> None:
+        self.release()
 
     def acquire(self) -> None:
         """Raises: LockedError when a live process, or one on another host, holds the lock."""
@@ -141,15 +147,9 @@ class Lock:
         return f"the stack is locked by {who} ({self._file}); wait for it or end it"
 
 
-@contextmanager
-def locked(state_file: Path, say: Callable[[str], None]) -> Iterator[None]:
-    """No engine changes the stack meanwhile; what a dead one's lock was is cleared. Raises LockedError."""
-    lock = Lock(state_file.with_suffix(".lock"), say, cli_locks(state_file))
-    lock.acquire()
-    try:
-        yield
-    finally:
-        lock.release()
+def locked(state_file: Path, say: Callable[[str], None]) -> Lock:
+    """Within it no engine changes the stack; what a dead one's lock was is cleared. Entering raises LockedError."""
+    return Lock(state_file.with_suffix(".lock"), say, cli_locks(state_file))
 
 
 def held(file: Path) -> bool:

@@ -15,6 +15,7 @@ from halab import children
 from halab.embedded.hypervisor import container
 from halab.embedded.hypervisor.namespaces import inside, tail
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
+from halab.host import apparmor
 from halab.host.processes import Process
 
 _UUIDS = uuid.UUID("5a0c9a52-6b3f-4bb8-9f0e-0a5d0b0d7c11")
@@ -54,11 +55,11 @@ def libvirtd_conf(stack: str) -> str:
     )
 
 
-def qemu_conf(user: str, gid: int) -> str:
+def qemu_conf(user: str, gid: int, *, confined: bool = True) -> str:
     """qemu.conf: unprivileged qemu, files handed to it on start and taken back on stop (dynamic_ownership).
 
-    `cgroup_controllers` is empty so that nothing depends on systemd or on a writable cgroup tree. `security_driver` is
-    left to libvirt: AppArmor or SELinux where the host has it, else file ownership alone.
+    `cgroup_controllers` is empty so that nothing depends on systemd or on a writable cgroup tree. If `confined`,
+    `security_driver` is left to libvirt: AppArmor or SELinux where the host has it, else file ownership alone.
     """
     return "\n".join(
         [
@@ -70,6 +71,7 @@ def qemu_conf(user: str, gid: int) -> str:
             'stdio_handler = "logd"',
             'vnc_listen = "127.0.0.1"',
             "max_core = 0",
+            *([] if confined else ['security_driver = "none"']),
             "",
         ]
     )
@@ -114,7 +116,7 @@ def lay_out(paths: Paths, *, containers: bool) -> None:
     paths.cache.mkdir(parents=True, exist_ok=True)
     for name, text in {
         "libvirtd.conf": libvirtd_conf(paths.stack),
-        "qemu.conf": qemu_conf(QEMU_USER, qemu_gid()),
+        "qemu.conf": qemu_conf(QEMU_USER, qemu_gid(), confined=not paths.unconfined.exists()),
         "virtlogd.conf": virtlogd_conf(),
     }.items():
         write(paths.etc / name, text.encode())
@@ -162,6 +164,7 @@ def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None
         "chrt",
         "--batch",
         "0",
+        *(apparmor.without_profiles(paths.root) if paths.driver == "lxc" else ()),
         program,
         "--daemon",
         "--pid-file",

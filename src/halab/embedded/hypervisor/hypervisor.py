@@ -18,8 +18,9 @@ from halab.embedded.hypervisor.daemons import START_LIMIT, answers, lay_out, qem
 from halab.embedded.hypervisor.fence import Fence, FenceConfig
 from halab.embedded.hypervisor.leftovers import drop_groups, files, mounts
 from halab.embedded.hypervisor.links import links
-from halab.embedded.hypervisor.namespaces import enter_network, hold, in_network, inside, tail
+from halab.embedded.hypervisor.namespaces import enter_network, hold, in_network, inside, move_thread, tail
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
+from halab.host import apparmor
 from halab.host.probe import virt_type
 from halab.host.processes import Process, end, namespace_processes, stack_processes
 from halab.host.waiting import wait_for
@@ -96,6 +97,15 @@ class Hypervisor:
             if self._fence_wanted(holder) and (restarted or not self.fence.listening()):
                 self.fence.start(inside(holder))
 
+    def leave_unconfined(self) -> None:
+        """From the next start of libvirtd until the stack is removed, its VMs get no AppArmor profile.
+
+        libvirt names a profile after the VM's UUID, and a fork's VMs have the original's UUIDs. Starting one would
+        rewrite the original's profile, and stopping it would unload that profile.
+        """
+        self.paths.etc.mkdir(parents=True, exist_ok=True)
+        self.paths.unconfined.touch()
+
     def start_fence(self, config: FenceConfig) -> None:
         """Write key and configuration, (re)start fence_virtd on the stack's bridge. Raises HypervisorError."""
         with self._locked():
@@ -135,6 +145,11 @@ class Hypervisor:
             self.paths.lock.unlink(missing_ok=True)
         return left
 
+    def is_empty(self) -> bool:
+        """Whether no domain, network or pool is defined."""
+        others = (*self.paths.etc.glob("qemu/networks/*.xml"), *self.paths.etc.glob("storage/*.xml"))
+        return not self.paths.domains() and not others
+
     def status(self) -> Status:
         processes = tuple(self.processes())
         running = any(one.role == "libvirtd" for one in processes) and answers(self.paths.socket, _HUNG)
@@ -149,6 +164,10 @@ class Hypervisor:
         To be called while the process has a single thread. Raises HypervisorError when the stack does not run.
         """
         enter_network(self._holder())
+
+    def enter_thread(self) -> None:
+        """The same for the calling thread alone, and the threads that it starts afterwards."""
+        move_thread(self._holder())
 
     def inside(self) -> list[str]:
         """What to put before a command to run it in the stack's mount and network namespaces."""
@@ -168,6 +187,8 @@ class Hypervisor:
                 found += [f"network namespace {netns}"]
                 with suppress(HypervisorError):  # it may end meanwhile
                     found += [f"link {name}" for name in links(in_network(inhabitants[0])) if name != "lo"]
+        if (policy := apparmor.namespace(self.paths.root)).exists():
+            found.append(f"AppArmor namespace {policy}")
         return [*found, *mounts(self.paths), *files(self.paths)]
 
     def _stop(self) -> list[str]:
@@ -181,6 +202,7 @@ class Hypervisor:
                 return [f"process {one.pid} ({one.role}) does not end" for one in left]
         if self.paths.driver == "lxc":
             drop_groups()
+            apparmor.remove_namespace(self.paths.root)
         if self.paths.run.exists():
             shutil.rmtree(self.paths.run)
         (self.paths.root / _RECORD).unlink(missing_ok=True)

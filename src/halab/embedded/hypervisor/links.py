@@ -18,4 +18,5 @@ def links(prefix: Sequence[str] = (), *which: str) -> dict[str, str | None]:
     done = children.ask(command)
     if done.returncode:
         raise HypervisorError(f"{' '.join(command)}: {done.stderr.strip() or f'exit {done.returncode}'}")
-    return {link["ifname"]: link.get("master") for link in json.loads(done.stdout or "[]")}
+    # Until the kernel has loaded the module for a type, ip prints {} for each interface of another type.
+    return {link["ifname"]: link.get("master") for link in json.loads(done.stdout or "[]") if link}

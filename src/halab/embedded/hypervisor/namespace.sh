@@ -38,7 +38,8 @@ fi
 mkdir "$dev/pts" "$dev/shm"
 mount -t devpts -o newinstance,nosuid,noexec,ptmxmode=0666,mode=0620,gid=tty devpts "$dev/pts"
 mount -t tmpfs -o mode=1777,nosuid,nodev tmpfs "$dev/shm"
-ln -s pts/ptmx "$dev/ptmx"
+# not a link to pts/ptmx: AppArmor checks the resolved path, and QEMU's profile allows only /dev/ptmx
+mknod -m 0666 "$dev/ptmx" c 5 2
 ln -s /proc/self/fd "$dev/fd"
 # unmounted, not covered: libvirt moves every mount it sees below /dev
 if mountpoint --quiet /dev; then umount --lazy --recursive /dev; fi

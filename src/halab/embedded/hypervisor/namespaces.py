@@ -69,6 +69,11 @@ def enter_network(process: Process) -> None:
     threads = len(os.listdir("/proc/self/task"))
     if threads > 1:
         raise HypervisorError(f"enter() must come before any thread is started: this process already has {threads}")
+    move_thread(process)
+
+
+def move_thread(process: Process) -> None:
+    """Move the calling thread alone into the network namespace of `process`. Raises HypervisorError."""
     fd = os.open(f"/proc/{process.pid}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
     try:
         libc = ctypes.CDLL(None, use_errno=True)

@@ -107,6 +107,11 @@ class Paths:
         return self.etc / "lxc.conf"
 
     @property
+    def unconfined(self) -> Path:
+        """If this file exists, the stack's VMs get no AppArmor profile."""
+        return self.etc / "unconfined"
+
+    @property
     def driver(self) -> str:
         """Of libvirt's drivers the one that has the stack's nodes: "lxc" or "qemu". Networks and pools have both."""
         return "lxc" if os.path.exists(self.lxc_conf) else "qemu"

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Literal
 
+from components import plugins
 from halab.errors import RefusedError
 from halab.host import pulumi_cli
 from halab.stack.engines.interface import PARALLEL as PARALLEL
@@ -14,6 +16,7 @@ from halab.stack.nodes import CONTAINERS
 from halab.stack.workspace import Workspace
 
 Asked = Literal["auto", "cli", "embedded"]
+NO_PLUGINS = "Pulumi.yaml does not list halab's plugins, and pulumi-libvirt makes no containers"
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,15 +30,22 @@ class Engine:
         return f"engine: {'Pulumi CLI' if self.name == 'cli' else 'embedded'} ({self.why})"
 
 
+def has_plugins(project: Path) -> bool:
+    """Whether the project's Pulumi.yaml lists halab's own plugins. A copy from halab 0.2.0 or earlier does not."""
+    try:
+        text = (project / "Pulumi.yaml").read_text()
+    except OSError:
+        return False
+    return all(version in text for version in plugins.OWN.values())
+
+
 def choose(asked: Asked, domain_type: str = "") -> Engine:
-    """Raises RefusedError when the CLI was asked for and is not complete, or makes no nodes of that type."""
+    """Raises RefusedError when the CLI was asked for and is not complete."""
     if asked == "embedded":
         return Engine("embedded", "as asked")
-    if domain_type == CONTAINERS:
-        if asked == "cli":
-            raise RefusedError("--engine cli: Pulumi's libvirt plugin makes no containers; use --engine embedded")
-        return Engine("embedded", "Pulumi's libvirt plugin makes no containers")
-    lacking = "; ".join(pulumi_cli.lacking())
+    if domain_type == CONTAINERS and asked == "auto":
+        return Engine("embedded", "containers use halab's providers under either engine")
+    lacking = "; ".join(pulumi_cli.lacking(plugins=domain_type != CONTAINERS))
     if not lacking:
         return Engine("cli", "as asked" if asked == "cli" else "installed with its plugins")
     if asked == "cli":

@@ -45,7 +45,7 @@ ExecStart=journalctl --follow --no-tail _PID=1
 StandardOutput=append:/var/log/console.log
 END
 # libvirt switches a container off with a TERM for each of its processes, the oldest first. Pacemaker must get no time
-# to announce a shutdown: its peers would hold it to that after the next boot.
+# to announce a shutdown: its peers would hold it to that after the next boot. On cgroup2 hosts cgroup2.py does this.
 sh -c 'trap "kill -KILL -1" TERM; sleep infinity & wait' power-switch </dev/null >/dev/null 2>&1 &
 # Nobody reads the console: once that is full, systemd would wait there for good.
 exec /sbin/init --show-status=no --log-target=journal

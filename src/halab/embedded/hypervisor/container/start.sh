@@ -55,4 +55,5 @@ chown "$owner:$owner" "$node/upper" "$log" ${shared:+"$shared"}
 mount -t overlay "halab:$HALAB_ROOT:$name" -o "lowerdir=own:image,upperdir=$node/upper,workdir=$node/work,index=off" "$root"
 cd /
 umask "$mask"
+if [ -e /sys/fs/cgroup/cgroup.controllers ]; then "$PYTHON" -IS "$here/cgroup2.py" $$; fi
 exec "$EMULATOR" "$@"

@@ -70,7 +70,7 @@ class Ssh:
         loop.close()
 
     def _wait(self, attempt: Attempt, coroutine: Coroutine[Any, Any, T]) -> T:
-        loop = self._running()
+        loop = self.start()
         future = asyncio.run_coroutine_threadsafe(_bounded(attempt, coroutine), loop)
         while not wait([future], timeout=POLL).done:
             if attempt.call.cancelled.is_set():
@@ -79,7 +79,8 @@ class Ssh:
                 raise attempt.unanswered("cancelled")
         return future.result()
 
-    def _running(self) -> asyncio.AbstractEventLoop:
+    def start(self) -> asyncio.AbstractEventLoop:
+        """Start the thread unless it runs. It connects from the network namespace of the thread that started it."""
         with self._start:
             if self._loop is None:
                 self._loop = asyncio.new_event_loop()

@@ -6,7 +6,7 @@ from typing import Any, ClassVar
 
 from lxml import etree
 
-from halab.embedded.providers.libvirt.domain_live import live, machines, paused
+from halab.embedded.providers.libvirt.domain_live import live, machines, paused, set_paused
 from halab.embedded.providers.libvirt.domain_xml import VolumeRef, command_line, domain_xml, seed_disk
 from halab.embedded.providers.libvirt.host import Host, api, define, find, gone, said
 from halab.embedded.providers.libvirt.pool import XSLT
@@ -121,7 +121,7 @@ class Domain:
         if inputs["running"] and not domain.isActive():
             domain.create()
         elif inputs["running"] and paused(domain):
-            domain.resume()
+            set_paused(domain, paused=False)
         elif not inputs["running"]:
             switch_off(domain)
         if inputs.get("cloudinit") != old.get("cloudinit") and inputs.get("cloudinit"):

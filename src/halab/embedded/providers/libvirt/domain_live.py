@@ -8,6 +8,7 @@ from lxml import etree
 
 from halab.embedded.providers.libvirt.domain_xml import SEED_SERIAL, command_line, split_command_line
 from halab.embedded.providers.libvirt.host import Host, api, find
+from halab.host import freezer
 from halab.provider import Props
 
 
@@ -93,7 +94,16 @@ def _live_interface(host: Host, nic: etree._Element) -> Props:
 
 def paused(domain: Any) -> bool:
     """Whether it stands still: by hand, or by qemu when its disk could not be written (a full file system)."""
-    return bool(domain.state()[0] == api().VIR_DOMAIN_PAUSED)
+    return domain.state()[0] == api().VIR_DOMAIN_PAUSED or (_is_container(domain) and freezer.is_frozen(domain.ID()))
+
+
+def set_paused(domain: Any, *, paused: bool) -> None:
+    if not (_is_container(domain) and freezer.set_frozen(domain.ID(), frozen=paused)):
+        (domain.suspend if paused else domain.resume)()
+
+
+def _is_container(domain: Any) -> bool:
+    return bool(domain.OSType() == "exe")
 
 
 def machines(host: Host, arch: str | None) -> dict[str, str]:

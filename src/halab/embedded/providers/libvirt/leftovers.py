@@ -31,14 +31,17 @@ def left_id(host: Host, type_: str, inputs: Props) -> str | None:
             pool = find(lambda: connection.storagePoolLookupByName(name), "VIR_ERR_NO_STORAGE_POOL")
             if pool is None or etree.fromstring(pool.XMLDesc(0)).findtext("target/path") != target_path(inputs):
                 return None
-            return _uuid(pool)
+            return _uuid(pool) if _marked("pool", pool, inputs) else None
         case _:
             return _volume_key(host, inputs.get("pool", "default"), name)
 
 
 def _marked(kind: str, found: Any, inputs: Props) -> bool:
-    """Whether the live object has the marks that its definition from these inputs would have."""
-    wanted = _marks(etree.fromstring(render(node(kind, node("name", inputs["name"])), inputs)))
+    """Whether the live object has the UUID and the marks that its definition from these inputs would have."""
+    defined = etree.fromstring(render(node(kind, node("name", inputs["name"])), inputs))
+    if defined.findtext("uuid", _uuid(found)) != _uuid(found):
+        return False
+    wanted = _marks(defined)
     live = etree.fromstring(found.XMLDesc(0))
     has = _marks(live)
     if kind == "network" and wanted and not has:

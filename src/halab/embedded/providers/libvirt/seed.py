@@ -59,7 +59,7 @@ class CloudInitDisk:
         live = {
             "name": volume.name(),
             "pool": volume.storagePoolLookupByVolume().name(),
-        } | _texts(_download(host, volume))
+        } | seed_texts(host, volume)
         # An empty file stands for an input that was never given.
         return outputs | {name: text for name, text in live.items() if text or name in outputs}
 
@@ -70,10 +70,10 @@ class CloudInitDisk:
         delete_volume(host, call, key_of(id_), outputs.get("pool", "default"))
 
 
-def _texts(image: bytes) -> Props:
+def seed_texts(host: Host, volume: Any) -> Props:
     """What is in the seed; one that cannot be read (cut short, overwritten) is as one without content."""
     try:
-        return seed_files(image)
+        return seed_files(_download(host, volume))
     except ProviderError:
         return {key: "" for key, _, _ in FILES}
 

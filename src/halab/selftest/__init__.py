@@ -10,23 +10,23 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from components.variant import Variant
 from halab import children
-from halab.admission import doctor as actions
 from halab.errors import DONE, FAILED, RefusedError
-from halab.host import capacity, doctor, owner
+from halab.host import capacity, doctor, install, owner
+from halab.host.requirements import Need, Packages, missing, packages_for
 from halab.project import INSTALLED
-from halab.screen import text
 from halab.screen.text import duration
+from halab.selftest import levels
+from halab.selftest.checkout import tracked
+from halab.selftest.levels import TIERS, Level
 from halab.stack.workspace import Workspace
 
-TIERS = ("lint", "pure", "recipe", "program", "engine", "lab")
 #: The part of the lab tier that has all architectures.
 VARIANTS = "variants"
-_FAST = tuple(tier for tier in TIERS if tier != "lab")
 #: Environment: the architectures that the lab tries, with commas between.
 CHOICE = "HALAB_TEST_VARIANT"
 _COUNT = re.compile(r"(\d+) (passed|failed|errors?|skipped|xfailed|xpassed|deselected)\b")
@@ -34,6 +34,17 @@ _COUNT = re.compile(r"(\d+) (passed|failed|errors?|skipped|xfailed|xpassed|desel
 _NOTHING = 5
 #: MiB of a host that has room for two of the lab's clouds.
 _TWO_CLOUDS = 20 * 1024
+
+
+@dataclass(frozen=True, slots=True)
+class Asked:
+    """The command line. `levels`: each that it names. `match`: pytest's -k."""
+
+    levels: tuple[Level, ...] = ()
+    tiers: tuple[str, ...] = ()
+    match: str = ""
+    all_variants: bool = False
+    install: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,29 +58,57 @@ class Tier:
     seconds: float
 
 
-def run(workspace: Workspace, *, fast: bool, install: bool, only: Sequence[str], all_variants: bool = False) -> int:
-    """`all_variants`: nothing but every architecture's up, fault and down."""
+def run(workspace: Workspace, asked: Asked) -> int:
     if INSTALLED:
         raise RefusedError("test: the package has no tests; run ./halab test in a checkout")
-    for name in only:
-        if name not in TIERS:
-            raise RefusedError(f"--tier {name}: there are {', '.join(TIERS)}")
-    if all_variants and (fast or only):
-        raise RefusedError("--all-variants: is a run of its own, without --fast and --tier")
-    chosen = [tier for tier in (_FAST if fast else TIERS) if not only or tier in only]
-    if all_variants:
+    level = _level(asked)
+    chosen = [tier for tier in level.tiers if not asked.tiers or tier in asked.tiers]
+    if asked.all_variants:
         chosen = [VARIANTS]
         os.environ[CHOICE] = "all"
+    if asked.match:
+        chosen = [tier for tier in chosen if tier != "lint"]
     variants(os.environ.get(CHOICE, ""))  # a name that is none is refused before anything runs
-    _prepare(workspace, install)
-    began, done = time.monotonic(), _tiers(workspace.project, chosen)
-    print()
-    for tier in done:
-        skipped = f", {tier.skipped} skipped" if tier.skipped else ""
-        print(f"{tier.name:<8} {tier.passed:>4} passed, {tier.failed} failed{skipped}  {duration(tier.seconds)}")
-    passed, failed = sum(tier.passed for tier in done), sum(tier.failed for tier in done)
-    print(f"{passed} passed, {failed} failed  {duration(time.monotonic() - began)}")
-    return FAILED if failed or not passed else DONE
+    _prepare(workspace, level, asked)
+    began, done = time.monotonic(), _tiers(workspace.project, chosen, level, asked.match)
+    lines, ok = report(done, time.monotonic() - began, strict=level.complete)
+    print("\n".join(["", *lines]))
+    return DONE if ok else FAILED
+
+
+def _level(asked: Asked) -> Level:
+    """Raises RefusedError for options that contradict each other."""
+    for name in asked.tiers:
+        if name not in TIERS:
+            raise RefusedError(f"--tier {name}: there are {', '.join(TIERS)}")
+    if len(asked.levels) > 1:
+        raise RefusedError(f"{' and '.join(level.name.split()[-1] for level in asked.levels)}: take one level")
+    if asked.all_variants and (asked.levels or asked.tiers):
+        raise RefusedError("--all-variants: is a run of its own, without --fast, --all, --long and --tier")
+    if asked.levels:
+        return asked.levels[0]
+    if asked.tiers or asked.all_variants:
+        return replace(levels.ALL, runs="a part of what CI runs", complete=False)
+    return levels.DEFAULT
+
+
+def report(done: Sequence[Tier], seconds: float, *, strict: bool) -> tuple[list[str], bool]:
+    """The closing lines, and whether the run passed. With `strict` a skipped test fails it."""
+    lines = [f"{tier.name:<8} {_counts([tier]):>32}  {duration(tier.seconds)}" for tier in done]
+    passed, failed, skipped = _totals(done)
+    if strict and skipped:
+        lines.append("this level allows no skipped test: the lines above that begin with SKIPPED say what is missing")
+    lines += [f"took {duration(seconds)}", _counts(done)]
+    return lines, bool(passed) and not failed and not (strict and skipped)
+
+
+def _totals(done: Sequence[Tier]) -> tuple[int, int, int]:
+    return sum(tier.passed for tier in done), sum(tier.failed for tier in done), sum(tier.skipped for tier in done)
+
+
+def _counts(done: Sequence[Tier]) -> str:
+    passed, failed, skipped = _totals(done)
+    return f"{passed} passed, {failed} failed" + (f", {skipped} skipped" if skipped else "")
 
 
 def variants(asked: str) -> tuple[Variant, ...]:
@@ -81,7 +120,7 @@ def variants(asked: str) -> tuple[Variant, ...]:
     return tuple(map(Variant, names))
 
 
-def _tiers(project: Path, chosen: Sequence[str]) -> list[Tier]:
+def _tiers(project: Path, chosen: Sequence[str], level: Level, match: str = "") -> list[Tier]:
     """The tiers one after the other; while they run the images are built that the lab, which comes last, needs.
 
     The lab has the host to itself, and is not begun once another tier has failed.
@@ -90,8 +129,8 @@ def _tiers(project: Path, chosen: Sequence[str]) -> list[Tier]:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     done: list[Tier] = []
     # What goes wrong there the test says that needs it, since it builds what is missing.
-    needs = {"engine": "tests.engine.cli.build", "lab": "tests.lab.images"}
-    builds = {tier: _in_background(project, module) for tier, module in needs.items() if tier in chosen}
+    builds = {tier: _in_background(project, module) for tier, module in level.builds if tier in chosen}
+    selection = ["-m", level.markers, "-k", match]
     try:
         for name in chosen:
             failed = any(tier.failed for tier in done)
@@ -99,10 +138,10 @@ def _tiers(project: Path, chosen: Sequence[str]) -> list[Tier]:
                 print("=== lab: not run, a cheaper tier failed", flush=True)
                 break
             if name in builds and builds[name].poll() is None:
-                print(f"=== {name}: waits for {needs[name]}, which takes minutes the first time", flush=True)
+                print(f"=== {name}: waits for its builds, which take minutes the first time", flush=True)
                 builds[name].wait()
             print(f"=== {name}", flush=True)
-            done.append(_lint(project) if name == "lint" else _pytest(project, name))
+            done.append(_lint(project) if name == "lint" else _pytest(project, name, selection))
     finally:
         for begun in builds.values():
             begun.terminate()
@@ -112,21 +151,28 @@ def _tiers(project: Path, chosen: Sequence[str]) -> list[Tier]:
     return done
 
 
-def _in_background(project: Path, module: str) -> subprocess.Popen[bytes]:
+def _in_background(project: Path, module: Sequence[str]) -> subprocess.Popen[bytes]:
     """The build of what a tier needs: minutes the first time, nothing after that."""
-    command = ["nice", sys.executable, "-m", module]
+    command = ["nice", sys.executable, "-m", *module]
     quiet = subprocess.DEVNULL
     environment = children.environment(**children.modules())
     return children.start(command, cwd=project, env=environment, stdin=quiet, stdout=quiet, stderr=quiet)
 
 
-def _prepare(workspace: Workspace, install: bool) -> None:
-    """The programs that tests run, installed where that may be; without them those tests say that they are skipped."""
-    if install:
-        actions.packages(workspace, True, True, text.console(), test=True)
-    if lacking := doctor.lacks(embedded=True, test=True):
-        names = ", ".join(one.name for one in lacking)
-        print(f"this host lacks {names}: tests that need them are skipped ({doctor.INSTALL}, as root)", flush=True)
+def _prepare(workspace: Workspace, level: Level, asked: Asked) -> None:
+    """Say what the run does, then install the programs that its tests use, where that is allowed."""
+    lacking, host = doctor.lacks(embedded=True, test=True), doctor.release()
+    if level.markers != levels.FAST.markers:
+        lacking += missing(install.exists, [Need.ALL_TESTS])
+    wanted = packages_for(lacking, host) if host and asked.install and os.geteuid() == 0 else Packages((), ())
+    lines = level.announcement([*wanted.backports, *wanted.plain])
+    partial = asked.tiers or asked.match or asked.all_variants
+    print("\n".join([*lines[:-1], lines[-1] + "; this run is a part of that" * bool(partial)]), flush=True)
+    if host and wanted:
+        install.install(lacking, host, workspace.state / "log" / "install.log", print)
+    elif lacking:
+        names = ", ".join(requirement.name for requirement in lacking)
+        print(f"this host lacks {names}: tests that need them are skipped; as root, test installs them", flush=True)
 
 
 def _lint(project: Path) -> Tier:
@@ -149,34 +195,26 @@ def linters(project: Path) -> Iterator[tuple[str, list[str]]]:
     tools = Path(sys.executable).parent
     files = tracked(project)
     shell = [name for name in files if name.endswith(".sh") or name in ("halab", ".ci/run")]
+    shell += [name for name in files if name.startswith("plugins/")]
     yaml = [name for name in files if name.endswith((".yaml", ".yml"))]
     yield "ruff check", [str(tools / "ruff"), "check", "."]
     yield "ruff format", [str(tools / "ruff"), "format", "--check", "."]
-    yield "mypy", [str(tools / "mypy"), "components", "src/halab", "__main__.py", "tests"]
+    yield "mypy", [str(tools / "mypy"), "components", "src/halab", "__main__.py"]
     yield "import contracts", [str(tools / "lint-imports")]
     yield "shellcheck", [str(tools / "shellcheck"), "--external-sources", *shell]
     yield "yamllint", [str(tools / "yamllint"), "--strict", *yaml]
 
 
-def tracked(project: Path) -> list[str]:
-    """The checkout's files, by their paths in it; in a copy without git's folder all but hidden ones."""
-    listed = children.git(project, "ls-files", "-z")
-    if listed.returncode:
-        found = [str(path.relative_to(project)) for path in project.rglob("*")]
-        names = [name for name in found if not name.startswith(".")]
-    else:
-        names = listed.stdout.split("\0")
-    return [name for name in names if name and (project / name).is_file()]
-
-
-def _pytest(project: Path, name: str) -> Tier:
+def _pytest(project: Path, name: str, selection: Sequence[str]) -> Tier:
     """The tier's folder under pytest, its output passed on as it comes."""
     with tempfile.TemporaryDirectory(prefix="hl-") as folder:
         # A test's own folder has to be short enough for a socket's path.
-        spread = ["--dist=loadfile", f"--basetemp={folder}/t"]
+        spread = ["--dist=loadfile", f"--basetemp={folder}/t", *selection]
+        if name not in ("lab", VARIANTS):
+            return _under_pytest(project, name, [*spread, "--numprocesses=auto"])
         if name == "lab" and capacity.memory() >= _TWO_CLOUDS:  # one computes while the other waits for a timer
             return _under_pytest(project, name, [*spread, "--numprocesses=2", "--no-loadscope-reorder", "-vv"])
-        return _under_pytest(project, name, ["-s"] if name in ("lab", VARIANTS) else [*spread, "--numprocesses=auto"])
+        return _under_pytest(project, name, ["-s", *selection])
 
 
 def _under_pytest(project: Path, name: str, options: Sequence[str]) -> Tier:

@@ -11,6 +11,7 @@ from components.variant import Membership, Service
 from halab.labels import name_of, type_of
 
 _DOMAIN = "libvirt:index/domain:Domain"
+_VOLUME = "libvirt:index/volume:Volume"
 _COMMAND = "command:remote:Command"
 #: Services whose members vote.
 _VOTING = (Service.GALERA, Service.RABBITMQ)
@@ -20,18 +21,24 @@ _KEEPERS = {
         Service.GLANCE: "the images of glance",
         Service.VOLUME: "the volumes of cinder",
         Service.BACKUP: "their backups",
-    }
+    },
+    Service.OVN: {Service.OVN: "the logical networks of neutron"},
+    Service.SWIFT_STORAGE: {Service.SWIFT_STORAGE: "the objects of swift"},
 }
 
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """Nodes by what happens to their VMs, and steps that run again on VMs that stay, by name."""
+    """Nodes by what happens to their VMs, and steps that run again on VMs that stay, by name.
+
+    `emptied`: nodes whose disk exists and is deleted.
+    """
 
     added: tuple[str, ...] = ()
     removed: tuple[str, ...] = ()
     rebuilt: tuple[str, ...] = ()
     again: tuple[str, ...] = ()
+    emptied: tuple[str, ...] = ()
 
     def __bool__(self) -> bool:
         return bool(self.added or self.removed or self.rebuilt or self.again)
@@ -41,15 +48,26 @@ def change(steps: Iterable[tuple[str, str, Mapping[str, object]]]) -> Change:
     """From the steps of an engine's summary: (operation, URN, differences)."""
     found: dict[str, list[str]] = {"create": [], "delete": [], "replace": []}
     again: list[str] = []
+    emptied: list[str] = []
     for op, urn, _ in steps:
         kind, name = type_of(urn), name_of(urn)
         if kind == _DOMAIN and op in found:
             found[op].append(name.removesuffix("-domain"))
         elif kind == _COMMAND and op in ("update", "replace"):
             again.append(name)
+        elif kind == _VOLUME and op in ("delete", "replace") and name.endswith("-root"):
+            emptied.append(name.removesuffix("-root"))
     rebuilt = set(found["replace"])
     stay = (name for name in again if name.partition("@")[2] not in rebuilt)
-    return Change(tuple(found["create"]), tuple(found["delete"]), tuple(found["replace"]), tuple(stay))
+    return Change(tuple(found["create"]), tuple(found["delete"]), tuple(found["replace"]), tuple(stay), tuple(emptied))
+
+
+def between(built: Mapping[str, str], wanted: Mapping[str, str]) -> Change:
+    """From the epoch of each node (components/definition.py), as it was built and as the program defines it now."""
+    added = tuple(node for node in wanted if node not in built)
+    removed = tuple(node for node in built if node not in wanted)
+    rebuilt = tuple(node for node in wanted if built.get(node, wanted[node]) != wanted[node])
+    return Change(added, removed, rebuilt, emptied=(*rebuilt, *removed))
 
 
 def words(topology: Topology, change: Change, owners: Mapping[str, str] | None = None) -> list[str]:
@@ -94,6 +112,28 @@ def too_many(topology: Topology, change: Change) -> list[str]:
             alone.setdefault(names, []).append(str(service))
     found += [f"{_and(services)}: {_and(names)} leave at once; nobody is left" for names, services in alone.items()]
     return found
+
+
+def losses(before: Topology, after: Topology, change: Change) -> list[str]:
+    """Why the change needs the user's consent, a line each: quorums that it breaks, and data that it deletes."""
+    emptied = (node.name for node in before.nodes if node.name in change.emptied)
+    data = [f"{held}, which would be deleted" for node in emptied if (held := lonely(before, node))]
+    return [*too_many(after, change), *data]
+
+
+def refusal(before: Topology, after: Topology, change: Change, override: str) -> str:
+    """The losses and the ways on, as lines; empty without a loss. `override`: the command that accepts them."""
+    problems = losses(before, after, change)
+    if not problems:
+        return ""
+    ways = []
+    if each := one_by_one(after, change):
+        ways.append(f"to rebuild one node at a time while the cloud keeps working: {each}")
+    if change.removed:
+        ways.append("take fewer nodes out of the stack file at a time")
+    ways.append("to keep the nodes: undo the edit of the stack file, or ./halab image update --undo")
+    ways.append(f"to go on and lose their data: {override}")
+    return "\n".join(["up: nothing was changed:", *problems, *ways])
 
 
 def one_by_one(topology: Topology, change: Change) -> str:

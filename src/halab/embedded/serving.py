@@ -1,4 +1,4 @@
-"""What the two kinds of plugin have in common: a gRPC server that lives as long as the CLI that started it."""
+"""The gRPC server of a Pulumi plugin, which lives as long as the CLI that started it."""
 
 from __future__ import annotations
 

@@ -18,12 +18,12 @@ from halab.embedded.providers.libvirt.network import network_xml, stop_bridgeles
 from halab.embedded.providers.libvirt.xml import node, render
 from halab.errors import HalabError, RefusedError
 from halab.stack.claims import on_this_host
-from halab.stack.consistency import DOMAIN, NETWORK, deployment, resources
+from halab.stack.deployed import DOMAIN, NETWORK, Deployed
 from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Workspace
 
 
-def mend(workspace: Workspace, choice: Choice) -> list[str]:
+def mend(workspace: Workspace, choice: Choice, deployed: Deployed) -> list[str]:
     """Have all networks that the stack's state has run as they were made, its VMs on them, and fencing hear them.
 
     What was wrong, a line each. Raises HalabError, RefusedError where a network of that name is another's.
@@ -33,7 +33,7 @@ def mend(workspace: Workspace, choice: Choice) -> list[str]:
         prefix = Hypervisor(workspace.stack, workspace.state).inside()
     elif on_this_host(choice.uri):
         prefix = ()
-    found = bring_back(resources(deployment(workspace) or {}), choice.uri, prefix)
+    found = bring_back(deployed.resources, choice.uri, prefix)
     fence = Fence(workspace.paths, choice.uri)
     # a daemon that listened on a bridge that went hears nothing on the next one of its name
     if fence.setting("interface") in found and not fence.held:

@@ -1,0 +1,44 @@
+"""Starts what a stack needs of its host before an engine runs, also after a reboot of the host."""
+
+from __future__ import annotations
+
+from contextlib import closing, suppress
+from pathlib import Path
+
+from halab.embedded.hypervisor import Fence, Hypervisor
+from halab.embedded.providers.libvirt.host import Host, api
+from halab.provider import ProviderError
+from halab.stack import nodes
+from halab.stack.hypervisors import Choice
+from halab.stack.workspace import Workspace
+
+#: libvirt notes each VM's MAC address in this folder, but makes the folder only when it first starts a dnsmasq.
+_MAC_FOLDER = Path("/var/lib/libvirt/dnsmasq")
+_MAC_POOL = f"""<pool type="dir"><name>halab.dnsmasq</name>
+<target><path>{_MAC_FOLDER}</path><permissions><mode>0755</mode></permissions></target></pool>"""
+
+
+def hypervisor(workspace: Workspace, choice: Choice, domain_type: str) -> Hypervisor | None:
+    """Start the stack's hypervisor if it is embedded, and return it; start a fence daemon that the stack had."""
+    if choice.embedded:
+        kvm, containers = domain_type == nodes.KVM, domain_type == nodes.CONTAINERS
+        embedded = Hypervisor(workspace.stack, workspace.state, kvm, containers=containers)
+        embedded.start()
+        return embedded
+    provide_mac_folder(choice.uri)
+    fence = Fence(workspace.paths, choice.uri)
+    there = Path("/sys/class/net", fence.setting("interface") or "").exists()
+    if fence.config_file.exists() and there and not fence.held and not fence.listening():
+        fence.start(())
+    return None
+
+
+def provide_mac_folder(uri: str) -> None:
+    """Have libvirtd make the folder by building a transient pool on it, which needs no root.
+
+    A failure is left to the start of the first VM to report: another user's halab may be doing the same just now.
+    """
+    with suppress(OSError, ProviderError, api().libvirtError):
+        if not _MAC_FOLDER.exists():
+            with closing(Host(uri)) as host:
+                host.connection().storagePoolCreateXML(_MAC_POOL, api().VIR_STORAGE_POOL_CREATE_WITH_BUILD).destroy()

@@ -1,0 +1,161 @@
+"""The default stack in containers under the official Pulumi CLI, typing only `pulumi`: one cloud, in order.
+
+No command may lose its data: a database on the controllers, and a file on the storage node.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import tempfile
+import time
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from halab import children
+from halab.host.probe import virt_type
+from halab.host.waiting import wait_for
+from halab.image import build as build_images
+from halab.image import cache_root, spec
+from tests.engine.cli import build, home
+from tests.lab.cloud import LIMIT, ROOT, Cloud, described, shipped
+
+pytestmark = [*build.needed(), pytest.mark.timeout(LIMIT)]
+UP = "up --yes --parallel 64"
+DATA = "mysql -N -e 'SHOW DATABASES LIKE \"kept\"'; cat /var/lib/glance/images/kept"
+
+
+def own_cache(folder: Path) -> None:
+    """A cache whose layers can be rebuilt and expired: each is a folder with a link to the real cache's tree."""
+    layers = [*map(spec.root, ("controller", "compute", "storage", "gateway"))]
+    for built in build_images(layers):
+        (folder / "layers" / built.name).mkdir(parents=True)
+        (folder / "layers" / built.name / "root").symlink_to(built / "root")
+    (folder / "layers/unused").mkdir()
+    for shared in ("venv", "debs"):
+        (folder / shared).symlink_to(cache_root() / shared)
+
+
+@pytest.fixture(scope="module")
+def cloud() -> Iterator[Cloud]:
+    with (
+        tempfile.TemporaryDirectory(prefix="hl", dir=cache_root()) as cache,
+        described("collapsed", shipped("collapsed"), None) as made,
+    ):
+        own_cache(Path(cache))
+        (made.folder / "s/pulumi").mkdir()
+        settings = {
+            "HALAB_CACHE": cache,
+            "PULUMI_HOME": str(home.make(made.folder / "pulumi")),
+            "PULUMI_BACKEND_URL": f"file://{made.folder}/s/pulumi",
+            "PULUMI_CONFIG_PASSPHRASE": "correct horse",
+            "PULUMI_SKIP_UPDATE_CHECK": "true",
+        }
+        made = replace(made, settings=settings)
+        pulumi(made, "stack init collapsed")
+        pulumi(made, "config set overcommit true")  # another test's cloud runs beside it
+        if virt_type(made.folder / "s").kvm:
+            pulumi(made, "config set --path stack.hypervisor.domain_type lxc")
+        yield made
+
+
+def pulumi(cloud: Cloud, line: str, code: int = 0, **settings: str) -> str:
+    environment = {name: value for name, value in cloud.environment.items() if not name.startswith("PYTHON")}
+    command = [f"{cloud.settings['PULUMI_HOME']}/bin/pulumi", *line.split(), "--non-interactive", "--color=never"]
+    began = time.monotonic()
+    done = children.ask(command, cwd=cloud.folder / "p", env=environment | settings, timeout=LIMIT)
+    print(f"[lab] pulumi {line}: {time.monotonic() - began:.1f} s", flush=True)
+    assert done.returncode == code, done.stdout[-6000:] + done.stderr[-6000:]
+    return done.stdout + done.stderr
+
+
+def changes(said: str) -> set[str]:
+    """The kinds of change in the CLI's last summary."""
+    return set(re.findall(r"\d+ (?:to )?([a-z]+)\b", said.rpartition("Resources:")[2].partition("Duration")[0])) - {
+        "changes",
+        "unchanged",
+    }
+
+
+def has_its_data(cloud: Cloud) -> bool:
+    return cloud.ssh("controller-1", DATA).split() == ["kept", "kept"]
+
+
+def test_up_makes_containers_that_pass_verify_and_a_second_up_changes_nothing(cloud: Cloud) -> None:
+    assert changes(pulumi(cloud, UP)) == {"created"}
+    assert len(cloud.containers()) == 6
+    cloud.run("verify")
+    cloud.ssh("controller-1", "mysql -e 'CREATE DATABASE kept'; echo kept >/srv/halab-shared/glance/kept")
+    assert changes(pulumi(cloud, UP)) == set()
+
+
+def test_a_compute_is_added_beside_the_other_nodes_and_a_refresh_finds_no_drift(cloud: Cloud) -> None:
+    before = cloud.containers()
+    pulumi(cloud, "config set --path stack.roles.compute.count 2")
+    pulumi(cloud, UP)
+    assert cloud.containers().items() - before.items() == {("compute-2", cloud.containers()["compute-2"])}
+    pulumi(cloud, "refresh --yes --skip-preview --expect-no-changes")
+    cloud.run("verify")
+
+
+def test_other_memory_for_the_controllers_is_refused_and_nothing_is_lost(cloud: Cloud) -> None:
+    before, file = cloud.containers(), cloud.workspace.file
+    text = file.read_text()
+    pulumi(cloud, "config set --path stack.roles.controller.memory 2560")
+    for command in (UP, f"{UP} --skip-preview"):
+        said = pulumi(cloud, command, 1)
+        assert "galera: controller-1, controller-2 and controller-3 leave at once" in said
+        assert "./halab replace controller-1 controller-2 controller-3" in said
+    (consent,) = set(re.findall(r"pulumi (config set at-once \S+)", said))
+    pulumi(cloud, consent)
+    assert "replace" in changes(pulumi(cloud, "preview"))
+    pulumi(cloud, "config set --path stack.roles.controller.memory 2304")
+    assert "up: nothing was changed" in pulumi(cloud, "preview", 1), "the consent was for another change"
+    file.write_text(text)
+    assert cloud.containers() == before
+    assert has_its_data(cloud)
+
+
+def test_a_state_is_refused_with_another_state_folder_than_its_cloud_has(cloud: Cloud) -> None:
+    elsewhere = cloud.folder / "e"
+    assert "with the HALAB_STATE, of the first up" in pulumi(cloud, UP, 1, HALAB_STATE=str(elsewhere))
+    assert not (elsewhere / "stacks").exists()
+
+
+def test_neither_fifteen_days_nor_a_rebuilt_image_cost_a_node_and_taking_the_image_is_refused(cloud: Cloud) -> None:
+    before, layers = cloud.containers(), Path(cloud.settings["HALAB_CACHE"], "layers")
+    for layer in layers.iterdir():
+        os.utime(layer, (time.time() - 15 * 86400,) * 2)
+    cloud.run("image", "build", "storage", "--rebuild")
+    assert not (layers / "unused").exists(), "the cache was cleaned"
+    assert len(list(layers.glob("storage-root-*"))) == 2
+    up = ("up", "--overcommit", "--no-fence-proof", "--no-golden")
+    assert changes(pulumi(cloud, UP)) == set()
+    assert "keeps its images storage" in cloud.run(*up)
+    cloud.run("image", "update", "storage")
+    for said in (pulumi(cloud, UP, 1), cloud.run(*up, code=2)):
+        assert "storage-1 alone holds the images of glance (nfs), which would be deleted" in said
+    cloud.run("image", "update", "--undo")
+    assert cloud.json(*up)["changed"] is False
+    assert cloud.containers() == before
+    assert has_its_data(cloud)
+
+
+def test_after_a_reboot_of_the_host_up_brings_back_the_nodes_and_fencing(cloud: Cloud) -> None:
+    assert cloud.hypervisor.stop() == []
+    said = pulumi(cloud, UP)
+    assert "the update starts it, the nodes and fencing" in said
+    assert cloud.hypervisor.fence.listening()
+    wait_for(lambda: children.ask([ROOT / "halab", "status"], env=cloud.environment).returncode == 0, 300, interval=2)
+    cloud.run("status")
+    assert has_its_data(cloud)
+
+
+def test_destroy_leaves_no_process_and_down_removes_the_keys(cloud: Cloud) -> None:
+    pulumi(cloud, "destroy --yes --parallel 64")
+    assert cloud.hypervisor.processes() == []
+    assert list(cloud.hypervisor.paths.pool.iterdir()) == []
+    cloud.down()

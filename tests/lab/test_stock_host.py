@@ -1,0 +1,101 @@
+"""Single nodes on a stock Debian 13 host with KVM, systemd, cgroup2 and AppArmor: one boot, in order."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from halab.image import build, spec
+from tests.stock.host import StockHost, booted
+
+pytestmark = [
+    pytest.mark.thorough,
+    pytest.mark.timeout(2400),
+    pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
+]
+ENFORCED = re.compile(r"libvirt-[0-9a-f-]{36} \(enforce\)")
+Seen = dict[str, Any]
+
+
+@pytest.fixture(scope="module")
+def host() -> Iterator[StockHost]:
+    with booted({build([spec.installed("base")])[0] / "root": Path("/srv/tree")}, memory=2048) as made:
+        yield made
+
+
+def observe(host: StockHost, *scenarios: str) -> dict[str, Seen]:
+    python = "PYTHONPATH=src $(echo /var/cache/halab/venv/*/bin/python)"
+    return dict(json.loads(host.run(f"{python} -m tests.stock.scenarios {' '.join(scenarios)}")))
+
+
+@pytest.fixture(scope="module")
+def embedded(host: StockHost) -> dict[str, Seen]:
+    """Before the host has a system libvirtd."""
+    return observe(host, "container", "embedded_vm")
+
+
+def test_the_hypervisor_starts_before_the_kernel_has_loaded_its_bridge_module(embedded: dict[str, Seen]) -> None:
+    assert embedded["container"]["bridge module loaded before"] is False
+
+
+def test_a_container_stands_still_while_a_fault_or_a_snapshot_freezes_it(embedded: dict[str, Seen]) -> None:
+    seen = embedded["container"]
+    assert seen["frozen by a fault"] == seen["frozen by a snapshot"] == ["paused", False]
+    assert seen["thawed"] == ["running", True]
+
+
+def test_a_container_is_fenced_by_the_first_call_and_says_no_goodbye(embedded: dict[str, Seen]) -> None:
+    assert embedded["container"]["fenced"] == ["", "shut off"]
+    assert embedded["container"]["goodbye"] is False
+
+
+def test_no_profile_of_the_host_attaches_to_a_program_in_a_container(embedded: dict[str, Seen]) -> None:
+    assert re.match(r":halab-\w+:(//)?unconfined", embedded["container"]["label"])
+
+
+def test_a_container_gets_no_swap(embedded: dict[str, Seen]) -> None:
+    assert embedded["container"]["swap"] == "0"
+
+
+def test_a_vm_of_the_embedded_hypervisor_runs_on_kvm_in_an_enforced_profile(embedded: dict[str, Seen]) -> None:
+    assert embedded["embedded_vm"]["speaks"]
+    assert ENFORCED.fullmatch(embedded["embedded_vm"]["label"])
+
+
+def test_switching_a_fork_off_leaves_the_original_confined(embedded: dict[str, Seen]) -> None:
+    seen = embedded["embedded_vm"]
+    assert seen["fork"] == "running"
+    assert seen["label after the fork is off"] == seen["label"]
+
+
+def test_down_leaves_no_profile_log_or_control_group(embedded: dict[str, Seen]) -> None:
+    vm = embedded["embedded_vm"]
+    assert embedded["container"]["left"] == vm["left"] == vm["left of the fork"] == []
+
+
+def test_a_vm_starts_on_a_newly_installed_system_libvirtd_and_down_leaves_nothing(host: StockHost) -> None:
+    host.install_libvirtd()
+    seen = observe(host, "system_vm", "running_container")["system_vm"]
+    assert seen["folder for MACs before"] is False
+    assert seen["speaks"]
+    assert ENFORCED.fullmatch(seen["label"])
+    assert seen["left"] == []
+
+
+def test_apparmor_has_denied_nothing_and_a_denial_would_be_noticed(host: StockHost) -> None:
+    assert host.denials() == []
+    host.run("echo 'profile nothing {}' | apparmor_parser -a; aa-exec -p nothing -- true", 1, 126, 127, 139)
+    assert any('profile="nothing"' in line for line in host.denials())
+
+
+def test_the_host_shuts_down_without_waiting_for_a_running_container(host: StockHost) -> None:
+    assert host.run("pgrep -c libvirt_lxc").strip() == "1"
+    said = host.shut_down()
+    assert "reboot: Power down" in said
+    assert "Waiting for process" not in said

@@ -1,0 +1,15 @@
+# The smallest cloud in which one node can fence another.
+config:
+  halab:stack:
+    variant: collapsed
+    trial: true
+    roles:
+      controller:
+        count: 1
+        memory: 1536
+        cluster: core
+        membership: full
+        services: [galera, rabbitmq, memcached, haproxy, keystone]
+      compute: {count: 1, memory: 512, cluster: core, membership: remote}
+    cluster:
+      manages: [galera, rabbitmq, memcached, haproxy]

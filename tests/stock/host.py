@@ -1,0 +1,140 @@
+"""Builds and boots the stock host. `python -m tests.stock.host` builds its tree in the cache."""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+import os
+import shutil
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+
+from halab import children
+from halab.host.waiting import wait_for
+from halab.image import build, cache_root, spec
+from halab.project import ROOT
+from halab.selftest.checkout import copy_checkout
+
+HERE = Path(__file__).parent
+#: What decides the packages and the Python environment that the tree has.
+_SOURCES = ("tests/stock/install.sh", "halab", "pyproject.toml", "requirements.lock", "src/halab/host/requirements.py")
+#: AMD's SVM gives the host a /dev/kvm of its own.
+_CPU = "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,+sha-ni"
+_KERNEL = "root=/dev/vda rw console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0 tsc=reliable"
+#: Seconds of this machine's clock.
+_BOOT_TIMEOUT = 900
+
+
+def tree() -> Path:
+    """The host's file system. It is built once for its sources, and earlier builds are deleted."""
+    key = hashlib.sha256(b"".join((ROOT / name).read_bytes() for name in _SOURCES) + spec.DEBIAN.key().encode())
+    top = cache_root() / "stock-host"
+    folder = top / key.hexdigest()[:16]
+    top.mkdir(parents=True, exist_ok=True, mode=0o700)
+    with (top / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not folder.exists():
+            for old in top.glob("*/"):
+                shutil.rmtree(old)
+            subprocess.run(["cp", "-a", build([spec.DEBIAN])[0] / "root", top / "new"], check=True)
+            copy_checkout(ROOT, top / "new/srv/halab")
+            done = children.ask([ROOT / "tests/lab/other_host.sh", top / "new", "tests/stock/install.sh"])
+            assert done.returncode == 0, done.stdout[-4000:] + done.stderr[-4000:]
+            shutil.rmtree(top / "new/srv/halab")
+            (top / "new").rename(folder)
+    return folder
+
+
+class StockHost:
+    """Its only network is SSH on the loopback of a network namespace of its own."""
+
+    def __init__(self, folder: Path, memory: int) -> None:
+        self.folder, self._memory = folder, memory
+        self._qemu: subprocess.Popen[bytes] | None = None
+
+    def power_on(self) -> None:
+        """Returns when the host has booted. Its clock counts instructions: a busy machine trips no timeout in it."""
+        boot, console = tree(), self.folder / "console.log"
+        qemu = ["qemu-system-x86_64", "-nodefaults", "-display", "none", "-serial", f"file:{console}", "-no-reboot"]
+        qemu += ["-accel", "tcg,tb-size=768", "-icount", "shift=0", "-cpu", _CPU, "-m", str(self._memory)]
+        qemu += ["-kernel", str(boot / "vmlinuz"), "-initrd", str(boot / "initrd.img"), "-append", _KERNEL]
+        qemu += ["-drive", f"file={self.folder}/disk,format=raw,if=none,id=disk,cache=unsafe"]
+        qemu += ["-device", "virtio-blk,drive=disk,ioeventfd=off,event_idx=off"]
+        qemu += ["-netdev", "user,id=lan,restrict=on,ipv6=off,net=192.0.2.0/24,hostfwd=tcp:127.0.0.1:22-:22"]
+        qemu += ["-device", "virtio-net,netdev=lan,romfile="]
+        apart = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"']
+        started = self._qemu = subprocess.Popen([*apart, "sh", *qemu], stdin=subprocess.DEVNULL)
+        wait_for(lambda: started.poll() is not None or b"login:" in _read(console), _BOOT_TIMEOUT, interval=1)
+        assert b"login:" in _read(console), _read(console)[-4000:].decode(errors="replace")
+        self.run("systemctl is-system-running --wait")
+
+    def shut_down(self) -> str:
+        """An orderly shutdown; returns what the console has said since the boot."""
+        assert self._qemu is not None
+        self.run("dmesg --console-level info; systemctl poweroff", 0, 255)
+        self._qemu.wait(_BOOT_TIMEOUT)
+        console = self.folder / "console.log"
+        said = console.read_text(errors="replace")
+        console.unlink()
+        return said
+
+    def power_off(self) -> None:
+        if self._qemu is not None:
+            self._qemu.kill()
+            self._qemu.wait()
+
+    def run(self, script: str, *codes: int) -> str:
+        """What a shell script prints, run in the host's checkout in a login session of its own."""
+        assert self._qemu is not None
+        ssh = ["ssh", "-F", "none", "-i", str(self.folder / "key"), "-o", "BatchMode=yes", "-o", "LogLevel=error"]
+        ssh += ["-o", "StrictHostKeyChecking=accept-new", "-o", f"UserKnownHostsFile={self.folder}/known_hosts"]
+        began, enter = time.monotonic(), ["nsenter", "--net", "--target", str(self._qemu.pid)]
+        done = children.ask([*enter, *ssh, "root@127.0.0.1", f"set -e; cd /srv/halab; {script}"])
+        print(f"[stock] {script[:100]}: {time.monotonic() - began:.0f} s", flush=True)
+        assert done.returncode in (codes or (0,)), f"{done.stdout[-6000:]}\n{done.stderr[-6000:]}"
+        return done.stdout
+
+    def denials(self) -> list[str]:
+        """What AppArmor has denied on the host since its first boot."""
+        log = self.run("journalctl --no-pager --all -o cat _TRANSPORT=kernel + _TRANSPORT=audit")
+        assert 'apparmor="STATUS"' in log, "AppArmor's messages do not reach the journal"
+        return sorted({line for line in log.splitlines() if 'apparmor="DENIED"' in line})
+
+    def install_libvirtd(self) -> None:
+        """As an admin would. halab has switched off the units that came with its own packages."""
+        self.run(
+            "DEBIAN_FRONTEND=noninteractive apt-get -qy --no-download install libvirt-daemon-system dnsmasq-base; "
+            "systemctl enable --now libvirtd.service virtlogd.socket"
+        )
+
+
+def _read(file: Path) -> bytes:
+    return file.read_bytes() if file.exists() else b""
+
+
+@contextmanager
+def booted(folders: Mapping[Path, Path], memory: int) -> Iterator[StockHost]:
+    """A new host with this checkout in /srv/halab, and `folders` of this machine at their places. `memory` in MiB."""
+    with tempfile.TemporaryDirectory(prefix="hl", dir=os.environ.get("TMPDIR", "/var/tmp")) as name:
+        host, own = StockHost(Path(name), memory), Path(name, "own")
+        copy_checkout(ROOT, own / "srv/halab")
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", host.folder / "key"], check=True)
+        (own / "root").mkdir(mode=0o700)
+        (own / "root/.ssh").mkdir()
+        shutil.copy(host.folder / "key.pub", own / "root/.ssh/authorized_keys")
+        places = [f"{folder}={place}" for folder, place in folders.items()]
+        subprocess.run([HERE / "disk.sh", tree(), own, host.folder / "disk", *places], check=True)
+        try:
+            host.power_on()
+            yield host
+        finally:
+            host.power_off()
+
+
+if __name__ == "__main__":
+    children.terminable()
+    print(tree())

@@ -1,0 +1,33 @@
+#!/bin/bash
+# Runs in a minimal Debian 13 tree and makes it a lab host. It prepares nothing for halab: halab installs its own
+# packages and Python environment here, by its usual command, because the machine has no network once it boots.
+set -euo pipefail
+export DEBIAN_FRONTEND=noninteractive
+put() { install -D -m 0644 /dev/stdin "$1"; }
+
+printf '#!/bin/sh\nexit 101\n' | install /dev/stdin /usr/sbin/policy-rc.d
+echo MODULES=list | put /etc/initramfs-tools/conf.d/small
+apt-get -q update
+apt-get -qy install initramfs-tools systemd-sysv dbus libpam-systemd apparmor openssh-server procps nftables
+printf '%s\n' virtio_pci virtio_blk ext4 >/etc/initramfs-tools/modules
+apt-get -qy install linux-image-amd64
+echo update_initramfs=no | put /etc/initramfs-tools/update-initramfs.conf
+rm /usr/sbin/policy-rc.d
+
+echo stock | put /etc/hostname
+printf '[Match]\nDriver=virtio_net\n[Network]\nAddress=192.0.2.15/24\n' | put /etc/systemd/network/lan.network
+# By default the kernel drops audit lines, AppArmor's denials among them, when they come quickly.
+echo kernel.printk_ratelimit=0 | put /etc/sysctl.d/every-denial.conf
+systemctl enable systemd-networkd.service
+systemctl mask apt-daily{,-upgrade}.timer systemd-networkd-wait-online.service
+
+# Without a mirror, up ends after it has installed the packages.
+HALAB_MIRROR=file:/none ./halab up --overcommit || command -v fence_virtd
+rm -rf /var/lib/halab /var/cache/halab/pip
+# Compiled now, not under emulation at the first import.
+(cd /var/cache/halab/venv/*/lib/*/site-packages && python3 -m compileall -q -j0 pulumi* asyncssh rich typer yaml lxml \
+    cryptography grpc google pycdlib pymysql amqp libvirt.py)
+
+# For the tests that install a system libvirtd, as an admin would.
+apt-get clean
+apt-get -qy install --download-only libvirt-daemon-system dnsmasq-base
