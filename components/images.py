@@ -22,6 +22,11 @@ class Image:
     kernel: ImageFile
     initrd: ImageFile
 
+    def uploads(self, name: str) -> dict[str, tuple[ImageFile, str]]:
+        """Each file with its format, by the name of the resource that uploads it. `name` is the image's."""
+        files = ((name, self.disk, "qcow2"), ("kernel", self.kernel, "raw"), ("initrd", self.initrd, "raw"))
+        return {f"{what}-{file.digest[:12]}": (file, format_) for what, file, format_ in files}
+
 
 @dataclass(frozen=True, slots=True)
 class Tree:

@@ -89,10 +89,9 @@ class Fabric(pulumi.ComponentResource):
         self._volumes: dict[str, lv.Volume] = {}
         for name in sorted({node.image for node in topology.nodes}):
             if isinstance(image := images[name], Image):  # containers read their image where it is
-                self._upload(name, image.disk, "qcow2")
                 # Kernels are hypervisor paths: from the pool they are, wherever the hypervisor is.
-                self._upload("kernel", image.kernel, "raw")
-                self._upload("initrd", image.initrd, "raw")
+                for resource, (file, format_) in image.uploads(name).items():
+                    self._upload(resource, file, format_)
         self.networks = {
             network.key: self._network(network.key, network.name, network.bridge, [str(network.cidr)])
             for network in topology.networks
@@ -109,10 +108,9 @@ class Fabric(pulumi.ComponentResource):
         for key in sorted({card for node in self.topology.nodes for card in more_cards(self.topology, node)}):
             self.networks[key] = self._network(key, f"{prefix}-{key}", self.topology.cloud.bridge[:-1] + key[0], None)
 
-    def _upload(self, what: str, file: ImageFile, format_: str) -> None:
+    def _upload(self, name: str, file: ImageFile, format_: str) -> None:
         """A file as a volume, once: images share kernels. Another content is another resource."""
         if file.digest not in self._volumes:
-            name = f"{what}-{file.digest[:12]}"
             self._volumes[file.digest] = lv.Volume(
                 name,
                 name=f"{self.topology.prefix}-{name}.{format_}",

@@ -69,7 +69,7 @@ class Program:
             "network:Network",
             "net",
             {"name": "n", "mode": "none", "bridge": "hlcrash0", "dhcp": {"enabled": False}, "autostart": True}
-            | {"xml": {"xslt": stylesheet("network", stack=STACK)}},
+            | {"xml": {"xslt": stylesheet("network", stack=STACK, uuid="")}},
         )
         with ThreadPoolExecutor(len(MACHINES)) as threads:
             list(threads.map(lambda name: self.machine(name, pool, base, network), MACHINES))

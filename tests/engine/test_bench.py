@@ -12,6 +12,7 @@ import pytest
 
 from halab.stack import cpu
 
+pytestmark = pytest.mark.thorough
 ROOT = Path(__file__).parents[2]
 
 

@@ -18,9 +18,12 @@ from halab.embedded.engine.cipher import Cipher
 from halab.project import ROOT
 from halab.selftest.checkout import copy_checkout
 
-pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not Path(sys.prefix, ".ready").exists(), reason="needs root and the launcher's environment"
-)
+pytestmark = [
+    pytest.mark.thorough,
+    pytest.mark.skipif(
+        os.geteuid() != 0 or not Path(sys.prefix, ".ready").exists(), reason="needs root and the launcher's environment"
+    ),
+]
 #: Of no user of this host, so that no other process counts against its limits.
 UID = 61234
 USER = ("setpriv", f"--reuid={UID}", f"--regid={UID}", "--clear-groups")
@@ -81,6 +84,34 @@ def test_the_caller_s_python_settings_count_for_nothing(caller: Caller) -> None:
     (caller.folder / "yaml.py").write_text("raise ImportError")
     said = caller.run("preview --json", PYTHONPATH=str(caller.folder), PYTHONHOME="/nowhere", PYTHONWARNINGS="error")
     assert '"failures": []' in said
+
+
+def test_a_checkout_whose_path_has_a_colon_works(caller: Caller) -> None:
+    moved = caller.folder / "job:1" / "checkout"
+    copy_checkout(ROOT, moved)
+    other = Caller(moved.parent)
+    folders = {"HALAB_CACHE": f"{caller.folder}/cache", "HALAB_STATE": f"{caller.folder}/s"}
+    assert '"failures": []' in other.run("preview --json", **folders)
+
+
+def test_pulumi_install_can_use_the_venv_and_it_has_halab_s_packages(caller: Caller, tmp_path: Path) -> None:
+    copy_checkout(ROOT, tmp_path / "checkout")
+    venv = tmp_path / "checkout/.venv"
+    venv.symlink_to(Path(sys.prefix).resolve())  # as halab 0.2.0 left it
+    Caller(tmp_path).run("--version", HALAB_CACHE=f"{caller.folder}/cache", HALAB_STATE=f"{caller.folder}/s")
+    # What `pulumi install` runs first; Python refuses a link.
+    subprocess.run([sys._base_executable, "-m", "venv", "--without-pip", venv], check=True)
+    subprocess.run([venv / "bin/python", "-I", "-c", "import pulumi_libvirt, libvirt"], check=True)
+
+
+def test_new_fills_a_file_that_pulumi_stack_init_wrote_and_keeps_its_salt(caller: Caller) -> None:
+    file = caller.checkout / "stacks/Pulumi.dev.yaml"
+    file.write_text("encryptionsalt: v1:a:v1:b:c\n")
+    os.chown(file, UID, UID)
+    caller.run("new dev --variant keepalived")
+    written = yaml.safe_load(file.read_text())
+    assert (written["encryptionsalt"], written["config"]["halab:stack"]["variant"]) == ("v1:a:v1:b:c", "keepalived")
+    assert "is there already" in caller.run("new dev", 2)
 
 
 def test_a_tilde_that_no_shell_has_expanded_is_the_home(caller: Caller) -> None:

@@ -259,11 +259,11 @@ def test_a_remote_command_gets_its_input_and_gives_both_outputs(provider: Comman
     assert (outputs["stdout"], outputs["stderr"]) == (expected.strip(), "warned")
 
 
+# asyncssh's server tells the exit status only after the output's end.
+@pytest.mark.parametrize("server", ["sshd"], indirect=True)
 def test_a_daemon_that_keeps_the_output_open_does_not_hold_up_its_command(
     provider: CommandProvider, server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    if isinstance(server, Library):
-        pytest.skip("the library's server tells the exit status only after the output's end")
     monkeypatch.setattr(session, "DRAIN", 1)
     outputs = create(provider, REMOTE, {"connection": to(server), "create": "sleep 600 & echo $!"})
     os.kill(int(outputs["stdout"]), signal.SIGKILL)

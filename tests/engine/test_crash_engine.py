@@ -32,6 +32,7 @@ from tests.engine.private_libvirt import needs_libvirt
 
 ROOT = Path(__file__).parents[2]
 pytestmark = [
+    pytest.mark.thorough,
     pytest.mark.timeout(600),
     needs_libvirt,
 ]

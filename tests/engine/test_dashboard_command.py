@@ -21,6 +21,7 @@ from tests.engine import recorded_cloud as recorded
 from tests.engine.browser import Browser
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 
+pytestmark = pytest.mark.thorough
 RESULT = {
     "ok": True,
     "problem": "",

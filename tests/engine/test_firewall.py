@@ -68,6 +68,11 @@ def test_a_firewall_that_is_in_nobody_s_way_passes() -> None:
     assert objections("keepalived") == []
 
 
+def test_packets_that_are_lost_once_are_no_objection() -> None:
+    sh(NFT.format("ip protocol tcp numgen inc mod 1000 < 1 drop; ip protocol udp numgen inc mod 1000 < 1 drop;"))
+    assert objections() == []
+
+
 def test_the_rule_is_in_the_words_of_the_firewall_s_manager(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     sh(f"{ANSWERS}; iptables -N ufw-user-input; iptables -P INPUT DROP")
     assert objections()[0].mend == "ufw allow in on hl1ce789c6c to any port 14216 proto udp"

@@ -28,7 +28,10 @@ from halab.verify.browser import PROGRAM
 from halab.verify.questions.dashboard import seen
 from tests.recipe.test_horizon import with_horizon
 
-pytestmark = pytest.mark.skipif(PROGRAM is None, reason="needs chromium: ./halab test --yes installs it")
+pytestmark = [
+    pytest.mark.thorough,
+    pytest.mark.skipif(PROGRAM is None, reason="needs chromium: ./halab test --yes installs it"),
+]
 SECRETS = Secrets(b"s" * 32, datetime.now(UTC))
 FORM = b'<form method="post"><input name="username"><input type="password" name="password"></form>'
 

@@ -31,7 +31,7 @@ from halab.host.install import exists
 from halab.host.waiting import wait_for
 from tests.engine.private_libvirt import needs_libvirt
 
-pytestmark = needs_libvirt
+pytestmark = [pytest.mark.thorough, needs_libvirt]
 BRIDGE = "halabtest0"
 ADDRESS = "198.18.70.1"
 NETWORK = f"""

@@ -11,7 +11,7 @@ import pytest
 from halab.image import ImageBuildError, build, spec
 from halab.image.build import _Builder
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")
+pytestmark = [pytest.mark.thorough, pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")]
 
 
 def test_a_build_whose_progress_cannot_be_shown_ends_instead_of_waiting_forever(

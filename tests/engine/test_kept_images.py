@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import time
 from collections.abc import Iterator
@@ -20,6 +21,7 @@ from halab.image import cache
 from halab.stack import image, pinned
 from halab.stack.deployed import Deployed
 from halab.stack.workspace import Workspace
+from halab.up.replace import scope
 from tests.engine.noted_stack import ROOT, Stack
 from tests.engine.notes import Notes
 from tests.released import ORIGIN, PASSPHRASE, RELEASES, STACK, unpack
@@ -68,8 +70,7 @@ def test_vms_outlive_a_rebuilt_an_expired_and_a_deleted_cache_until_their_user_a
     planned = made.preview()
     assert emptied(planned) == ("storage-1",)
     assert "storage-1 alone holds" in impact.refusal(*[workspace.topology] * 2, impact.change(planned.steps), "")
-    image.update(workspace, (), undo=True)
-    # Now only the state and the pool's copy know the image.
+    # Only the state and the pool's copy know the earlier image now.
     (volume,) = (
         name
         for name in Deployed.of(workspace).volumes
@@ -77,9 +78,21 @@ def test_vms_outlive_a_rebuilt_an_expired_and_a_deleted_cache_until_their_user_a
     )
     (workspace.paths.pool / "halab-collapsed").mkdir(parents=True)
     (workspace.paths.pool / "halab-collapsed" / volume).write_text("storage root.qcow2")
+    image.update(workspace, (), undo=True)
     assert not made.up().changed
     shutil.rmtree(cache.cache_root())
     assert not made.up().changed
+
+
+def test_after_an_update_replace_moves_one_vm_after_the_other_to_the_new_image(vms: tuple[Workspace, Engine]) -> None:
+    workspace, made = vms
+    rebuild("controller")
+    image.update(workspace, (), undo=False)
+    assert sorted(emptied(made.preview())) == ["controller-1", "controller-2", "controller-3"]
+    for node in workspace.topology.nodes[:3]:
+        assert emptied(made.up(target=scope(workspace, node), replace=(f"{node.name}-root",))) == (node.name,)
+    assert emptied(made.up()) == ()
+    assert len([name for name in Deployed.of(workspace).volumes if re.search("controller-[0-9a-f]{12}", name)]) == 1
 
 
 def test_an_update_names_only_images_of_a_stack_that_is_up(state: Path) -> None:

@@ -22,6 +22,7 @@ from halab.errors import HalabError, RefusedError
 from halab.host.install import exists
 from halab.host.waiting import wait_for
 from halab.stack import networks
+from halab.stack.deployed import Deployed
 from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Workspace, write_json
 from tests.engine import inventory
@@ -32,7 +33,7 @@ from tests.engine.test_hypervisor import BRIDGE, GUEST, fence_xvm, guest_on_the_
 
 __all__ = ["world", "worlds"]
 ROOT = Path(__file__).parents[2]
-pytestmark = [pytest.mark.timeout(600), needs_libvirt]
+pytestmark = [pytest.mark.thorough, pytest.mark.timeout(600), needs_libvirt]
 
 
 def virsh(hypervisor: Hypervisor, *arguments: str) -> None:
@@ -180,13 +181,13 @@ def test_fencing_hears_the_nodes_again_on_a_bridge_that_was_made_anew() -> None:
             note(workspace, network.UUIDString())
             workspace.note(hypervisor="embedded", verified="2026-11-21T10:00:00Z")
             choice = Choice(True, hypervisor.uri, "")
-            assert networks.mend(workspace, choice) == []
+            assert networks.mend(workspace, choice, Deployed.of(workspace)) == []
             record = workspace.record()
             assert record is not None
             assert record.verified
 
             ip(hypervisor, "link", "delete", BRIDGE)
-            assert networks.mend(workspace, choice) == ["network lab had lost its bridge"]
+            assert networks.mend(workspace, choice, Deployed.of(workspace)) == ["network lab had lost its bridge"]
             record = workspace.record()
             assert record is not None
             assert not record.verified, "what was verified was on another bridge"

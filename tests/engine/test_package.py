@@ -15,6 +15,7 @@ import pytest
 
 from halab.project import ROOT, VERSION
 
+pytestmark = pytest.mark.thorough
 Halab = Callable[..., str]
 
 

@@ -21,6 +21,7 @@ import yaml
 from tests.engine.cli import build, home
 from tests.engine.notes import NOTES
 
+pytestmark = pytest.mark.thorough
 ROOT = Path(__file__).parents[2]
 PARTS = ("components", "src", "cloud-init", "images", "stacks", "Pulumi.yaml", "__main__.py", "pyproject.toml")
 
@@ -98,7 +99,6 @@ def test_a_preview_of_a_large_cloud_costs_as_much_as_it_has_nodes(
     assert cost.mib < mib
 
 
-@pytest.mark.thorough
 @pytest.mark.skipif(bool(build.reason()), reason=build.reason())
 @pytest.mark.timeout(1800)
 def test_the_pulumi_cli_previews_a_hundred_computes_where_it_keeps_no_checkpoints(

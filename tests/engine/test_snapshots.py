@@ -30,6 +30,7 @@ from tests.engine.counting_vms import NODES, ROOT, Counting
 from tests.engine.private_libvirt import needs_libvirt
 
 pytestmark = [
+    pytest.mark.thorough,
     needs_libvirt,
     pytest.mark.timeout(600),
 ]
@@ -167,6 +168,19 @@ def test_a_damaged_snapshot_is_refused_in_one_line_and_nothing_is_touched(tiny: 
         assert counting_on(tiny, before), what
     assert tiny.halab("snapshot", "show", "frail", "--stack", "tiny").returncode == 1
     assert tiny.halab("snapshot", "rm", "frail", "--stack", "tiny").returncode == 0
+
+
+def test_a_snapshot_whose_certificates_have_expired_is_refused_and_nothing_is_touched(tiny: Counting) -> None:
+    seed = tiny.hypervisor.paths.keys / "seed.json"
+    today = seed.read_text()
+    seed.write_text(json.dumps({"seed": json.loads(today)["seed"], "made": "2020-01-01T00:00:00+00:00"}))
+    save(tiny, "expired")
+    seed.write_text(today)
+    done = tiny.halab("snapshot", "restore", "expired", "--overcommit", "--stack", tiny.stack)
+    assert done.returncode == 2
+    assert "its certificates expired on 2022-04-04" in done.stderr
+    assert (tiny.running(), seed.read_text()) == (NODES, today)
+    assert tiny.halab("snapshot", "rm", "expired", "--stack", tiny.stack).returncode == 0
 
 
 def test_after_its_hypervisor_and_all_it_kept_are_gone_a_cloud_comes_back(tiny: Counting) -> None:

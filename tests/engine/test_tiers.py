@@ -11,8 +11,9 @@ from threading import Thread
 
 import pytest
 
+from halab.errors import RefusedError
 from halab.host.waiting import wait_for
-from halab.selftest import _tiers
+from halab.selftest import Asked, Tier, _level, _tiers, levels, report
 
 #: Stands for the build of the lab's images; it ends by itself only where they are `built`.
 BUILD = "echo $$ >.building && mv .building building; [ -e built ] || exec sleep 600"
@@ -59,7 +60,7 @@ def test_images_are_built_beside_another_tier_and_the_lab_comes_last(
 ) -> None:
     (tmp_path / "end").touch()
     (tmp_path / "built").touch()
-    done = _tiers(project(tmp_path, "not Path('up').exists()"), ["recipe", "lab"])
+    done = _tiers(project(tmp_path, "not Path('up').exists()"), ["recipe", "lab"], levels.ALL)
     assert [(tier.name, tier.passed, tier.failed) for tier in done] == [("recipe", 1, 0), ("lab", 1, 0)]
     said = capfd.readouterr().out
     assert said.index("=== recipe") < said.index("1 passed") < said.index("=== lab") < said.rindex("1 passed")
@@ -67,7 +68,7 @@ def test_images_are_built_beside_another_tier_and_the_lab_comes_last(
 
 
 def test_once_a_cheaper_tier_has_failed_the_lab_is_not_begun(tmp_path: Path) -> None:
-    done = _tiers(project(tmp_path, "not 'well'"), ["recipe", "lab"])
+    done = _tiers(project(tmp_path, "not 'well'"), ["recipe", "lab"], levels.ALL)
     assert [(tier.name, tier.passed, tier.failed) for tier in done] == [("recipe", 0, 1)]
     assert not (tmp_path / "up").exists()
     assert not Path("/proc", (tmp_path / "building").read_text().strip()).exists()
@@ -91,6 +92,42 @@ def test_an_interrupted_lab_takes_down_what_it_brought_up(tmp_path: Path) -> Non
     interrupter = Thread(target=when_up)
     interrupter.start()
     with pytest.raises(KeyboardInterrupt):
-        _tiers(project(tmp_path, "'well'"), ["lab"])
+        _tiers(project(tmp_path, "'well'"), ["lab"], levels.ALL)
     interrupter.join()
     assert (tmp_path / "down").exists()
+
+
+LEVELS = """
+import pytest
+
+def test_quick(): ...
+
+@pytest.mark.thorough
+def test_thorough(): ...
+
+@pytest.mark.long
+def test_long(): ...
+"""
+
+
+def test_each_level_runs_the_tests_of_the_levels_before_it(tmp_path: Path) -> None:
+    (tmp_path / "tests/pure").mkdir(parents=True)
+    (tmp_path / "tests/pure/test_it.py").write_text(LEVELS)
+    every = (levels.DEFAULT, levels.ALL, levels.LONG)
+    assert [_tiers(tmp_path, ["pure"], level)[0].passed for level in every] == [1, 2, 3]
+    assert (levels.FAST.markers, levels.FAST.builds) == (levels.DEFAULT.markers, ())
+
+
+def test_a_skipped_test_is_counted_in_the_last_line_and_fails_only_a_complete_level() -> None:
+    done = [Tier("pure", 5, 0, 0, 1.0), Tier("engine", 3, 0, 2, 1.0)]
+    for level, passes in ((levels.DEFAULT, True), (levels.ALL, False), (levels.LONG, False)):
+        lines, ok = report(done, 2.0, strict=level.complete)
+        assert (lines[-1], ok) == ("8 passed, 0 failed, 2 skipped", passes)
+
+
+def test_a_level_says_what_it_installs_and_how_long_it_takes_and_two_levels_are_refused() -> None:
+    said = "\n".join(_level(Asked()).announcement(["haproxy", "corosync"]))
+    assert "installs: haproxy corosync" in said
+    assert f"{levels.DEFAULT.minutes[1]} min with an empty cache" in said
+    with pytest.raises(RefusedError, match="--fast and --all: take one level"):
+        _level(Asked((levels.FAST, levels.ALL)))

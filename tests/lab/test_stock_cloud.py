@@ -31,10 +31,11 @@ LEFTOVERS = (
 def lab_host(*, containers: bool) -> Iterator[StockHost]:
     """The host has no network, so it gets the nodes' images in its cache."""
     images = build([spec.top(name, containers=containers) for name in ("controller", "compute")])
-    with booted({image: Path("/var/cache/halab", image.relative_to(cache_root())) for image in images}, 6144) as host:
-        host.run("cp tests/stock/Pulumi.small.yaml stacks")
-        if containers:
-            host.run("echo '    hypervisor: {domain_type: lxc}' >>stacks/Pulumi.small.yaml")
+    places = {image: Path("/var/cache/halab", image.relative_to(cache_root())) for image in images}
+    with booted(places, 6144, real_time=not containers) as host:
+        # In real time the host is too slow for the probe behind `auto`.
+        kind = f"    hypervisor: {{domain_type: {'lxc' if containers else 'kvm'}}}"
+        host.run(f"cp tests/stock/Pulumi.small.yaml stacks; echo '{kind}' >>stacks/Pulumi.small.yaml")
         yield host
 
 

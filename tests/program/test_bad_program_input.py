@@ -37,5 +37,5 @@ def test_images_that_are_not_built_end_the_program_with_one_line(
     with pytest.raises(SystemExit):
         record("collapsed", preview=False)
     (said,) = caplog.messages
-    assert re.fullmatch(r"image compute: not built .* run \./halab image build", said)
+    assert re.fullmatch(r"image compute: not built .* run \./halab image build --stack collapsed --disks", said)
     assert not list(empty.iterdir())

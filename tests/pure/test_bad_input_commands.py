@@ -76,6 +76,7 @@ COMMANDS = (
         ["graph"],
         ["image", "build"],
         ["image", "list"],
+        ["image", "update"],
         ["bench"],
         ["down"],
         ["recover"],

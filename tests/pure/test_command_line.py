@@ -113,7 +113,7 @@ def test_what_cannot_be_done_is_exit_code_2_and_makes_nothing(arguments: list[st
 def test_asking_for_the_pulumi_cli_where_there_is_none_says_what_lacks(
     state: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(pulumi_cli, "lacking", lambda: ["no pulumi CLI"])
+    monkeypatch.setattr(pulumi_cli, "lacking", lambda plugins=True: ["no pulumi CLI"])
     assert run(["up", "--engine", "cli"]) == 2
     assert "no pulumi CLI" in capsys.readouterr().err
     assert not state.exists()

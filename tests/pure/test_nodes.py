@@ -46,14 +46,13 @@ def test_auto_takes_kvm_else_containers_else_emulation(
     assert str(nodes.choose(stack(state))) == line
 
 
-def test_the_pulumi_cli_and_a_system_libvirtd_get_vms_and_refuse_containers(
+def test_a_project_without_halab_s_plugins_and_a_system_libvirtd_get_vms_and_refuse_containers(
     state: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     host(monkeypatch)
     assert nodes.choose(stack(state), containers=False).domain_type == "qemu"
     assert nodes.choose(stack(state, uri="system")).domain_type == "qemu"
-    with pytest.raises(RefusedError, match="--engine embedded"):
-        engines.choose("cli", "lxc")
+    assert (engines.has_plugins(PROJECT), engines.has_plugins(state)) == (True, False)
     with pytest.raises(RefusedError, match="only the embedded hypervisor"):
         nodes.choose(stack(state, "lxc", "system"))
 

@@ -84,6 +84,16 @@ def test_openssl_accepts_the_endpoint_certificate_for_its_names_under_the_ca(sec
     assert wrong.returncode != 0
 
 
+@pytest.mark.parametrize(("version", "valid"), [(1, False), (2, True)])
+def test_the_certificates_of_a_new_cloud_are_valid_after_fifty_years(version: int, valid: bool, tmp_path: Path) -> None:
+    secrets = Secrets(bytes(32), datetime(2026, 1, 1, tzinfo=UTC), version)
+    (tmp_path / "ca").write_text(secrets.ca_pem)
+    (tmp_path / "pem").write_bytes(base64.b64decode(secrets.endpoint_pem(["a.halab"], [])))
+    then = str(int(datetime(2076, 1, 1, tzinfo=UTC).timestamp()))
+    command = ["openssl", "verify", "-attime", then, "-CAfile", "ca", "pem"]
+    assert (subprocess.run(command, cwd=tmp_path, capture_output=True).returncode == 0) is valid
+
+
 def test_the_private_key_beside_the_certificate_is_its_own(secrets: Secrets, tmp_path: Path) -> None:
     path = tmp_path / "endpoint.pem"
     path.write_bytes(base64.b64decode(secrets.endpoint_pem(HOSTS, ADDRESSES)))

@@ -99,7 +99,8 @@ def test_a_network_has_no_dnsmasq_and_forwards_at_once() -> None:
     document = """
     <network><name>n</name><bridge name="br0" stp="on"/><dns enable="yes"/>
       <ip family="ipv4" address="10.0.0.1" prefix="22"/></network>"""
-    network = applied("network", document, stack="mine")
+    network = applied("network", document, stack="mine", uuid="")
+    assert network.find("uuid") is None
     assert [element.get("enable") for element in network.findall("dns")] == ["no"]
     bridge = network.find("bridge")
     assert bridge is not None
@@ -108,11 +109,15 @@ def test_a_network_has_no_dnsmasq_and_forwards_at_once() -> None:
 
 
 def test_a_network_says_whose_it_is() -> None:
-    network = applied("network", "<network><name>n</name><bridge name='br0'/></network>", stack="mine")
+    network = applied("network", "<network><name>n</name><bridge name='br0'/></network>", stack="mine", uuid="it")
     owner = network.find("metadata/{urn:halab:owner}owner")
     assert owner is not None
     assert dict(owner.attrib.items()) == {"stack": "mine"}
-    assert network[0].tag == "name"
+    assert (network[0].tag, network.findtext("uuid")) == ("name", "it")
+
+
+def test_a_pool_has_the_cloud_s_id_as_its_uuid() -> None:
+    assert applied("pool", "<pool type='dir'><name>n</name></pool>", uuid="it").findtext("uuid") == "it"
 
 
 def test_a_missing_or_unknown_variable_is_an_error() -> None:

@@ -63,6 +63,7 @@ def read(content: bytes, tmp_path: Path) -> tuple[list[dict[str, Any]], list[set
     return devices, [{devices[number]["ip"] for number in numbers} for numbers in zip(*copies, strict=True)]
 
 
+@pytest.mark.thorough
 def test_every_node_makes_the_same_rings_and_they_lead_to_the_servers(
     rings: Callable[[int], dict[str, bytes]], tmp_path: Path
 ) -> None:
@@ -74,6 +75,7 @@ def test_every_node_makes_the_same_rings_and_they_lead_to_the_servers(
         assert all(len(places) == 3 for places in copies)
 
 
+@pytest.mark.thorough
 def test_a_node_more_or_less_moves_one_copy_at_most(rings: Callable[[int], dict[str, bytes]], tmp_path: Path) -> None:
     found = [read(rings(count)["object.ring.gz"], tmp_path)[1] for count in (3, 4, 5)]
     for fewer, more in pairwise(found):

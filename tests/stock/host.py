@@ -50,17 +50,23 @@ def tree() -> Path:
 
 
 class StockHost:
-    """Its only network is SSH on the loopback of a network namespace of its own."""
+    """Its only network is SSH on the loopback of a network namespace of its own.
 
-    def __init__(self, folder: Path, memory: int) -> None:
-        self.folder, self._memory = folder, memory
+    Its clock counts instructions, so a busy machine trips no timeout in it. With `real_time` it has this machine's
+    clock and two processors instead. VMs that run for long need that: while QEMU counts instructions, it now and then
+    interrupts a nested guest that has disabled interrupts, and the guest's kernel deadlocks.
+    """
+
+    def __init__(self, folder: Path, root: Path, memory: int, *, real_time: bool) -> None:
+        self.folder, self._tree, self._memory = folder, root, memory
+        self._clock = ["-smp", "2"] if real_time else ["-icount", "shift=0"]
         self._qemu: subprocess.Popen[bytes] | None = None
 
     def power_on(self) -> None:
-        """Returns when the host has booted. Its clock counts instructions: a busy machine trips no timeout in it."""
-        boot, console = tree(), self.folder / "console.log"
+        """Returns when the host has booted."""
+        boot, console = self._tree, self.folder / "console.log"
         qemu = ["qemu-system-x86_64", "-nodefaults", "-display", "none", "-serial", f"file:{console}", "-no-reboot"]
-        qemu += ["-accel", "tcg,tb-size=768", "-icount", "shift=0", "-cpu", _CPU, "-m", str(self._memory)]
+        qemu += ["-accel", "tcg,tb-size=768", *self._clock, "-cpu", _CPU, "-m", str(self._memory)]
         qemu += ["-kernel", str(boot / "vmlinuz"), "-initrd", str(boot / "initrd.img"), "-append", _KERNEL]
         qemu += ["-drive", f"file={self.folder}/disk,format=raw,if=none,id=disk,cache=unsafe"]
         qemu += ["-device", "virtio-blk,drive=disk,ioeventfd=off,event_idx=off"]
@@ -117,17 +123,18 @@ def _read(file: Path) -> bytes:
 
 
 @contextmanager
-def booted(folders: Mapping[Path, Path], memory: int) -> Iterator[StockHost]:
+def booted(folders: Mapping[Path, Path], memory: int, *, real_time: bool = False) -> Iterator[StockHost]:
     """A new host with this checkout in /srv/halab, and `folders` of this machine at their places. `memory` in MiB."""
     with tempfile.TemporaryDirectory(prefix="hl", dir=os.environ.get("TMPDIR", "/var/tmp")) as name:
-        host, own = StockHost(Path(name), memory), Path(name, "own")
+        root, own = tree(), Path(name, "own")
+        host = StockHost(Path(name), root, memory, real_time=real_time)
         copy_checkout(ROOT, own / "srv/halab")
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", host.folder / "key"], check=True)
         (own / "root").mkdir(mode=0o700)
         (own / "root/.ssh").mkdir()
         shutil.copy(host.folder / "key.pub", own / "root/.ssh/authorized_keys")
         places = [f"{folder}={place}" for folder, place in folders.items()]
-        subprocess.run([HERE / "disk.sh", tree(), own, host.folder / "disk", *places], check=True)
+        subprocess.run([HERE / "disk.sh", root, own, host.folder / "disk", *places], check=True)
         try:
             host.power_on()
             yield host

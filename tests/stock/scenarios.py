@@ -107,7 +107,7 @@ class Cloud:
         """What is left afterwards."""
         self._provider.close()
         left = down.take_down(self.workspace, Console(stderr=True)).left
-        places = ("/etc/apparmor.d/libvirt/libvirt-*", "/var/log/libvirt/qemu/*", "/sys/fs/cgroup/machine/lxc-*")
+        places = ("/etc/apparmor.d/libvirt/libvirt-*", "/var/log/libvirt/qemu/halab-*", "/sys/fs/cgroup/machine/lxc-*")
         loaded = Path("/sys/kernel/security/apparmor/profiles").read_text().splitlines()
         return [
             *left,
@@ -220,7 +220,7 @@ def embedded_vm() -> dict[str, Any]:
     assert site.embedded is not None
     site.embedded.kvm = True
     site.start()
-    shutil.copytree(cloud.workspace.paths.pool, fork.paths.pool, dirs_exist_ok=True)
+    shutil.copytree(cloud.workspace.paths.pool, fork.paths.pool, copy_function=shutil.copyfile, dirs_exist_ok=True)
     with site.live() as live:
         live.define_networks(networks)
         live.define_pool(pool)

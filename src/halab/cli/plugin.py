@@ -6,14 +6,11 @@ import typer
 
 
 def register(app: typer.Typer) -> None:
-    # Pulumi passes its logging options on, and its own address last.
-    app.command(
-        "plugin", hidden=True, context_settings={"ignore_unknown_options": True, "help_option_names": ["--help"]}
-    )(plugin)
+    app.command("plugin", hidden=True)(plugin)
 
 
 def plugin(package: str, arguments: list[str]) -> int:
-    """Serve halab's provider of a package to the Pulumi CLI."""
+    """Serve halab's provider of a package to the Pulumi CLI, which passes logging options, and its address last."""
     from halab.stack.plugins import serve
 
     return serve(package, arguments[-1])

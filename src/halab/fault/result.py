@@ -14,7 +14,7 @@ from halab import children
 from halab.fault.course import Course
 from halab.fault.outage import ProbeSummary
 from halab.host.machine import cpu_model, meminfo
-from halab.image import spec
+from halab.stack import pinned
 from halab.stack.workspace import Workspace, write_json
 
 #: Raised when the meaning of a key changes.
@@ -137,9 +137,9 @@ def host() -> dict[str, Any]:
 def versions(workspace: Workspace) -> dict[str, str]:
     """halab's commit ("" outside a checkout and without git), the suite, and the key of each image."""
     done = children.git(workspace.project, "rev-parse", "--short=12", "HEAD")
-    images = sorted({node.image for node in workspace.topology.nodes})
+    kept = pinned.recorded(workspace)
     return {
         "halab": done.stdout.strip(),
         "suite": workspace.topology.stack.suite,
-        **{f"image {name}": spec.image_key(name)[:12] for name in images},
+        **{f"image {name}": pinned.label(name, kept.get(name)) for name in pinned.names(workspace.topology)},
     }

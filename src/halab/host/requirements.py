@@ -189,6 +189,9 @@ REQUIREMENTS: tuple[Requirement, ...] = (
         Need.TEST,
         on=((Release.UBUNTU_2404, ()),),
     ),
+    Requirement(
+        "swift", "builds the rings", ("/usr/lib/python3/dist-packages/swift",), ("python3-swift",), Need.ALL_TESTS
+    ),
     Requirement("go", "builds the Pulumi CLI", ("go",), ("golang-go",), Need.ALL_TESTS, backports=_OLD),
 )
 

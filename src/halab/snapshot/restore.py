@@ -17,7 +17,6 @@ from pathlib import Path
 from halab.embedded.engine.lock import locked
 from halab.embedded.hypervisor import FenceConfig
 from halab.errors import RefusedError
-from halab.image import cache
 from halab.snapshot import disks, folders, guests, host, state, store
 from halab.snapshot.live import Live, pool_folder, uuid_of
 from halab.snapshot.manifest import DamagedError, Manifest
@@ -96,8 +95,6 @@ def bring(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> No
             site.workspace = workspace.as_it_stands()
         if found.containers:
             with step(f"{len(nodes)} containers started"):
-                for image in folders.images(found):
-                    cache.pin(image, workspace.paths.root)
                 live.start(nodes)
         else:
             with step(f"RAM of {len(nodes)} VMs back"):
@@ -143,7 +140,7 @@ def _state(site: Site, folder: Path, found: Manifest) -> FenceConfig | None:
     """The engine's state, keys and record of the stack; how fencing is configured by that."""
     workspace = site.workspace
     loaded = state.put_back(workspace, folder, state.Names(found.stack, found.root))
-    pinned.forget(workspace)
+    pinned.adopt(workspace.as_it_stands(), containers=found.containers)
     saved = {
         key: value for key, value in found.record.items() if key in ("engine", "fenced", "verified", "built", "nodes")
     }

@@ -50,7 +50,7 @@ def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
         raise RefusedError(f"{stack}: not up; a new cloud gets today's images anyway: ./halab up --stack {stack}")
     with Lock(workspace.up_lock, print):
         if undo:
-            pinned.forget(workspace)
+            pinned.adopt(workspace, containers=nodes.contained(workspace))
             print(f"{stack} keeps the images that its nodes run on")
             return DONE
         containers, names = nodes.contained(workspace), names or tuple(used)
@@ -95,6 +95,7 @@ def _build(layers: Sequence[spec.Layer], console: Console, *, fresh: bool = Fals
 def show(workspace: Workspace, *, as_json: bool) -> int:
     rows = []
     containers = nodes.expected(workspace) == nodes.CONTAINERS
+    kept = pinned.recorded(workspace)
     for name in pinned.names(workspace.topology):
         layer = spec.top(name, containers=containers)
         found = cache.built(layer)
@@ -105,6 +106,9 @@ def show(workspace: Workspace, *, as_json: bool) -> int:
                 "built": found is not None,
                 "bytes": occupied(found) if found else 0,
                 "path": str(found or (cache.layer_directory(layer) if containers else cache.image_directory(name))),
+                "kept": pinned.label(name, kept[name])
+                if name in kept and not pinned.is_newest(name, kept[name])
+                else "",
             }
         )
     if as_json:
@@ -115,6 +119,8 @@ def show(workspace: Workspace, *, as_json: bool) -> int:
         size = f"{row['bytes'] // 1_048_576}" if row["built"] else ""  # type: ignore[operator]
         made.add_row(str(row["image"]), str(row["key"]), "yes" if row["built"] else "no", size, str(row["path"]))
     text.console().print(made)
+    for line in pinned.outdated(workspace, kept):
+        print(line)
     return DONE
 
 

@@ -1,7 +1,7 @@
 """The images that a stack keeps. Neither a rebuilt nor an expired cache changes them; `./halab image update` does.
 
-They are recorded in the stack's `images.json`. Where that lacks an image, as in an older cloud or after a restore, the
-stack's state tells which image its nodes run on.
+They are recorded in the stack's `images.json`. Where that lacks an image, as in an older cloud, the stack's
+state tells which image its nodes run on.
 """
 
 from __future__ import annotations
@@ -85,23 +85,33 @@ def record(workspace: Workspace, images: Mapping[str, Image | Tree]) -> None:
                 cache.pin(path, workspace.paths.root)
 
 
-def forget(workspace: Workspace) -> None:
-    """From now on the stack's state tells its images."""
+def adopt(workspace: Workspace, *, containers: bool) -> None:
+    """The stack keeps the images that its nodes run on, whatever was recorded. Raises RefusedError as `kept` does."""
     _file(workspace).unlink(missing_ok=True)
+    if found := kept(workspace, Deployed.of(workspace), containers=containers):
+        record(workspace, found)
 
 
-def identity(image: Image | Tree) -> tuple[str, ...]:
+def _identity(image: Image | Tree) -> tuple[str, ...]:
     """What is equal for two images exactly if a node need not be rebuilt to go from one to the other."""
     return (str(image.folder),) if isinstance(image, Tree) else tuple(file.digest for file in _files(image))
 
 
+def is_newest(name: str, image: Image | Tree) -> bool:
+    last = newest(name, containers=isinstance(image, Tree))
+    return last is not None and _identity(last) == _identity(image)
+
+
+def label(name: str, image: Image | Tree | None) -> str:
+    """For a record of what was measured: the key of today's sources, or which earlier build the stack keeps."""
+    if image is None or is_newest(name, image):
+        return spec.image_key(name)[:12]
+    return image.folder.parent.name if isinstance(image, Tree) else f"sha256:{image.disk.digest[:12]}"
+
+
 def outdated(workspace: Workspace, images: Mapping[str, Image | Tree]) -> list[str]:
     """A line for the user if the sources have changed, or the cache has other builds, since the stack got these."""
-    older = [
-        name
-        for name, image in images.items()
-        if (last := newest(name, containers=isinstance(image, Tree))) is None or identity(last) != identity(image)
-    ]
+    older = [name for name, image in images.items() if not is_newest(name, image)]
     update = f"./halab image update --stack {workspace.stack}"
     return [f"{workspace.stack} keeps its images {', '.join(older)}; {update} takes today's"] if older else []
 

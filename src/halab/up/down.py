@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -48,6 +49,7 @@ KINDS: Mapping[str, tuple[str, ...]] = {
     "keys": ("key", "fencing"),
     "state": ("state", "folder"),
 }
+_OF_ROOT = ("logs", "AppArmor profiles")
 
 
 class InterruptedDownError(HalabError):
@@ -235,7 +237,11 @@ def show(workspace: Workspace, gone: Gone, console: Console) -> None:
         console.print(f"left alone, since it is not this stack's: {line}")
     for line in gone.left:
         console.print(Text(f"left: {line}", style="bold red"))
+    unseen = () if os.geteuid() == 0 else _OF_ROOT
     clean = [kind for kind, words in KINDS.items() if not any(line.startswith(words) for line in gone.left)]
+    clean = [kind for kind in clean if kind not in unseen]
+    if unseen:
+        console.print(f"not looked for, because only root can remove them: libvirt's {' and '.join(unseen)}")
     if clean:
         console.print(f"none left: {', '.join(clean)}")
     console.print(

@@ -11,6 +11,7 @@ import typer
 from rich.text import Text
 
 from components.cluster import fencing
+from components.images import Image
 from components.topology import TIE_BREAKERS, Node, Topology
 from components.variant import Service
 from halab import children
@@ -19,7 +20,7 @@ from halab.embedded.hypervisor import Fence
 from halab.errors import DONE, FAILED, RefusedError
 from halab.labels import label
 from halab.screen import text
-from halab.stack import cloud, engines, ssh
+from halab.stack import cloud, engines, pinned, ssh
 from halab.stack.workspace import Workspace
 from halab.status import Report
 from halab.status import command as status_action
@@ -131,7 +132,9 @@ def scope(workspace: Workspace, node: Node) -> tuple[str, ...]:
     if Fence(workspace.paths).setting("port") not in (None, str(fencing.port(workspace.topology))):
         # A cloud of halab 0.1.0: the daemon and all clusters must take the new port together.
         steps |= {"fencing", *(name for name in workspace.plan.by_name if name.startswith("pacemaker.push@"))}
-    return (*(f"{node.name}-{part}" for part in ("root", "seed", "domain")), *sorted(steps))
+    image = pinned.recorded(workspace).get(node.image)
+    uploads = image.uploads(node.image) if isinstance(image, Image) else ()  # new after ./halab image update
+    return (*uploads, *(f"{node.name}-{part}" for part in ("root", "seed", "domain")), *sorted(steps))
 
 
 def _agreed(what: str) -> None:

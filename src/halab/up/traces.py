@@ -36,9 +36,9 @@ def of(workspace: Workspace, uri: str, owner: Owner, bearing: Sequence[objects.O
     logged = {found[1] for log in folder.iterdir() if (found := _LOG.fullmatch(log.name))}
     strangers = {item.name for item in bearing if item.stranger}
     nodes = {name: node for name in logged - strangers if (node := objects.node_of(topology, name))}
-    uuids = {
-        uuid for name, node in nodes.items() for uuid in (*owner.uuids(name), node_uuid(topology.stack.cloud, node))
-    }
+    uuids = {uuid for name in nodes for uuid in owner.uuids(name)}
+    if owner.ssh_key:  # a cloud without an id
+        uuids |= {node_uuid(topology.stack.cloud, node) for node in nodes.values()}
     return Traces(frozenset(() if embedded else nodes), frozenset(() if workspace.paths.unconfined.exists() else uuids))
 
 

@@ -184,7 +184,7 @@ def _build(
     # What an earlier run began and nobody wants any more shows in no preview: up takes it back.
     if planned.ok and not planned.changed and not consistency.unfinished(workspace):
         return Built(planned, None, None)
-    touched = impact.change(planned.steps) if planned.ok else impact.Change()
+    touched = impact.change(planned.steps)
     if not options.replace:
         for line in impact.words(workspace.topology, touched):
             console.print(line)
