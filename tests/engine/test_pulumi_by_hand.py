@@ -24,8 +24,8 @@ from tests.engine.notes import NOTES
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 
 pytestmark = [*build.needed(), pytest.mark.timeout(1800)]
-#: The program as it was first released, of which users have copies.
-RELEASED = Path(__file__).with_name("programs") / "released_main.py"
+#: The program of each release, of which users have copies.
+RELEASED = sorted(Path(__file__).with_name("programs").glob("released_main*.py"))
 #: One VM with the least that a cloud can have.
 _SERVICES = ["galera", "rabbitmq", "haproxy", "keystone"]
 SMALL = {
@@ -191,12 +191,13 @@ def test_a_cloud_that_pulumi_brought_up_and_destroyed_is_known(
 
 
 @needs_libvirt
-def test_a_copy_of_the_first_program_brings_up_a_cloud_that_is_known(
-    installed: Path, folder: Path, host: Hypervisor
+@pytest.mark.parametrize("program", RELEASED, ids=lambda program: program.stem)
+def test_a_copy_of_a_released_program_brings_up_a_cloud_that_is_known(
+    installed: Path, folder: Path, host: Hypervisor, program: Path
 ) -> None:
     hand = Hand(Stack(folder, "collapsed"), installed, host.uri, folder / "state" / "pulumi")
     (hand.stack.project / "__main__.py").unlink()
-    shutil.copy(RELEASED, hand.stack.project / "__main__.py")
+    shutil.copy(program, hand.stack.project / "__main__.py")
     hand.up()
     row = hand.row()
     assert (row["condition"], row["hypervisor"]) == ("stopped", host.uri)

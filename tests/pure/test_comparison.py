@@ -265,9 +265,10 @@ def test_an_up_that_failed_or_did_a_part_is_no_build_also_where_its_file_says_so
 
 @pytest.mark.parametrize("ok", [True, False])
 def test_an_up_that_built_everything_and_then_did_not_verify_is_noted_as_no_build(
-    topologies: dict[str, Topology], tmp_path: Path, ok: bool
+    topologies: dict[str, Topology], tmp_path_factory: pytest.TempPathFactory, ok: bool
 ) -> None:
-    workspace = Workspace(tmp_path, topologies["collapsed"], tmp_path / "state")
+    folder = tmp_path_factory.mktemp("s")  # short enough for the hypervisor's socket
+    workspace = Workspace(folder, topologies["collapsed"], folder / "state")
     steps = tuple(StepTime(URN.format(name), 0.0, 0.1) for name in step_names(workspace))
     note_times(workspace, RunTimes(steps, 2), "qemu", Parts(), ok=ok)
     assert workspace.times.exists()

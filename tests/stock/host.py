@@ -101,7 +101,10 @@ class StockHost:
         began, enter = time.monotonic(), ["nsenter", "--net", "--target", str(self._qemu.pid)]
         done = children.ask([*enter, *ssh, "root@127.0.0.1", f"set -e; cd /srv/halab; {script}"])
         print(f"[stock] {script[:100]}: {time.monotonic() - began:.0f} s", flush=True)
-        assert done.returncode in (codes or (0,)), f"{done.stdout[-6000:]}\n{done.stderr[-6000:]}"
+        assert done.returncode in (codes or (0,)), (
+            f"{done.stdout[-6000:]}\n{done.stderr[-6000:]}\nQEMU's exit code: {self._qemu.poll()}; the console:\n"
+            + _read(self.folder / "console.log")[-3000:].decode(errors="replace")
+        )
         return done.stdout
 
     def denials(self) -> list[str]:
