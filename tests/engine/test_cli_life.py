@@ -224,6 +224,7 @@ def test_after_a_destroy_nothing_is_left(pair: Pair) -> None:
     assert resources(pair.cli) == {}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", [str(variant) for variant in Variant if variant is not Variant.COLLAPSED])
 def test_every_other_architecture_comes_changes_and_goes(name: str, folder: Path) -> None:
     pair = Pair(folder / name[0], name)

@@ -23,19 +23,17 @@ from tests.engine.notes import NOTES
 
 pytestmark = pytest.mark.thorough
 ROOT = Path(__file__).parents[2]
-PARTS = ("components", "src", "cloud-init", "images", "stacks", "Pulumi.yaml", "__main__.py", "pyproject.toml")
+FOLDERS = ("components", "src", "cloud-init", "images", "plugins", "stacks")
 
 
 @pytest.fixture(scope="module")
 def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A checkout whose stacks are the examples too, and some with instances on very many computes."""
     made = tmp_path_factory.mktemp("project")
-    for part in PARTS:
-        source = ROOT / part
-        if source.is_dir():
-            shutil.copytree(source, made / part, ignore=shutil.ignore_patterns("__pycache__"))
-        else:
-            shutil.copy(source, made / part)
+    for folder in FOLDERS:
+        shutil.copytree(ROOT / folder, made / folder, ignore=shutil.ignore_patterns("__pycache__"))
+    for file in ("Pulumi.yaml", "__main__.py", "pyproject.toml"):
+        shutil.copy(ROOT / file, made / file)
     for example in (made / "stacks" / "examples").glob("Pulumi.*.yaml"):
         shutil.copy(example, made / "stacks" / example.name)
     document = yaml.safe_load((made / "stacks" / "Pulumi.instances.yaml").read_text())
@@ -80,7 +78,7 @@ def run(project: Path, command: list[str], environment: Mapping[str, str]) -> tu
         ("per-service", 55, 15, 250),
         ("large", 117, 20, 250),
         ("computes-100", 117, 30, 350),
-        ("computes-488", 505, 100, 900),
+        pytest.param("computes-488", 505, 100, 900, marks=pytest.mark.long),
     ],
 )
 def test_a_preview_of_a_large_cloud_costs_as_much_as_it_has_nodes(
@@ -117,6 +115,7 @@ def test_the_pulumi_cli_previews_a_hundred_computes_where_it_keeps_no_checkpoint
     }
     pulumi = f"{environment['PULUMI_HOME']}/bin/pulumi"
     run(project, [pulumi, "stack", "init", "large", "--non-interactive"], environment)
+    run(project, [pulumi, "config", "set", "overcommit", "true", "-s", "large"], environment)
     said, cost = run(project, [pulumi, "preview", "-s", "large", "--non-interactive"], environment)
     print(f"large under the Pulumi CLI: {cost}")
     assert "to create" in said
