@@ -158,12 +158,12 @@ def pulumi(stack: SystemTrial, line: str, code: int = 0, **settings: str) -> str
 
 def test_a_second_user_who_takes_the_name_is_refused_and_deletes_nothing_with_down(stack: SystemTrial) -> None:
     before, described = (stack.kept(), stack.ids(), sorted(stack.pool.iterdir())), (stack.project / FILE).read_text()
-    theirs = str(stack.state.with_name("theirs"))
-    pulumi(stack, "stack init bare", HALAB_STATE=theirs)
+    theirs = {"HALAB_STATE": str(stack.state.with_name("theirs")), "PULUMI_CONFIG_PASSPHRASE": "their own"}
+    pulumi(stack, "stack init bare", **theirs)
     for command in ("preview -s bare", "up -s bare --yes --skip-preview"):
-        assert "a cloud of this name exists on qemu:///system" in pulumi(stack, command, 1, HALAB_STATE=theirs)
-    assert "take another name" in stack.run(*UP, code=2, HALAB_STATE=theirs)
-    said = stack.run("down", HALAB_STATE=theirs)
+        assert "a cloud of this name exists on qemu:///system" in pulumi(stack, command, 1, **theirs)
+    assert "take another name" in stack.run(*UP, code=2, **theirs)
+    said = stack.run("down", **theirs)
     assert "left alone, since it is not this stack's: pool halab-bare (of another cloud with the same name)" in said
     (stack.project / FILE).write_text(described)
     assert (stack.kept(), stack.ids(), sorted(stack.pool.iterdir())) == before
