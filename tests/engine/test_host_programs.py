@@ -37,16 +37,6 @@ def test_a_kernel_that_boots_nowhere_says_nothing_about_kvm(tmp_path: Path, monk
 
 
 @needs_qemu
-@pytest.mark.skipif(not probe.kernels(), reason="needs a kernel: of a built image, or the host's own in /boot")
-@pytest.mark.timeout(600)
-def test_the_probe_guest_reaches_userspace_where_there_is_no_question_of_kvm(tmp_path: Path) -> None:
-    assert QEMU is not None
-    (tmp_path / "initrd").write_bytes(probe.initrd())
-    alive, seen, _ = probe._boot_kernel(QEMU, probe.kernels()[0], tmp_path, "tcg", 250)
-    assert alive, seen
-
-
-@needs_qemu
 def test_the_boot_sector_reaches_long_mode_under_emulation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert QEMU is not None
     (tmp_path / "sector").write_bytes(probe.sector())
@@ -58,8 +48,9 @@ def test_the_boot_sector_reaches_long_mode_under_emulation(tmp_path: Path, monke
 
 
 @needs_qemu
-@pytest.mark.skipif(not os.access("/dev/kvm", os.R_OK | os.W_OK), reason="without a usable /dev/kvm nothing is booted")
-def test_the_answer_is_kept_until_the_next_boot_of_the_host(tmp_path: Path) -> None:
+def test_the_answer_is_kept_until_the_next_boot_of_the_host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    access = os.access  # without /dev/kvm no guest is booted, and no answer is kept
+    monkeypatch.setattr(os, "access", lambda path, mode: path == "/dev/kvm" or access(path, mode))
     first = probe.virt_type(tmp_path, [])
     kept = tmp_path / "probe.json"
     kept.write_text(kept.read_text().replace(first.seen[:10].replace('"', '\\"'), "from file "))

@@ -18,6 +18,8 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from components.cmdline import GUEST
 from halab.embedded.providers.libvirt.seed import seed_iso
+from halab.host import probe
+from halab.host.install import find
 from halab.image import Image, build, spec
 
 UUID = "5e1f1e5a-0c3d-4f6e-9b57-6d1c7a0e2f11"
@@ -202,3 +204,12 @@ def test_the_machine_id_is_the_domains_and_survives_a_power_cut_as_all_else_does
     assert guest.told("cat /etc/machine-id") == UUID.replace("-", "")
     assert guest.told("cloud-init status") == "status: done"
     assert "10.0.2.15/24" in guest.told("ip -br address show eth0")
+
+
+def test_the_guest_of_the_kvm_probe_reaches_userspace_with_the_kernel_of_an_image(tmp_path: Path) -> None:
+    build([spec.disk("gateway")])
+    qemu = find("qemu-system-x86_64")
+    assert qemu is not None
+    (tmp_path / "initrd").write_bytes(probe.initrd())
+    alive, seen, _ = probe._boot_kernel(qemu, probe.kernels()[0], tmp_path, "tcg", 250)
+    assert alive, seen

@@ -534,10 +534,10 @@ def test_who_asked_is_who_called_sudo(monkeypatch: pytest.MonkeyPatch) -> None:
 # Git
 
 
-def test_git_ignores_developers_stacks_and_keeps_those_of_halab() -> None:
+def test_git_ignores_developers_stacks_and_keeps_those_of_halab(tmp_path: Path) -> None:
+    subprocess.run(["git", "init", "--quiet", tmp_path], check=True)
+    shutil.copy(PROJECT / ".gitignore", tmp_path)
     names = {name: f"stacks/Pulumi.{name}.yaml" for name in (*sorted(Variant), "mine", "collapsed-2")}
-    command = ["git", "-C", str(PROJECT), "check-ignore", "--no-index", *names.values()]
+    command = ["git", "-C", str(tmp_path), "check-ignore", "--no-index", *names.values()]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
-    if done.returncode == 128:
-        pytest.skip("this copy of halab is no git repository")
     assert done.stdout.split() == [names["mine"], names["collapsed-2"]]

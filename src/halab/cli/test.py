@@ -40,7 +40,7 @@ def register(app: typer.Typer) -> None:
 def run_tests(
     fast: Annotated[bool, typer.Option("--fast", help="Run the linters and the quick tests; no cloud.")] = False,
     every: Annotated[bool, typer.Option("--all", help="Run what CI runs. A skipped test fails the run.")] = False,
-    long: Annotated[bool, typer.Option("--long", help="Run --all, and whole clouds on the stock host.")] = False,
+    long: Annotated[bool, typer.Option("--long", help="Run --all, and the slowest tests too.")] = False,
     install: Annotated[
         bool, typer.Option("--install/--no-install", help="Install the programs that tests need, or skip those tests.")
     ] = True,

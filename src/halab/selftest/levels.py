@@ -36,12 +36,12 @@ class Level:
 _QUICK = "not thorough and not long"
 _EVERYTHING = "the Pulumi CLI with Go, nine images, a kernel for instances, a Debian 13 host"
 _BUILDS = (("engine", ("tests.engine.cli.build",)), ("lab", ("tests.lab.images", "all")))
-FAST = Level("test --fast", "the linters, and the quick tests that need no cloud", _QUICK, (4, 6), TIERS[:-1])
+FAST = Level("test --fast", "the linters, and the quick tests that need no cloud", _QUICK, (5, 6), TIERS[:-1])
 DEFAULT = Level(
     "test",
     "the linters, the quick tests, and the default cloud through up, a fault and down",
     _QUICK,
-    (9, 14),
+    (8, 9),
     builds=(("lab", ("tests.lab.images",)),),
     compiles="the four images of the default cloud",
 )
@@ -49,16 +49,16 @@ ALL = Level(
     "test --all",
     "all that CI runs: five architectures, the official Pulumi CLI, a stock host; a skipped test fails the run",
     "not long",
-    (45, 70),
+    (50, 75),
     builds=_BUILDS,
     compiles=_EVERYTHING,
     complete=True,
 )
 LONG = Level(
     "test --long",
-    "all that CI runs, and whole clouds on the stock host; a skipped test fails the run",
+    "all that CI runs, whole clouds on the stock host, and other slow tests; a skipped test fails the run",
     "",
-    (110, 135),
+    (120, 145),
     builds=_BUILDS,
     compiles=_EVERYTHING,
     complete=True,
