@@ -101,11 +101,15 @@ class StockHost:
         began, enter = time.monotonic(), ["nsenter", "--net", "--target", str(self._qemu.pid)]
         done = children.ask([*enter, *ssh, "root@127.0.0.1", f"set -e; cd /srv/halab; {script}"])
         print(f"[stock] {script[:100]}: {time.monotonic() - began:.0f} s", flush=True)
-        assert done.returncode in (codes or (0,)), (
-            f"{done.stdout[-6000:]}\n{done.stderr[-6000:]}\nQEMU's exit code: {self._qemu.poll()}; the console:\n"
-            + _read(self.folder / "console.log")[-3000:].decode(errors="replace")
-        )
+        assert done.returncode in (codes or (0,)), f"{done.stdout[-6000:]}\n{done.stderr[-6000:]}\n{self._condition()}"
         return done.stdout
+
+    def _condition(self) -> str:
+        """A reset of the host ends QEMU with exit code 0, a moment after the SSH connection is closed."""
+        qemu = self._qemu
+        assert qemu is not None
+        state = f"exited with {qemu.returncode}" if wait_for(lambda: qemu.poll() is not None, 5) else "is running"
+        return f"QEMU {state}; the console:\n{_read(self.folder / 'console.log')[-3000:].decode(errors='replace')}"
 
     def denials(self) -> list[str]:
         """What AppArmor has denied on the host since its first boot."""
