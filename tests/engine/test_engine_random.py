@@ -11,6 +11,8 @@ import pytest
 from tests.engine import random_graphs
 from tests.engine.harness import Lab, counted
 
+pytestmark = pytest.mark.thorough
+
 
 def alive(log: list[str], living: set[str]) -> None:
     """Follows the commands' log: nothing is updated or deleted that is not there, and at most two of a name exist."""

@@ -26,6 +26,8 @@ from tests.engine.noted_stack import ROOT, Stack
 from tests.engine.notes import Notes
 from tests.released import ORIGIN, PASSPHRASE, RELEASES, STACK, unpack
 
+pytestmark = pytest.mark.thorough
+
 
 def engine(workspace: Workspace, uri: str, domain_type: str) -> Engine:
     factories = {name: (lambda name=name: Notes(name, [])) for name in ("libvirt", "command")}

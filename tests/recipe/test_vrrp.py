@@ -23,6 +23,8 @@ from components.services import haproxy, keepalived
 from components.topology import derive
 from components.variant import load
 
+pytestmark = pytest.mark.thorough
+
 T = TypeVar("T")
 PROJECT = Path(__file__).resolve().parents[2]
 TOPOLOGY = derive(load(PROJECT, "endpoint"))
