@@ -6,11 +6,9 @@ clouds of the same name never share a UUID. Clouds of halab 0.2.0 and earlier ha
 
 from __future__ import annotations
 
-import uuid
-
-from components.topology import digest
+from components.topology import derived_uuid
 
 
 def object_uuid(cloud_id: str, name: str) -> str:
     """The UUID of the cloud's network or domain with this libvirt name."""
-    return str(uuid.UUID(bytes=digest("uuid", cloud_id, name)[:16], version=4))
+    return derived_uuid(cloud_id, name)

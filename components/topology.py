@@ -40,9 +40,14 @@ def digest(*parts: str) -> bytes:
     return hashlib.sha256("\0".join(parts).encode()).digest()
 
 
+def derived_uuid(cloud: str, name: str) -> str:
+    """The same UUID for the same cloud and name. Running clouds have it in their state."""
+    return str(uuid.UUID(bytes=digest("uuid", cloud, name)[:16], version=4))
+
+
 def node_uuid(cloud: str, node: str) -> str:
     """What nova knows the node by. In a cloud without an id it is also the UUID of the node's domain."""
-    return str(uuid.UUID(bytes=digest("uuid", cloud, node)[:16], version=4))
+    return derived_uuid(cloud, node)
 
 
 @dataclass(frozen=True, slots=True)

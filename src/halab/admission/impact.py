@@ -9,9 +9,8 @@ from components.services import swift
 from components.topology import Cluster, Topology, Vip
 from components.variant import Membership, Service
 from halab.labels import name_of, type_of
+from halab.stack.deployed import DOMAIN, VOLUME
 
-_DOMAIN = "libvirt:index/domain:Domain"
-_VOLUME = "libvirt:index/volume:Volume"
 _COMMAND = "command:remote:Command"
 #: Services whose members vote.
 _VOTING = (Service.GALERA, Service.RABBITMQ)
@@ -51,11 +50,11 @@ def change(steps: Iterable[tuple[str, str, Mapping[str, object]]]) -> Change:
     emptied: list[str] = []
     for op, urn, _ in steps:
         kind, name = type_of(urn), name_of(urn)
-        if kind == _DOMAIN and op in found:
+        if kind == DOMAIN and op in found:
             found[op].append(name.removesuffix("-domain"))
         elif kind == _COMMAND and op in ("update", "replace"):
             again.append(name)
-        elif kind == _VOLUME and op in ("delete", "replace") and name.endswith("-root"):
+        elif kind == VOLUME and op in ("delete", "replace") and name.endswith("-root"):
             emptied.append(name.removesuffix("-root"))
     rebuilt = set(found["replace"])
     stay = (name for name in again if name.partition("@")[2] not in rebuilt)
