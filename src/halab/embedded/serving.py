@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any
@@ -20,8 +21,10 @@ def server(calls: int) -> Any:
 def serve(made: Any) -> None:
     """Returns when the CLI has interrupted it or is gone. The port is the one line on stdout that the CLI waits for."""
     port, parent = made.add_insecure_port("127.0.0.1:0"), os.getppid()
+    # A shell's background job inherits an ignored SIGINT, and the CLI would wait five seconds for each plugin.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
     made.start()
-    print(port, flush=True)
     with suppress(KeyboardInterrupt):
+        print(port, flush=True)
         while os.getppid() == parent and made.wait_for_termination(timeout=1):
             pass
