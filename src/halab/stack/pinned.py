@@ -19,10 +19,10 @@ from halab.embedded.hypervisor.paths import INSIDE_POOL
 from halab.errors import RefusedError
 from halab.image import cache, spec
 from halab.stack.deployed import Deployed, properties
+from halab.stack.record import IMAGES
 from halab.stack.workspace import Workspace, write_json
 
 Images = dict[str, Image | Tree]
-_FILE = "images.json"
 _TREE = re.compile(r'name="image">([^<]*/([a-z-]+)-root-[0-9a-f]{12}-[^/]+/root)<')
 _VOLUME = re.compile(r"(.+)-([0-9a-f]{12})\.(?:qcow2|raw)")
 
@@ -117,7 +117,7 @@ def outdated(workspace: Workspace, images: Mapping[str, Image | Tree]) -> list[s
 
 
 def _file(workspace: Workspace) -> Path:
-    return workspace.paths.root / _FILE
+    return workspace.paths.root / IMAGES
 
 
 def _files(image: Image) -> tuple[ImageFile, ImageFile, ImageFile]:

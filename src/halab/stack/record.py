@@ -19,8 +19,9 @@ from halab.errors import NewerError
 from halab.stack.claims import EMBEDDED
 
 FILE = "halab.json"
+IMAGES = "images.json"
 #: The newest version of each file that halab keeps of a stack. A file without a number has version 1.
-VERSIONS: Mapping[str, int] = {FILE: 1, "keys/seed.json": 2, "snapshot.json": 1, "images.json": 1}
+VERSIONS: Mapping[str, int] = {FILE: 1, "keys/seed.json": 2, "snapshot.json": 1, IMAGES: 1}
 #: The last version of Pulumi's checkpoints that the embedded engine reads (its checkpoint.py, which costs an import).
 STATE_VERSION = 4
 _NUMBER = re.compile(rb'\s*\{\s*"version"\s*:\s*([0-9]{1,9})\b')

@@ -26,7 +26,7 @@ from halab.stack import engines, hypervisors, nodes, objects
 from halab.stack.destroyed import is_destroyed
 from halab.stack.keys import Keys, KeysError
 from halab.stack.ownership import Owner
-from halab.stack.record import FILE
+from halab.stack.record import FILE, IMAGES
 from halab.stack.workspace import DESCRIPTION, Workspace
 from halab.up import traces
 from halab.up.display import RunDisplay
@@ -185,7 +185,7 @@ def _forget(workspace: Workspace) -> None:
         pulumi / "locks" / "organization" / "halab",
     ):
         shutil.rmtree(folder / workspace.stack, ignore_errors=True)
-    for name in (FILE, DESCRIPTION, f"Pulumi.{workspace.stack}.yaml", "pulumi.events", "snapshot.json", "images.json"):
+    for name in (FILE, DESCRIPTION, f"Pulumi.{workspace.stack}.yaml", "pulumi.events", "snapshot.json", IMAGES):
         _unlink(workspace.paths.root, name)
     # A stack that comes up has a record before it has a state.
     if not any(pulumi.glob("stacks/*/*.json")) and not any(workspace.state.glob("stacks/*/halab.json")):
