@@ -6,6 +6,7 @@ import json
 import random
 import time
 from collections import Counter
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -114,6 +115,10 @@ SCENARIOS: dict[str, list[Graph]] = {
 }
 
 
+def long_except(cases: Iterable[Any], *kept: Any) -> list[Any]:
+    return [pytest.param(case, marks=() if case in kept else pytest.mark.long) for case in cases]
+
+
 @pytest.fixture
 def pair(tmp_path: Path) -> tuple[Lab, Cli]:
     return Lab(tmp_path / "lab", factory=CommandProvider), Cli(Lab(tmp_path / "cli"))
@@ -157,7 +162,7 @@ def same_states(pair: tuple[Lab, Cli]) -> None:
         assert ours[urn] == resource, urn
 
 
-@pytest.mark.parametrize("name", SCENARIOS)
+@pytest.mark.parametrize("name", long_except(SCENARIOS, "a machine and its stages", "secrets", "renamed by alias"))
 def test_both_engines_take_the_same_steps_to_the_same_state(name: str, pair: tuple[Lab, Cli]) -> None:
     lab, cli = pair
     for number, graph in enumerate(SCENARIOS[name]):
@@ -173,7 +178,7 @@ def test_both_engines_take_the_same_steps_to_the_same_state(name: str, pair: tup
     same_effects(lab.log(), cli.lab.log())
 
 
-@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.parametrize("seed", long_except([1, 2], 1))
 def test_both_engines_agree_on_random_programs(seed: int, pair: tuple[Lab, Cli]) -> None:
     lab, cli = pair
     rng = random.Random(seed)
@@ -187,7 +192,9 @@ def test_both_engines_agree_on_random_programs(seed: int, pair: tuple[Lab, Cli])
         graph = random_graphs.changed(rng, graph)
 
 
-@pytest.mark.parametrize("flag", ["fail-create-vm", "fail-delete-vm", "fail-create-one", "fail-create-member"])
+@pytest.mark.parametrize(
+    "flag", long_except(["fail-create-vm", "fail-delete-vm", "fail-create-one", "fail-create-member"], "fail-delete-vm")
+)
 def test_both_engines_recover_alike_from_a_failed_replacement(flag: str, pair: tuple[Lab, Cli]) -> None:
     # The one difference is in the books: where a VM was not deleted after all, the embedded engine still has what was
     # to go down with it, and the CLI has not.

@@ -225,6 +225,7 @@ def test_a_libvirtd_that_hangs_is_replaced(stack: Callable[[str], Hypervisor], m
     assert one(hypervisor, "libvirtd").pid != hung
 
 
+@pytest.mark.long
 def test_a_qemu_that_never_says_what_it_can_do_is_asked_anew(
     stack: Callable[[str], Hypervisor], monkeypatch: pytest.MonkeyPatch
 ) -> None:

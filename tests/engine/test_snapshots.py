@@ -203,6 +203,7 @@ def test_after_its_hypervisor_and_all_it_kept_are_gone_a_cloud_comes_back(tiny: 
     assert (record.verified, dict(record.fenced)) == ("2026-01-01T00:00:00Z", {"a": 1.0})
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("killed", [False, True])
 def test_a_cloud_that_went_to_pieces_by_its_fence_proof_is_as_it_was_and_knows_of_it(
     tiny: Counting, killed: bool

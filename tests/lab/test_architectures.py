@@ -19,10 +19,9 @@ OTHERS = ",".join(variant for variant in Variant if variant is not Variant.COLLA
 @pytest.mark.parametrize("variant", variants(os.environ.get(CHOICE) or OTHERS))
 def test_an_architecture_survives_the_loss_of_the_node_that_holds_its_database_s_vip(variant: Variant) -> None:
     with described(variant, shipped(variant)) as cloud:
-        built = cloud.json("up", "--no-fence-proof", "--overcommit")
+        # test_collapsed.py saves and restores a golden cloud that has Pacemaker.
+        golden = not cloud.workspace.topology.clusters
+        built = cloud.json("up", "--no-fence-proof", "--overcommit", *([] if golden else ["--no-golden"]))
         assert built["checks"]
-        assert built["golden"]["kept"]
-        # Pacemaker's cold start is in test_collapsed.py.
-        start = "--no-restore" if cloud.workspace.topology.clusters else "--restore"
-        survives_vip_owner_off(cloud, start)
+        survives_vip_owner_off(cloud, "--restore" if golden else "--no-restore")
         cloud.down()

@@ -163,7 +163,7 @@ def test_a_killed_libvirtd_costs_no_node_and_a_container_it_left_behind_does_not
     becomes_well(cloud)
 
 
-@pytest.mark.thorough
+@pytest.mark.long
 def test_after_a_reboot_of_the_host_up_brings_the_cloud_back_with_its_data(cloud: Cloud) -> None:
     cloud.ssh("controller-3", "mysql -e 'CREATE DATABASE before_reboot'")
     assert cloud.hypervisor.stop() == []

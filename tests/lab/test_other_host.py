@@ -19,7 +19,7 @@ from halab.selftest.checkout import copy_checkout
 from tests.lab.cloud import LIMIT
 
 pytestmark = [
-    pytest.mark.thorough,
+    pytest.mark.long,
     pytest.mark.timeout(LIMIT),
     pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
 ]

@@ -197,6 +197,7 @@ def test_an_interrupted_up_ends_what_runs_and_the_next_one_goes_on_from_there_an
     assert "is down" in trial.run("down"), "a second down has nothing to do"
 
 
+@pytest.mark.long
 def test_an_up_and_a_down_that_are_killed_at_any_moment_go_on_from_there(trial: Trial) -> None:
     first = trial.under_way(*UP, what="create volume controller")
     assert f"pid {first.pid} (up " in trial.run(*UP, code=2), "a second up at the same time"

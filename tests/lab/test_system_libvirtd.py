@@ -211,6 +211,7 @@ def test_it_is_saved_and_brought_back_with_its_vms_where_they_were(stack: System
     (stack.pool / "mine.iso").unlink()
 
 
+@pytest.mark.long
 def test_a_second_cloud_comes_up_beside_it_and_each_fences_its_own_vms(stack: SystemTrial) -> None:
     shutil.copy(stack.project / FILE, stack.project / FILE.replace("bare", "other"))
     stack.halab(*UP, "--stack", "other")
@@ -248,6 +249,7 @@ def test_a_paused_vm_goes_on(stack: SystemTrial) -> None:
     assert (stack.virsh("domstate", "halab-bare-controller-2").strip(), stack.ids()) == ("running", before)
 
 
+@pytest.mark.long
 def test_a_vm_that_was_removed_by_hand_is_made_again_and_no_other(stack: SystemTrial) -> None:
     before = stack.ids()
     stack.virsh("destroy", "halab-bare-controller-3")
