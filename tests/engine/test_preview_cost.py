@@ -75,9 +75,9 @@ def run(project: Path, command: list[str], environment: Mapping[str, str]) -> tu
 @pytest.mark.parametrize(
     ("stack", "nodes", "seconds", "mib"),
     [
-        ("per-service", 55, 15, 250),
+        pytest.param("per-service", 55, 15, 250, marks=pytest.mark.long),
         ("large", 117, 20, 250),
-        ("computes-100", 117, 30, 350),
+        pytest.param("computes-100", 117, 30, 350, marks=pytest.mark.long),
         pytest.param("computes-488", 505, 100, 900, marks=pytest.mark.long),
     ],
 )

@@ -165,7 +165,7 @@ def vm(hand: Hand) -> libvirt.virDomain:
 
 
 @needs_libvirt
-@pytest.mark.parametrize("backend", ["state/pulumi", "elsewhere"])
+@pytest.mark.parametrize("backend", [pytest.param("state/pulumi", marks=pytest.mark.long), "elsewhere"])
 def test_a_cloud_that_pulumi_brought_up_and_destroyed_is_known(
     installed: Path, folder: Path, host: Hypervisor, backend: str
 ) -> None:

@@ -104,6 +104,7 @@ def kill_libvirtd(stack: Counting) -> None:
             os.kill(process.pid, signal.SIGKILL)
 
 
+@pytest.mark.long
 def test_vms_that_outlived_their_libvirtd_come_back_with_the_disks_they_had(tiny: Counting) -> None:
     save(tiny, "earlier")
     assert counting_on(tiny, tiny.counts())
@@ -116,6 +117,7 @@ def test_vms_that_outlived_their_libvirtd_come_back_with_the_disks_they_had(tiny
     assert counting_on(tiny, tiny.counts())
 
 
+@pytest.mark.long
 def test_ram_does_not_go_into_the_file_of_a_save_whose_libvirtd_died(tiny: Counting) -> None:
     name = "halab-tiny-controller-2"
     known = (tiny.hypervisor.paths.run / "libvirt" / "qemu" / f"{name}.xml").read_text()

@@ -15,7 +15,7 @@ from halab.fault.messages import CHECK
 from halab.stack.cloud import keys
 from tests.lab.cloud import LIMIT, ROOT, Cloud, described
 
-pytestmark = [pytest.mark.thorough, pytest.mark.timeout(LIMIT)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT)]
 STACK = """
 config:
   halab:stack:
@@ -66,7 +66,6 @@ def test_gray_faults_in_a_row_are_noticed_lose_nothing_and_are_one_document(clou
     assert lossy["probes"]["ping"]["during"]["worst"] >= 0.1
 
 
-@pytest.mark.long
 def test_members_that_are_added_get_every_queue_and_repeat_no_message(cloud: Cloud) -> None:
     assert executions(cloud, "controller-2") == {"1"}
     file = cloud.workspace.file
@@ -76,7 +75,6 @@ def test_members_that_are_added_get_every_queue_and_repeat_no_message(cloud: Clo
     assert executions(cloud, "controller-5") == {"1"}
 
 
-@pytest.mark.long
 def test_a_member_that_is_rebuilt_repeats_no_message(cloud: Cloud) -> None:
     assert_counted(cloud.watch("replace", "controller-2", "--yes"))
     assert executions(cloud, "controller-2") == {"1"}
