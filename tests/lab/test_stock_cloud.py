@@ -63,15 +63,16 @@ def comes_back_after_a_reboot_and_goes_without_leftovers(host: StockHost) -> Non
     assert host.denials() == []
 
 
-def test_a_cloud_on_kvm_is_verified_fences_and_outlives_a_reboot_of_the_host() -> None:
-    with lab_host(containers=False) as host:
-        comes_up_verified_with_its_fence_proof(host, "kvm")
-        comes_back_after_a_reboot_and_goes_without_leftovers(host)
-
-
-def test_a_cloud_of_containers_does_the_same_and_survives_a_fault_from_its_golden_cloud() -> None:
+def test_a_cloud_of_containers_is_verified_fences_survives_a_fault_and_outlives_a_reboot_of_the_host() -> None:
     with lab_host(containers=True) as host:
         assert comes_up_verified_with_its_fence_proof(host, "lxc")["golden"]["kept"]
         result = halab(host, "fault run proxy-kill")
         assert (result["ok"], result["lost"]) == (True, 0)
+        comes_back_after_a_reboot_and_goes_without_leftovers(host)
+
+
+# It runs in real time, so it comes last, when the other tests have ended.
+def test_a_cloud_on_kvm_is_verified_fences_and_outlives_a_reboot_of_the_host() -> None:
+    with lab_host(containers=False) as host:
+        comes_up_verified_with_its_fence_proof(host, "kvm")
         comes_back_after_a_reboot_and_goes_without_leftovers(host)

@@ -55,11 +55,15 @@ class StockHost:
     Its clock counts instructions, so a busy machine trips no timeout in it. With `real_time` it has this machine's
     clock and two processors instead. VMs that run for long need that: while QEMU counts instructions, it now and then
     interrupts a nested guest that has disabled interrupts, and the guest's kernel deadlocks.
+
+    A third processor, number 0, stays idle. Whenever a processor restores its FPU, QEMU rewrites the flags of processor
+    0 without a lock (cpu_clear_ignne). If processor 0 enters or leaves a VM at that moment, the host resets.
     """
 
     def __init__(self, folder: Path, root: Path, memory: int, *, real_time: bool) -> None:
         self.folder, self._tree, self._memory = folder, root, memory
-        self._clock = ["-smp", "2"] if real_time else ["-icount", "shift=0"]
+        self._clock = ["-smp", "3"] if real_time else ["-icount", "shift=0"]
+        self._kernel = f"{_KERNEL} isolcpus=0" if real_time else _KERNEL
         self._qemu: subprocess.Popen[bytes] | None = None
 
     def power_on(self) -> None:
@@ -67,7 +71,7 @@ class StockHost:
         boot, console = self._tree, self.folder / "console.log"
         qemu = ["qemu-system-x86_64", "-nodefaults", "-display", "none", "-serial", f"file:{console}", "-no-reboot"]
         qemu += ["-accel", "tcg,tb-size=768", *self._clock, "-cpu", _CPU, "-m", str(self._memory)]
-        qemu += ["-kernel", str(boot / "vmlinuz"), "-initrd", str(boot / "initrd.img"), "-append", _KERNEL]
+        qemu += ["-kernel", str(boot / "vmlinuz"), "-initrd", str(boot / "initrd.img"), "-append", self._kernel]
         qemu += ["-drive", f"file={self.folder}/disk,format=raw,if=none,id=disk,cache=unsafe"]
         qemu += ["-device", "virtio-blk,drive=disk,ioeventfd=off,event_idx=off"]
         qemu += ["-netdev", "user,id=lan,restrict=on,ipv6=off,net=192.0.2.0/24,hostfwd=tcp:127.0.0.1:22-:22"]
