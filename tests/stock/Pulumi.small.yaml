@@ -13,3 +13,5 @@ config:
       compute: {count: 1, memory: 512, cluster: core, membership: remote}
     cluster:
       manages: [galera, rabbitmq, memcached, haproxy]
+    # The stock host is emulated, and frequent checks would starve the services that are starting.
+    timers: {haproxy_check: 10, remote_monitor: 60}

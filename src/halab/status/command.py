@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict
 
 from halab import status
@@ -73,7 +73,7 @@ async def until_well(workspace: Workspace, limit: float = 600.0) -> None:
     async with cloud.remote(workspace) as remote:
         while True:
             began = time.monotonic()
-            _, report = await ask(workspace, remote, running)
+            answers, report = await ask(workspace, remote, running)
             if report.well:
                 return
             if began > deadline:
@@ -81,5 +81,12 @@ async def until_well(workspace: Workspace, limit: float = 600.0) -> None:
                     f"awaited for {limit:.0f} s that all services are well, saw: {'; '.join(report.troubles[:4])}; "
                     "what a node says: ./halab logs NODE"
                 )
-            # Asking takes the processor from those who start.
-            await asyncio.sleep(min(2.0, max(0.5, 2 * (time.monotonic() - began))))
+            await asyncio.sleep(pause(time.monotonic() - began, answers.values()))
+
+
+def pause(took: float, answers: Iterable[NodeAnswer]) -> float:
+    """Seconds until the next poll. Polling takes processor time from the services that are starting, so it rests twice
+    as long as it `took`, unless that time went into waiting for a node that did not answer.
+    """
+    longest = 2.0 if any(answer.problem for answer in answers) else 30.0
+    return min(longest, max(0.5, 2 * took))
