@@ -23,5 +23,6 @@ def test_an_architecture_survives_the_loss_of_the_node_that_holds_its_database_s
         golden = not cloud.workspace.topology.clusters
         built = cloud.json("up", "--no-fence-proof", "--overcommit", *([] if golden else ["--no-golden"]))
         assert built["checks"]
+        assert not golden or built["golden"]["kept"]
         survives_vip_owner_off(cloud, "--restore" if golden else "--no-restore")
         cloud.down()
