@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict
 
+from components.services.openstack import START_LIMIT
 from halab import status
 from halab.errors import DONE, FAILED, HalabError
 from halab.screen import text
@@ -20,6 +21,8 @@ from halab.status.display import screen
 #: Seconds within which a node that runs answers, also under emulation on a busy host, and those for each that is asked
 #: at the same time.
 _LIMIT, _EACH = 15.0, 5.0
+#: Starting a node's services takes no longer than this many polls of the node.
+_POLLS = 150
 
 
 def run(workspace: Workspace, *, as_json: bool) -> int:
@@ -67,8 +70,11 @@ async def _one(workspace: Workspace, remote: Remote, name: str, vm: str, limit: 
 
 
 async def until_well(workspace: Workspace, limit: float = 600.0) -> None:
-    """Until `status` would say so, `limit` seconds at most. Raises HalabError with what was seen last."""
-    deadline = time.monotonic() + limit
+    """Until `status` would say so, `limit` seconds at most, or longer on a slow host (see `patience`).
+
+    Raises HalabError with what was seen last.
+    """
+    first = time.monotonic()
     running = {node.name: "running" for node in workspace.topology.nodes}
     async with cloud.remote(workspace) as remote:
         while True:
@@ -76,12 +82,21 @@ async def until_well(workspace: Workspace, limit: float = 600.0) -> None:
             answers, report = await ask(workspace, remote, running)
             if report.well:
                 return
-            if began > deadline:
+            took = time.monotonic() - began
+            limit = patience(limit, took, answers.values())
+            if began - first > limit:
                 raise HalabError(
                     f"awaited for {limit:.0f} s that all services are well, saw: {'; '.join(report.troubles[:4])}; "
                     "what a node says: ./halab logs NODE"
                 )
-            await asyncio.sleep(pause(time.monotonic() - began, answers.values()))
+            await asyncio.sleep(pause(took, answers.values()))
+
+
+def patience(limit: float, took: float, answers: Iterable[NodeAnswer]) -> float:
+    """Seconds to wait in all. A poll that `took` long shows slow nodes, whose services need as much longer to start."""
+    if any(answer.problem for answer in answers):
+        return limit
+    return max(limit, min(START_LIMIT, _POLLS * took))
 
 
 def pause(took: float, answers: Iterable[NodeAnswer]) -> float:
