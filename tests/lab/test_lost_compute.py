@@ -9,7 +9,7 @@ from components.services.cloud import GUEST
 from halab.host.waiting import wait_for
 from tests.lab.cloud import LIMIT, Cloud, described, shipped
 
-pytestmark = [pytest.mark.thorough, pytest.mark.timeout(2 * LIMIT)]
+pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
 
 
 @pytest.fixture(scope="module")
@@ -29,7 +29,6 @@ def test_the_api_refuses_a_volume_snapshot_which_could_only_fail(cloud: Cloud) -
     assert "volume:create_snapshot" in cloud.openstack("volume snapshot create --volume one never", code=1)
 
 
-@pytest.mark.long
 def test_a_cold_migration_and_a_resize_move_an_instance(cloud: Cloud) -> None:
     host = "server show cold -f value -c OS-EXT-SRV-ATTR:host"
     # The tiny guest ignores the power button, for which nova would wait a minute.
