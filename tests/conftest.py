@@ -6,3 +6,8 @@ import pytest
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "thorough: slow, or needs the Pulumi CLI; runs under --all and --long")
     config.addinivalue_line("markers", "long: runs under --long only")
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """The stock host uses one core for ten minutes. At the end of the lab, it would leave the other core idle."""
+    items.sort(key=lambda item: item.path.name != "test_stock_host.py")

@@ -22,7 +22,7 @@ config:
 """
 
 
-@pytest.mark.thorough
+@pytest.mark.long
 @pytest.mark.timeout(2 * LIMIT)
 def test_a_cloud_of_vms_comes_up_verified_and_after_a_down_comes_back_with_its_memory() -> None:
     with described("small", STACK, "qemu") as cloud:
