@@ -36,13 +36,17 @@ class Account:
     domain: str = "default"
 
 
+ADMINISTRATOR = Account("admin", Service.KEYSTONE, ADMIN)
+#: The account of halab's own checks and steps, with the admin role in `PROJECT`.
+HALAB = Account("halab", Service.KEYSTONE, "KEYSTONE_HALAB")
+PROJECT = "admin"
 #: It makes the users of heat's stacks, in a domain that is there for them.
 STACK_ADMIN = Account("heat_domain_admin", Service.HEAT, "HEAT_DOMAIN", "68656174686561746865617468656174")
 
 
 def _accounts() -> tuple[Account, ...]:
     return (
-        Account("admin", Service.KEYSTONE, ADMIN),
+        ADMINISTRATOR,
         *(Account(api.user, api.service, api.user_secret) for api in openstack.apis() if api is not KEYSTONE),
         STACK_ADMIN,
         Account("ceilometer", Service.CEILOMETER, "CEILOMETER_USER"),

@@ -27,6 +27,7 @@ SWIFT = Api(
     "OpenStack Object Storage",
     path="/v1/AUTH_%(project_id)s",
     listed=False,
+    transfers=12,
 )
 #: Functions for the recipes of both.
 RINGS = Path(__file__).parent / "files" / "swift_rings.sh"

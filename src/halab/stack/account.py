@@ -1,0 +1,52 @@
+"""The keystone account with which halab's own checks log in. Admin's password is the user's, who may change it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from components.services import keystone
+from halab.errors import RefusedError
+from halab.labels import name_of
+from halab.stack.deployed import Deployed, properties
+from halab.stack.keys import Keys
+from halab.stack.workspace import Workspace, write_text
+
+
+@dataclass(frozen=True, slots=True)
+class Login:
+    """A user with the admin role in a project; both are in the domain `default`."""
+
+    user: str
+    password: str = field(repr=False)
+    project: str
+
+
+def login(workspace: Workspace) -> Login:
+    """halab's own account; admin's on a cloud of an older release, until `up` has added the account.
+
+    Raises RefusedError for a stack without keys.
+    """
+    keys = Keys.load(workspace.stack, workspace.state)
+    if keys is None:
+        raise RefusedError(f"{workspace.stack}: no keys, so it is not up; run ./halab up --stack {workspace.stack}")
+    account = keystone.HALAB if _has_account(workspace) else keystone.ADMINISTRATOR
+    return Login(account.name, keys.secrets.value(account.secret), keystone.PROJECT)
+
+
+def note(workspace: Workspace) -> None:
+    """Record that the cloud has the account: a plain `pulumi up` may keep its state where halab cannot read it."""
+    write_text(_marker(workspace), f"{keystone.HALAB.name}\n")
+
+
+def _marker(workspace: Workspace) -> Path:
+    return workspace.paths.keys / "account"
+
+
+def _has_account(workspace: Workspace) -> bool:
+    scripts = [
+        str(properties(resource).get("stdin"))
+        for resource in Deployed.of(workspace).resources
+        if name_of(resource.get("urn", "")).startswith("keystone.bootstrap@")
+    ]
+    return any(keystone.HALAB.secret in script for script in scripts) if scripts else _marker(workspace).exists()
