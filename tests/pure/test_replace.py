@@ -14,7 +14,7 @@ from components.variant import load
 from halab.admission import impact
 from halab.embedded.hypervisor import Fence
 from halab.stack.workspace import Workspace
-from halab.status import Member, NodeLine, Report, ServiceLine
+from halab.status import Health, Member, NodeLine, Report, ServiceLine
 from halab.up.replace import each, refusals, scope, working
 
 ROOT = Path(__file__).parents[2]
@@ -27,18 +27,11 @@ def topology() -> Topology:
 
 
 def report(dead: str = "") -> Report:
-    """Three controllers, of which one may be off: then no member of galera and rabbitmq is well as `status` says it."""
-    alive = [name for name in NAMES if name != dead]
-    nodes = tuple(
-        NodeLine(name, "running", "OFFLINE" if name == dead else "online", 100, (), "", name != dead) for name in NAMES
-    )
-    galera = tuple(Member(n, "Synced", not dead) if n in alive else Member(n, "unreachable", False) for n in NAMES)
-    peers = f"{len(alive) - 1} of 2 peers"
-    rabbitmq = tuple(Member(n, peers, not dead) if n in alive else Member(n, "unreachable", False) for n in NAMES)
-    services = (
-        ServiceLine("galera", "Pacemaker", galera, "", not dead),
-        ServiceLine("rabbitmq", "Pacemaker", rabbitmq, "", not dead),
-    )
+    """Three controllers, of which one may be off: the other members of galera and rabbitmq are then degraded."""
+    nodes = tuple(NodeLine(name, "running", "OFFLINE" if name == dead else "online", 100, (), "") for name in NAMES)
+    alive = Health.DEGRADED if dead else Health.HEALTHY
+    members = tuple(Member(name, "", Health.FAILED if name == dead else alive) for name in NAMES)
+    services = tuple(ServiceLine(service, "Pacemaker", members, "", alive) for service in ("galera", "rabbitmq"))
     return Report("collapsed", nodes, (), services, (), (), ())
 
 
@@ -59,8 +52,7 @@ def test_the_dead_one_can_be_replaced_and_no_other(topology: Topology, tmp_path:
 def test_a_member_that_still_takes_its_state_has_no_vote_to_give(topology: Topology) -> None:
     healthy = report()
     joining = tuple(
-        replace(one, state="Joining: receiving State Transfer") if one.node == "controller-3" else one
-        for one in healthy.services[0].members
+        replace(one, health=Health.FAILED) if one.node == "controller-3" else one for one in healthy.services[0].members
     )
     seen = replace(healthy, services=(replace(healthy.services[0], members=joining), healthy.services[1]))
     assert impact.short_of_votes(topology, "controller-1", working(topology, seen)) == [

@@ -110,20 +110,20 @@ def test_a_cloud_of_several_clusters_is_judged_cluster_by_cluster() -> None:
     topology = derive(load(ROOT, "segregated"))
     answers = healthy(topology)
     report = status.report(topology, answers, {})
-    assert report.well, render(report)
+    assert report.healthy, render(report)
     assert [line.partition(":")[0] for line in report.clusters] == ["control", "data", "proxy", "queue"]
     assert sorted(one.target for one in report.fencing) == sorted(node.name for node in topology.nodes)
     data = next(index for index, cluster in enumerate(topology.clusters) if cluster.name == "data")
     for node in topology.clusters[data].members:
         change(answers, node.name, crm=crm_mon(topology, index=data, quorum=False))
-    assert status.report(topology, answers, {}).problems == ("cluster data: no quorum",)
+    assert status.report(topology, answers, {}).troubles == ("cluster data: no quorum",)
 
 
 def test_a_healthy_cloud_is_well_and_fits_one_screen(topology: Topology) -> None:
     report = status.report(topology, healthy(topology), {"controller-1": 13.4})
-    assert report.well, render(report)
+    assert report.healthy, render(report)
     shown = render(report)
-    assert "collapsed is well" in shown
+    assert "collapsed is healthy" in shown
     assert "13.4 s" in shown
     assert shown.count("\n") <= 48
 
@@ -134,18 +134,18 @@ def test_a_node_that_is_off_is_named_with_what_libvirt_says(topology: Topology) 
     for name in ("controller-2", "controller-3"):
         change(answers, name, crm=crm_mon(topology, offline="controller-1"))
     report = status.report(topology, answers, {})
-    assert not report.well
+    assert not report.healthy
     line = next(node for node in report.nodes if node.name == "controller-1")
-    assert (line.vm, line.cluster, line.well) == ("shut off", "OFFLINE", False)
+    assert (line.vm, line.cluster, line.reason is None) == ("shut off", "OFFLINE", False)
     galera = next(service for service in report.services if service.service == "galera")
-    assert [member.well for member in galera.members] == [False, True, True]
+    assert [member.reason is None for member in galera.members] == [False, True, True]
 
 
 def test_a_vip_on_two_nodes_is_not_well(topology: Topology) -> None:
     answers = healthy(topology)
     change(answers, "controller-3", addresses=str(topology.vips[0].ip))
     vip = status.report(topology, answers, {}).vips[0]
-    assert (vip.owner, vip.well) == ("controller-2, controller-3", False)
+    assert (vip.owner, vip.reason is None) == ("controller-2, controller-3", False)
 
 
 def test_a_galera_member_outside_the_primary_component_is_not_well(topology: Topology) -> None:
@@ -154,7 +154,7 @@ def test_a_galera_member_outside_the_primary_component_is_not_well(topology: Top
     report = status.report(topology, answers, {})
     galera = next(service for service in report.services if service.service == "galera")
     assert galera.members[2].state == "Synced, non-Primary component"
-    assert not galera.well
+    assert galera.reason
 
 
 def test_a_rabbitmq_node_that_lost_a_peer_is_not_well(topology: Topology) -> None:
@@ -162,14 +162,14 @@ def test_a_rabbitmq_node_that_lost_a_peer_is_not_well(topology: Topology) -> Non
     change(answers, "controller-1", rabbitmq="listens\npeer 10.0.0.2")
     rabbitmq = next(s for s in status.report(topology, answers, {}).services if s.service == "rabbitmq")
     assert rabbitmq.members[0].state == "1 of 2 peers"
-    assert not rabbitmq.well
+    assert rabbitmq.reason
 
 
 def test_an_api_is_judged_by_the_proxy_that_holds_its_vip(topology: Topology) -> None:
     answers = healthy(topology)
     change(answers, "controller-2", haproxy=haproxy(topology, down=("keystone", "controller-3")))
     keystone = next(s for s in status.report(topology, answers, {}).services if s.service == "keystone")
-    assert [(member.state, member.well) for member in keystone.members] == [
+    assert [(member.state, member.reason is None) for member in keystone.members] == [
         ("UP", True),
         ("UP", True),
         ("DOWN", False),
@@ -185,8 +185,8 @@ def test_the_cluster_is_seen_through_a_member_with_quorum_not_one_that_is_cut_of
 def test_a_cluster_that_nobody_answers_for_is_a_problem(topology: Topology) -> None:
     answers = {node.name: NodeAnswer("running", {"up": "1"}) for node in topology.nodes}
     report = status.report(topology, answers, {})
-    assert "no member answers" in report.problems[0]
-    assert not report.well
+    assert "no member answers" in report.problems[0].text
+    assert not report.healthy
 
 
 def test_what_is_not_well_is_told_a_line_each_and_nothing_else(topology: Topology) -> None:
@@ -210,7 +210,7 @@ def test_every_service_of_every_variant_can_be_judged(variant: str) -> None:
     answers = {node.name: NodeAnswer("shut off", problem="VM is shut off") for node in topology.nodes}
     report = status.report(topology, answers, {})
     assert {line.service for line in report.services} == {str(s) for node in topology.nodes for s in node.services}
-    assert not report.well
+    assert not report.healthy
 
 
 @pytest.mark.skipif(shutil.which("ss") is None, reason="iproute2 is not installed")

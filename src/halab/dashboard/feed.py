@@ -13,7 +13,7 @@ import signal
 import threading
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import asdict, astuple
+from dataclasses import astuple
 from http.client import HTTPException
 from typing import Any
 
@@ -32,6 +32,7 @@ from halab.stack.remote import Remote
 from halab.stack.workspace import Workspace
 from halab.status import NodeAnswer
 from halab.status import command as status_action
+from halab.status.document import document
 
 #: Seconds from one look at the nodes, which costs each of them a little, to the next; and between a client's questions.
 _LOOK, _QUESTION = 10.0, 1.0
@@ -103,8 +104,8 @@ async def seen(
     topology: Topology, run: Run, answers: Mapping[str, NodeAnswer], report: status.Report
 ) -> dict[str, Any]:
     """The line for one look: `report` as `./halab status --json` has it. `run`: a script on a node."""
-    hits = await _hits(topology, run, answers, report) if report.well else {}
-    return {"report": {**asdict(report), "well": report.well}, "troubles": report.troubles, "hits": hits}
+    hits = await _hits(topology, run, answers, report) if report.healthy else {}
+    return {"report": document(report), "troubles": report.troubles, "hits": hits}
 
 
 async def _hits(

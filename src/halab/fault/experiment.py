@@ -8,7 +8,6 @@ import secrets
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
 
 from rich.console import Console
 
@@ -54,8 +53,6 @@ SQL
 _READ = 'mysql -N -B -e "SET SESSION wsrep_sync_wait=1; SELECT n FROM $user.probe"\n'
 _DROP = "mysql -e \"DROP USER IF EXISTS '$user'@'%'; DROP DATABASE IF EXISTS $user\"\n"
 _CLEAN_UP = "{ crm_resource --cleanup && crm_resource --wait --timeout=60s; } >/dev/null 2>&1\n"
-#: What every problem of a status report has that is the record of a failed action.
-_RECORD = " failed on "
 
 
 class Experiment:
@@ -202,7 +199,7 @@ class Experiment:
         """Raises HalabError for a cloud that is not well."""
         topology = self._workspace.topology
         answers, report = await self._report(remote)
-        if not report.well:
+        if not report.healthy:
             raise HalabError(
                 f"{self._workspace.stack} is not well before the fault: {_trouble(report)}; ./halab status"
             )
@@ -228,12 +225,10 @@ class Experiment:
         return await status_action.ask(self._workspace, remote, vms)
 
     async def _look(self, remote: Remote) -> Look:
-        """A record of a failed action is no failure: it is what is left of one, and expires."""
         self._renew(remote)
         _, report = await self._report(remote)
-        twice = [f"VIP {vip.name} is held by {vip.owner} at once" for vip in report.vips if "," in vip.owner]
-        works = replace(report, problems=tuple(one for one in report.problems if _RECORD not in one))
-        return Look("" if works.well else _trouble(works), "; ".join(twice))
+        twice = [f"VIP {vip.name} is held by {vip.owner} at once" for vip in report.vips if len(vip.holders) > 1]
+        return Look("" if report.healthy else _trouble(report), "; ".join(twice))
 
     def _renew(self, remote: Remote) -> None:
         """The stack as it stands: a command that is watched may change what it consists of."""

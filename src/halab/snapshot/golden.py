@@ -120,7 +120,7 @@ def keep(workspace: Workspace, choice: Choice, console: Console, *, anew: bool) 
     # Its VMs went on all at once: on a busy host a Galera member may be without the others for a moment.
     with steps("all services well"):
         try:
-            asyncio.run(status.until_well(workspace, _AGAIN))
+            asyncio.run(status.until_healthy(workspace, _AGAIN))
         except HalabError as error:
             steps.say(str(error))
     took = text.duration(sum(steps.seconds.values()))

@@ -112,7 +112,7 @@ def bring(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> No
     place.touch()
     if found.containers and found.well:
         with step("all services well"):
-            asyncio.run(status.until_well(site.workspace))
+            asyncio.run(status.until_healthy(site.workspace))
 
 
 def _objects(live: Live, folder: Path, found: Manifest) -> None:

@@ -12,7 +12,22 @@ from components.cluster import fencing
 from components.topology import Node, Topology
 from components.variant import ALONE, Membership, Service
 from halab.status import crm
-from halab.status.limits import Limit, limits
+from halab.status.limits import limits
+from halab.status.model import FenceLine, Health, Member, NodeLine, Reason, Report, ServiceLine, Trouble, VipLine
+
+__all__ = [
+    "FenceLine",
+    "Health",
+    "Member",
+    "NodeAnswer",
+    "NodeLine",
+    "Reason",
+    "Report",
+    "ServiceLine",
+    "Trouble",
+    "VipLine",
+    "report",
+]
 
 _SCRIPT = Path(__file__).with_name("gather.sh")
 #: Units by which a service is judged where nothing better tells: no clustering of its own, no proxy in front.
@@ -68,100 +83,8 @@ class NodeAnswer:
     problem: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class NodeLine:
-    """`cluster`: Pacemaker's word for it, "" where it belongs to no cluster."""
-
-    name: str
-    vm: str
-    cluster: str
-    up: int | None
-    failed_units: tuple[str, ...]
-    problem: str
-    well: bool
-
-
-@dataclass(frozen=True, slots=True)
-class Member:
-    """One node's part in a service; `state` in the words of who supervises it."""
-
-    node: str
-    state: str
-    well: bool
-
-
-@dataclass(frozen=True, slots=True)
-class ServiceLine:
-    """`how`: who supervises it; `note`: what concerns all members."""
-
-    service: str
-    how: str
-    members: tuple[Member, ...]
-    note: str
-    well: bool
-
-
-@dataclass(frozen=True, slots=True)
-class VipLine:
-    """One VIP; `owner`: the node that has it (more than one with commas), or "nobody"."""
-
-    name: str
-    address: str
-    owner: str
-    well: bool
-
-
-@dataclass(frozen=True, slots=True)
-class FenceLine:
-    """One node that can be fenced, by how many devices; `proof`: seconds of the last proof, None without one."""
-
-    target: str
-    devices: int
-    started: bool
-    proof: float | None
-
-
-@dataclass(frozen=True, slots=True)
-class Report:
-    """The whole screen."""
-
-    stack: str
-    nodes: tuple[NodeLine, ...]
-    vips: tuple[VipLine, ...]
-    services: tuple[ServiceLine, ...]
-    fencing: tuple[FenceLine, ...]
-    clusters: tuple[str, ...]
-    problems: tuple[str, ...]
-    limits: tuple[Limit, ...] = ()
-
-    @property
-    def well(self) -> bool:
-        judged = (self.nodes, self.vips, self.services)
-        return (
-            not self.problems
-            and all(line.well for lines in judged for line in lines)
-            and all(one.started for one in self.fencing)
-        )
-
-    @property
-    def troubles(self) -> tuple[str, ...]:
-        """What is not well, a line each: none where all is."""
-        nodes = (f"{node.name}: {_node_trouble(node)}" for node in self.nodes if not node.well)
-        vips = (f"VIP {vip.name} is held by {vip.owner}" for vip in self.vips if not vip.well)
-        services = (line for service in self.services if not service.well for line in _service_troubles(service))
-        fencing = (f"{one.target}: fence devices not started" for one in self.fencing if not one.started)
-        return (*nodes, *vips, *services, *fencing, *self.problems)
-
-
-def _node_trouble(node: NodeLine) -> str:
-    units = f"failed units: {', '.join(node.failed_units)}" if node.failed_units else ""
-    return node.problem or units or node.cluster or node.vm
-
-
-def _service_troubles(service: ServiceLine) -> list[str]:
-    found = [f"{service.service} on {one.node}: {one.state}" for one in service.members if not one.well]
-    busy = (one.node for one in service.members if one.state != _WAITS)
-    return found or [f"{service.service}: at work on {' and '.join(busy)} at once"]
+def _verdict(healthy: bool, reason: Reason) -> tuple[Health, Reason | None]:
+    return (Health.HEALTHY, None) if healthy else (Health.FAILED, reason)
 
 
 def report(
@@ -178,15 +101,16 @@ def report(
         clusters=tuple(_cluster_words(states)),
         problems=problems,
         limits=limits(topology, containers=containers),
+        history=tuple(f"{f.operation} failed on {f.node}: {f.reason}" for one in states.values() for f in one.failures),
     )
 
 
 def _clusters(
     topology: Topology, answers: Mapping[str, NodeAnswer]
-) -> tuple[dict[str, crm.ClusterState], tuple[str, ...]]:
+) -> tuple[dict[str, crm.ClusterState], tuple[Trouble, ...]]:
     """Each cluster as one of its members sees it: one with quorum, if any; and what is wrong with them."""
     states: dict[str, crm.ClusterState] = {}
-    problems: list[str] = []
+    problems: list[Trouble] = []
     for cluster in topology.clusters:
         seen = []
         for member in cluster.members:
@@ -195,14 +119,13 @@ def _clusters(
             except ValueError:
                 continue
         if not seen:
-            problems.append(f"cluster {cluster.name}: no member answers for it")
+            problems.append(Trouble(f"cluster {cluster.name}: no member answers for it", Reason.CLUSTER_STOPPED))
             continue
         states[cluster.name] = state = next((one for one in seen if one.quorum), seen[0])
         if not state.quorum:
-            problems.append(f"cluster {cluster.name}: no quorum")
+            problems.append(Trouble(f"cluster {cluster.name}: no quorum", Reason.NO_QUORUM))
         if state.maintenance:
-            problems.append(f"cluster {cluster.name}: in maintenance mode, so nothing is supervised")
-        problems += [f"{f.operation} failed on {f.node}: {f.reason}" for f in state.failures]
+            problems.append(Trouble(f"cluster {cluster.name}: in maintenance mode", Reason.MAINTENANCE))
     return states, tuple(problems)
 
 
@@ -217,6 +140,8 @@ def _node(topology: Topology, node: Node, answer: NodeAnswer, states: Mapping[st
         cluster = next((n.health for n in known.nodes if n.name == node.name), "unknown") if known else "unknown"
     up = answer.said.get("up", "").strip()
     failed = tuple(answer.said.get("failed", "").split())
+    fine = not answer.problem and not failed and cluster in ("", "online")
+    health, reason = _verdict(fine, Reason.NODE_OFFLINE if answer.vm == "running" else Reason.NODE_OFF)
     return NodeLine(
         name=node.name,
         vm=answer.vm,
@@ -224,7 +149,8 @@ def _node(topology: Topology, node: Node, answer: NodeAnswer, states: Mapping[st
         up=int(up) if up.isdigit() else None,
         failed_units=failed,
         problem=answer.problem,
-        well=answer.vm == "running" and not answer.problem and not failed and cluster in ("", "online"),
+        health=health,
+        reason=reason,
     )
 
 
@@ -232,7 +158,13 @@ def _vips(topology: Topology, answers: Mapping[str, NodeAnswer]) -> Iterator[Vip
     """Owners by the addresses that nodes really have, whoever manages them."""
     for vip in topology.vips:
         owners = [n for n, answer in answers.items() if str(vip.ip) in answer.said.get("addresses", "").split()]
-        yield VipLine(vip.name, str(vip.ip), ", ".join(owners) or "nobody", len(owners) == 1)
+        yield VipLine(
+            vip.name,
+            str(vip.ip),
+            tuple(owners),
+            *_verdict(len(owners) == 1, Reason.VIP_UNHELD),
+            f"{len(owners)} holders",
+        )
 
 
 def _services(
@@ -246,17 +178,17 @@ def _services(
         how = "Pacemaker" if topology.managed(service) else "systemd"
         members = tuple(_member(topology, service, node, answers[node.name], states, backends) for node in nodes)
         note = _note(service, answers, nodes)
-        if service in ALONE:
-            yield ServiceLine(service, how, _waiting(members), note, sum(member.well for member in members) == 1)
-        else:
-            yield ServiceLine(service, how, members, note, all(member.well for member in members))
+        members = _waiting(members) if service in ALONE else members
+        reason = next((one.reason for one in members if one.reason), None)
+        health = Health.DEGRADED if any(one.health.serves for one in members) else Health.FAILED
+        yield ServiceLine(service, how, members, note, health if reason else Health.HEALTHY, reason)
 
 
 def _waiting(members: tuple[Member, ...]) -> tuple[Member, ...]:
     """The members of a service that is at work on one node: the others are well as they wait."""
-    if not any(member.well for member in members):
+    if not any(member.health.serves for member in members):
         return members
-    return tuple(one if one.well or one.state == "unreachable" else Member(one.node, _WAITS, True) for one in members)
+    return tuple(one if one.reason in (None, Reason.NODE_UNREACHABLE) else Member(one.node, _WAITS) for one in members)
 
 
 def _member(
@@ -268,35 +200,40 @@ def _member(
     backends: Mapping[tuple[str, str], str],
 ) -> Member:
     if answer.problem:
-        return Member(node.name, "unreachable", False)
+        return Member(node.name, "unknown", Health.UNKNOWN, Reason.NODE_UNREACHABLE)
     if service is Service.GALERA:
         said = dict(line.split("\t", 1) for line in answer.said.get("galera", "").splitlines() if "\t" in line)
         state = said.get("wsrep_local_state_comment", "not answering")
         if said and said.get("wsrep_cluster_status") != "Primary":
             state += f", {said.get('wsrep_cluster_status', 'no')} component"
         wanted = str(len(topology.voters(Service.GALERA)))
-        well = state == "Synced" and said.get("wsrep_cluster_size") == wanted
-        return Member(node.name, state, well)
+        if state == "Synced" and (size := said.get("wsrep_cluster_size")) != wanted:
+            return Member(node.name, f"{size} of {wanted} members", Health.DEGRADED, Reason.MEMBERS_MISSING)
+        return Member(node.name, state, *_verdict(state == "Synced", Reason.NOT_SYNCED))
     if service in (Service.RABBITMQ, Service.TIEBREAKER):
         lines = answer.said.get("rabbitmq", "").splitlines()
         peers = sum(line.startswith("peer ") for line in lines)
         wanted_peers = len(topology.voters(Service.RABBITMQ)) - 1
         if "listens" not in lines:
-            return Member(node.name, "not listening", False)
-        return Member(node.name, f"{peers} of {wanted_peers} peers", peers == wanted_peers)
+            return Member(node.name, "not listening", Health.FAILED, Reason.REQUEST_FAILED)
+        if wanted_peers <= 2 * peers < 2 * wanted_peers:
+            return Member(node.name, f"{peers} of {wanted_peers} peers", Health.DEGRADED, Reason.MEMBERS_MISSING)
+        return Member(
+            node.name, f"{peers} of {wanted_peers} peers", *_verdict(peers == wanted_peers, Reason.MEMBERS_MISSING)
+        )
     if service is Service.NFS and "shared" in answer.said:
-        return Member(node.name, "a shared folder", True)
+        return Member(node.name, "a shared folder")
     if (service, node.name) in backends:
         state = backends[service, node.name]
-        return Member(node.name, state, state == "UP")
+        return Member(node.name, state, *_verdict(state == "UP", Reason.NOT_IN_PROXY))
     if topology.managed(service) and node.cluster is not None and node.cluster in states:
         started = node.name in states[node.cluster].where(service)
-        return Member(node.name, "started" if started else "stopped", started)
+        return Member(node.name, "started" if started else "stopped", *_verdict(started, Reason.RESOURCE_STOPPED))
     units = dict(line.split(" ", 1) for line in answer.said.get("units", "").splitlines() if " " in line)
     bad = [f"{unit} {units.get(unit, 'unknown')}" for unit in UNITS.get(service, ()) if units.get(unit) != "active"]
     if service not in UNITS:
-        return Member(node.name, "not behind a proxy that answers", False)
-    return Member(node.name, ", ".join(bad) or "active", not bad)
+        return Member(node.name, "not behind a proxy that answers", Health.UNKNOWN, Reason.NOT_IN_PROXY)
+    return Member(node.name, ", ".join(bad) or "active", *_verdict(not bad, Reason.UNIT_STOPPED))
 
 
 def _backends(topology: Topology, answers: Mapping[str, NodeAnswer]) -> dict[tuple[str, str], str]:
@@ -335,4 +272,6 @@ def _fencing(
         devices = [one for one in state.resources if one.agent.startswith("stonith:")]
         started = bool(devices) and all(len(one.nodes) == 1 for one in devices)
         for node in fencing.targets(topology, cluster):
-            yield FenceLine(node.name, len(devices), started, proofs.get(node.name))
+            yield FenceLine(
+                node.name, len(devices), started, proofs.get(node.name), *_verdict(started, Reason.RESOURCE_STOPPED)
+            )

@@ -6,7 +6,6 @@ import asyncio
 import json
 import time
 from collections.abc import Iterable, Mapping
-from dataclasses import asdict
 
 from components.services.openstack import START_LIMIT
 from halab import status
@@ -17,6 +16,7 @@ from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 from halab.status import NodeAnswer
 from halab.status.display import screen
+from halab.status.document import document
 
 #: Seconds within which a node that runs answers, also under emulation on a busy host, and those for each that is asked
 #: at the same time.
@@ -28,11 +28,11 @@ _POLLS = 150
 def run(workspace: Workspace, *, as_json: bool) -> int:
     report, kind = look(workspace), nodes.foreseen(workspace)
     if as_json:
-        print(json.dumps({**asdict(report), "domain_type": kind.domain_type, "well": report.well}, indent=1))
+        print(json.dumps({**document(report), "domain_type": kind.domain_type}, indent=1))
     else:
         text.console().print(f"{kind}\n")
         text.console().print(screen(report))
-    return DONE if report.well else FAILED
+    return DONE if report.healthy else FAILED
 
 
 def look(workspace: Workspace) -> status.Report:
@@ -69,8 +69,8 @@ async def _one(workspace: Workspace, remote: Remote, name: str, vm: str, limit: 
     return NodeAnswer(vm, status.sections(done.stdout))
 
 
-async def until_well(workspace: Workspace, limit: float = 600.0) -> None:
-    """Until `status` would say so, `limit` seconds at most, or longer on a slow host (see `patience`).
+async def until_healthy(workspace: Workspace, timeout: float = 600.0) -> None:
+    """Until `status` would say so, `timeout` seconds at most, or longer on a slow host (see `patience`).
 
     Raises HalabError with what was seen last.
     """
@@ -80,16 +80,23 @@ async def until_well(workspace: Workspace, limit: float = 600.0) -> None:
         while True:
             began = time.monotonic()
             answers, report = await ask(workspace, remote, running)
-            if report.well:
+            if report.healthy:
                 return
             took = time.monotonic() - began
-            limit = patience(limit, took, answers.values())
-            if began - first > limit:
+            timeout = patience(timeout, took, answers.values())
+            if began - first > timeout:
                 raise HalabError(
-                    f"awaited for {limit:.0f} s that all services are well, saw: {'; '.join(report.troubles[:4])}; "
+                    f"waited {timeout:.0f} s for a healthy cloud, saw: {'; '.join(report.troubles[:4])}; "
                     "what a node says: ./halab logs NODE"
                 )
             await asyncio.sleep(pause(took, answers.values()))
+
+
+async def clear_history(workspace: Workspace) -> None:
+    """Clears Pacemaker's failure records of resources that run again."""
+    async with cloud.remote(workspace) as remote:
+        for cluster in workspace.topology.clusters:
+            await remote.run(cluster.members[0].name, "crm_resource --cleanup >/dev/null\n")
 
 
 def patience(limit: float, took: float, answers: Iterable[NodeAnswer]) -> float:

@@ -27,11 +27,11 @@ def screen(report: Report) -> RenderableType:
         )
     vips = table("VIP", "address", "held by")
     for vip in report.vips:
-        vips.add_row(vip.name, vip.address, _word(vip.owner, vip.well))
+        vips.add_row(vip.name, vip.address, _word(vip.owner, vip.reason is None))
     services = table("service", "by", "members", "")
     for service in report.services:
         members = Text("  ").join(
-            Text.assemble(f"{member.node} ", _word(member.state, member.well)) for member in service.members
+            Text.assemble(f"{member.node} ", _word(member.state, member.reason is None)) for member in service.members
         )
         services.add_row(service.service, service.how, members, service.note)
     parts: list[RenderableType] = [nodes, "", vips, "", services]
@@ -44,9 +44,9 @@ def screen(report: Report) -> RenderableType:
             )
         parts += ["", fencing]
     parts += ["", *(Text(f"cluster {line}") for line in report.clusters)]
-    parts += [Text(problem, style="bold red") for problem in report.problems]
+    parts += [Text(problem.text, style="bold red") for problem in report.problems]
     parts += [Text(f"by design, {one.name}: {one.text}", style="dim") for one in report.limits]
-    parts.append(_word(f"{report.stack} is well" if report.well else f"{report.stack} is not well", report.well))
+    parts.append(_word(f"{report.stack} is {report.health}", report.healthy))
     return Group(*parts)
 
 

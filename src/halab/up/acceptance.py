@@ -79,7 +79,7 @@ def _verify(workspace: Workspace, built: Built, console: Console) -> tuple[bool,
     if any(op == "update" and "domain:Domain::" in urn for op, urn, _ in built.summary.steps):
         console.print("nodes were switched on: waiting for their services (./halab status shows them)")
         with suppress(HalabError):  # the verification says what is missing
-            asyncio.run(status.until_well(workspace))
+            asyncio.run(status.until_healthy(workspace))
     return _ask(workspace, console)
 
 

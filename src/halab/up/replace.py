@@ -13,7 +13,6 @@ from rich.text import Text
 from components.cluster import fencing
 from components.images import Image
 from components.topology import TIE_BREAKERS, Node, Topology
-from components.variant import Service
 from halab import children
 from halab.admission import impact
 from halab.embedded.hypervisor import Fence
@@ -107,23 +106,11 @@ def refusals(workspace: Workspace, node: Node, report: Report) -> list[str]:
 def working(topology: Topology, report: Report) -> dict[str, frozenset[str]]:
     """Who has a vote that counts now, by cluster's or service's name. A cluster that lacks a member is not well as a
     whole, while its members may well be."""
-    lines = {line.service: line.members for line in report.services}
     online = frozenset(line.name for line in report.nodes if line.cluster == "online")
     found = {cluster.name: online & {one.name for one in cluster.members} for cluster in topology.clusters}
-    found[Service.GALERA] = frozenset(one.node for one in lines.get(Service.GALERA, ()) if one.state == "Synced")
-    majority = impact.quorum(len(topology.voters(Service.RABBITMQ)))
-    found[Service.RABBITMQ] = frozenset(
-        one.node for one in lines.get(Service.RABBITMQ, ()) if _peers(one.state) + 1 >= majority
-    )
     for vote, service in TIE_BREAKERS.items():
-        found[service] |= {one.node for one in lines.get(vote, ()) if one.well}
+        found[service] = report.serving(service) | report.serving(vote)
     return found
-
-
-def _peers(state: str) -> int:
-    """Of "1 of 2 peers"; -1 for one that does not even listen."""
-    number, _, rest = state.partition(" of ")
-    return int(number) if rest and number.isdigit() else -1
 
 
 def scope(workspace: Workspace, node: Node) -> tuple[str, ...]:

@@ -1,0 +1,216 @@
+"""The health of a cloud and of its parts. Logic reads `health` and `reason`; `state` and `text` are for people."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import StrEnum, auto
+
+from halab.status.limits import Limit
+
+
+class Health(StrEnum):
+    """Degraded things still serve. Unknown means that no answer came."""
+
+    HEALTHY = auto()
+    DEGRADED = auto()
+    FAILED = auto()
+    UNKNOWN = auto()
+
+    @property
+    def serves(self) -> bool:
+        return self in (Health.HEALTHY, Health.DEGRADED)
+
+
+class Reason(StrEnum):
+    """Why something is not healthy. Causes come before their effects: the first reason found is the first to repair."""
+
+    NODE_OFF = auto()
+    NODE_PAUSED = auto()
+    NODE_UNREACHABLE = auto()
+    PROCESS_FROZEN = auto()
+    MAINTENANCE = auto()
+    STANDBY = auto()
+    CLUSTER_STOPPED = auto()
+    CLUSTER_TIMEOUT = auto()
+    NO_QUORUM = auto()
+    NODE_OFFLINE = auto()
+    FENCING_OFF = auto()
+    UNMANAGED = auto()
+    DISABLED = auto()
+    BANNED = auto()
+    NO_PRIMARY = auto()
+    RESOURCE_FAILED = auto()
+    RESOURCE_STOPPED = auto()
+    NOT_MOUNTED = auto()
+    UNIT_STOPPED = auto()
+    UNIT_FAILED = auto()
+    STARTING = auto()
+    NOT_SYNCED = auto()
+    NOT_WRITABLE = auto()
+    ALARM = auto()
+    MEMBERS_MISSING = auto()
+    VIP_UNHELD = auto()
+    VIP_DUPLICATED = auto()
+    ACTIVE_TWICE = auto()
+    LOGIN_REFUSED = auto()
+    REQUEST_FAILED = auto()
+    QUEUE = auto()
+    TIMEOUT = auto()
+    NO_TOKEN = auto()
+    NOT_IN_PROXY = auto()
+    NOT_REPORTING = auto()
+    INSTANCE_STRANDED = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Trouble:
+    """One thing that is not healthy. `node` and `subject` (a service, unit or resource) tell where to look."""
+
+    text: str
+    reason: Reason
+    node: str = ""
+    subject: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class NodeLine:
+    """`vm` is libvirt's state and `cluster` Pacemaker's ("" outside a cluster); `problem`: why it did not answer."""
+
+    name: str
+    vm: str
+    cluster: str
+    up: int | None
+    failed_units: tuple[str, ...]
+    problem: str
+    health: Health = Health.HEALTHY
+    reason: Reason | None = None
+
+    @property
+    def state(self) -> str:
+        """What is wrong with it, or ""."""
+        units = f"failed units: {', '.join(self.failed_units)}" if self.failed_units else ""
+        cluster = "" if self.cluster in ("", "online") else f"{self.cluster} in its cluster"
+        return self.problem or "; ".join(part for part in (cluster, units) if part)
+
+
+@dataclass(frozen=True, slots=True)
+class Member:
+    """One node's part in a service. `unit`: the systemd unit that the reason is about, if any."""
+
+    node: str
+    state: str
+    health: Health = Health.HEALTHY
+    reason: Reason | None = None
+    unit: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class ServiceLine:
+    """`how`: who supervises it; `note`: what concerns all members; `queued`: requests that wait in HAProxy."""
+
+    service: str
+    how: str
+    members: tuple[Member, ...]
+    note: str
+    health: Health = Health.HEALTHY
+    reason: Reason | None = None
+    queued: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class VipLine:
+    """`holders`: the nodes that were seen to have the address; `state`: what is wrong with it, or ""."""
+
+    name: str
+    address: str
+    holders: tuple[str, ...]
+    health: Health = Health.HEALTHY
+    reason: Reason | None = None
+    state: str = ""
+
+    @property
+    def owner(self) -> str:
+        return ", ".join(self.holders) or ("unknown" if self.health is Health.UNKNOWN else "nobody")
+
+
+@dataclass(frozen=True, slots=True)
+class FenceLine:
+    """One node that can be fenced, by how many devices; `proof`: seconds of the last proof, None without one."""
+
+    target: str
+    devices: int
+    started: bool
+    proof: float | None
+    health: Health = Health.HEALTHY
+    reason: Reason | None = None
+    state: str = "started"
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """`problems` belong to no single line. `history` holds past failures, which do not count against health."""
+
+    stack: str
+    nodes: tuple[NodeLine, ...]
+    vips: tuple[VipLine, ...]
+    services: tuple[ServiceLine, ...]
+    fencing: tuple[FenceLine, ...]
+    clusters: tuple[str, ...]
+    problems: tuple[Trouble, ...]
+    limits: tuple[Limit, ...] = ()
+    history: tuple[str, ...] = ()
+
+    @property
+    def health(self) -> Health:
+        """Failed or unknown if a service or a VIP is; degraded if anything else is not healthy."""
+        found = {line.health for lines in (self.services, self.vips) for line in lines}
+        for health in (Health.FAILED, Health.UNKNOWN):
+            if health in found:
+                return health
+        return Health.DEGRADED if self.causes else Health.HEALTHY
+
+    @property
+    def healthy(self) -> bool:
+        return self.health is Health.HEALTHY
+
+    @property
+    def serves(self) -> bool:
+        """Whether clients can use every service, if with less redundancy."""
+        return self.health.serves
+
+    @property
+    def causes(self) -> tuple[Trouble, ...]:
+        """Everything that is not healthy, causes before their effects."""
+        return tuple(sorted(self._causes(), key=lambda trouble: list(Reason).index(trouble.reason)))
+
+    @property
+    def reason(self) -> Reason | None:
+        return next((trouble.reason for trouble in self.causes), None)
+
+    @property
+    def troubles(self) -> tuple[str, ...]:
+        """The causes, a line each."""
+        return tuple(trouble.text for trouble in self.causes)
+
+    def serving(self, service: str) -> frozenset[str]:
+        """The nodes on which the service is healthy or degraded."""
+        members = (member for line in self.services if line.service == service for member in line.members)
+        return frozenset(member.node for member in members if member.health.serves)
+
+    def _causes(self) -> Iterator[Trouble]:
+        """A node that does not answer is named once, not again for each of its services."""
+        silent = {node.name for node in self.nodes if node.problem}
+        yield from (Trouble(f"{node.name}: {node.state}", node.reason, node.name) for node in self.nodes if node.reason)
+        yield from self.problems
+        for line in self.services:
+            for one in line.members:
+                if one.reason and one.node not in silent:
+                    text = f"{line.service} on {one.node}: {one.state}"
+                    yield Trouble(text, one.reason, one.node, one.unit or line.service)
+            if line.reason and line.reason not in {one.reason for one in line.members}:
+                nodes = [one.node for one in line.members if one.node not in silent]
+                yield Trouble(f"{line.service}: {line.note}", line.reason, next(iter(nodes), ""), line.service)
+        for vip in self.vips:
+            if vip.reason:
+                yield Trouble(f"VIP {vip.name}: {vip.state}", vip.reason, next(iter(vip.holders), ""))
