@@ -1,12 +1,12 @@
 %% Inside a RabbitMQ that has started, while the image is built: what makes the next ones start at half the cost.
 %% A server looks for each of its modules in the folders of all plugins and loads them one by one. A boot file
-%% (script(4)) that names them, folder by folder, loads them at once; a home that has only what RabbitMQ itself needs
-%% leaves nothing else to search.
+%% (script(4)) that names them, folder by folder, loads the same files at once. An emulated VM also gets a home with only
+%% the plugins that RabbitMQ itself needs: that shortens every search, but no other plugin can be enabled there.
 -module(halab_rabbitmq).
 -export([prepare/1]).
 
 %% `rabbitmq-server ... -s halab_rabbitmq prepare HOME`: writes HOME/start.boot, HOME/plugins, and HOME/env.conf, which
-%% makes a server use both as long as the versions are those of the build; then the server ends.
+%% makes a server use them as long as the versions are those of the build; then the server ends.
 prepare([Name]) ->
     Home = atom_to_list(Name),
     Plugins = filename:join(Home, "plugins"),
@@ -17,7 +17,8 @@ prepare([Name]) ->
     ok = systools:script2boot(filename:join(Home, "start")),
     ok = file:write_file(filename:join(Home, "env.conf"), [
         "if [ -d ", code:lib_dir(kernel), " ] && [ -d ", code:lib_dir(rabbit), " ]; then\n",
-        "    SASL_BOOT_FILE=", Home, "/start RABBITMQ_HOME=", Home, " PLUGINS_DIR=", Plugins, "\n",
+        "    SASL_BOOT_FILE=", Home, "/start\n",
+        "    if [ -e /etc/halab/emulated ]; then RABBITMQ_HOME=", Home, " PLUGINS_DIR=", Plugins, "; fi\n",
         "    # Told twice, it is not passed on to the node that asks others for their state, which needs none of it.\n",
         "    SERVER_ADDITIONAL_ERL_ARGS=\"$SERVER_ADDITIONAL_ERL_ARGS -boot $SASL_BOOT_FILE\"\nfi\n"]),
     init:stop().

@@ -54,37 +54,41 @@ class ProcessLauncher:
 """,
     "oslo_vmware/__init__.py": "",
     "oslo_vmware/api.py": "import sys\nsys.api_ran = True\nSETTING = 7\n",
+    "placement-1.dist-info/entry_points.txt": "[drivers]\nfile = a:b\n",
     "stevedore/__init__.py": "",
     "stevedore/_cache.py": """
+import sys
+
+
 def _build_cacheable_data():
-    return "prepared"
-
-
-class Cache:
-    def _get_data_for_path(self, path):
-        return "scanned"
+    sys.scanned = True
+    groups = {"drivers": [("file", "a:b", "drivers")]}
+    return {"groups": groups, "sys.executable": sys.executable, "sys.prefix": sys.prefix}
 """,
 }
 BEGIN = """
 import sys
 import halab_start
 from halab_start import prepared
-prepared.FILE = sys.argv[1]
-sys.meta_path.insert(0, halab_start.Trigger)
+prepared.FILE, halab_start.EMULATED = sys.argv[1:3]
+halab_start.install()
 """
 START = """
-import json, re
-if sys.argv[2:]:
+import gc, json, re
+if sys.argv[3:]:
     re._parser.parse = None  # nothing can be compiled any more
 import placement.app as app
-from stevedore._cache import Cache
+from stevedore._cache import _build_cacheable_data
 
 match = app.NAME.fullmatch("STRASSE 12")
 print(json.dumps({
     "loader": type(app.__loader__).__name__,
     "file": app.__file__,
     "pattern": [app.NAME.pattern, app.NAME.flags, app.NAME.groups, match["first"], match[2]],
-    "entry points": Cache()._get_data_for_path(None),
+    "entry points": _build_cacheable_data(),
+    "scanned": hasattr(sys, "scanned"),
+    "gc": gc.get_threshold(),
+    "patches": "halab_start.emulated" in sys.modules,
     "early": hasattr(sys, "api_ran"),
     "setting": app.setting(),
 }))
@@ -132,6 +136,7 @@ IMPORTED = (
 class Guest:
     def __init__(self, root: Path) -> None:
         self.packages, self.prepared = root / "dist-packages", root / "start"
+        self.emulated, self.local = root / "emulated", root / "local" / "dist-packages"
         shutil.copytree(SOURCES, self.packages / SOURCES.name, ignore=shutil.ignore_patterns("__pycache__"))
         for name, text in FILES.items():
             (self.packages / name).parent.mkdir(parents=True, exist_ok=True)
@@ -140,12 +145,12 @@ class Guest:
         self.script.write_text(f"import {', '.join(IMPORTED)}\n")
 
     def python(self, *arguments: str) -> bytes:
-        environment = {**os.environ, "PYTHONPATH": str(self.packages), "PYTHONDONTWRITEBYTECODE": "1"}
+        environment = {**os.environ, "PYTHONPATH": f"{self.local}:{self.packages}", "PYTHONDONTWRITEBYTECODE": "1"}
         return subprocess.run([sys.executable, *arguments], env=environment, check=True, stdout=subprocess.PIPE).stdout
 
     def begin(self, program: str, *arguments: str) -> str:
         """What a program prints that begins from what was prepared."""
-        return self.python("-c", BEGIN + program, str(self.prepared), *arguments).decode()
+        return self.python("-c", BEGIN + program, str(self.prepared), str(self.emulated), *arguments).decode()
 
     def start(self, *arguments: str) -> dict[str, Any]:
         found: dict[str, Any] = json.loads(self.begin(START, *arguments))
@@ -159,42 +164,76 @@ def guest(tmp_path: Path) -> Guest:
     return made
 
 
-def test_a_service_starts_from_what_was_prepared_as_it_does_without(guest: Guest, tmp_path: Path) -> None:
-    prepared = guest.start("nothing is compiled")
-    assert (prepared.pop("loader"), prepared.pop("entry points")) == ("PreparedLoader", "prepared")
-    guest.prepared.unlink()
-    plain = guest.start()
-    assert (plain.pop("loader"), plain.pop("entry points")) == ("SourceFileLoader", "scanned")
-    assert prepared == plain
+@pytest.fixture
+def emulated(guest: Guest) -> Guest:
+    guest.emulated.touch()
+    return guest
 
 
-def test_what_runs_seldom_is_loaded_at_its_first_use(guest: Guest) -> None:
-    found = guest.start()
-    assert not found["early"]
-    assert found["setting"] == 7
+@pytest.fixture(params=["native", "emulated"])
+def either(guest: Guest, request: pytest.FixtureRequest) -> Guest:
+    if request.param == "emulated":
+        guest.emulated.touch()
+    return guest
 
 
-def test_a_source_file_edited_in_the_guest_is_what_runs(guest: Guest) -> None:
-    with (guest.packages / "placement" / "app.py").open("a") as file:
+def test_outside_emulation_a_service_starts_as_it_does_without_the_caches(guest: Guest) -> None:
+    cached = guest.start("nothing is compiled")
+    plain = json.loads(guest.python("-c", f"import sys\n{START}"))
+    assert (cached.pop("scanned"), plain.pop("scanned")) == (False, True)
+    assert cached == plain
+
+
+def test_outside_emulation_no_module_is_patched(guest: Guest) -> None:
+    assert guest.begin(TOUCH) == " ".join(["first second"] * 5) + "\n"
+    assert guest.begin(LOOK) == "1 2 3 4 5 6 7 8\n"
+    assert guest.begin(COUNT) == "conf 0.01 mutate conf 5 reload\n"
+
+
+def test_under_emulation_a_service_starts_from_prepared_code_and_loads_rare_modules_late(emulated: Guest) -> None:
+    found = emulated.start("nothing is compiled")
+    assert (found["loader"], found["scanned"], found["early"], found["setting"]) == ("PreparedLoader", False, False, 7)
+
+
+def test_a_source_file_edited_in_the_guest_is_the_one_that_runs(either: Guest) -> None:
+    with (either.packages / "placement" / "app.py").open("a") as file:
         file.write('NAME = re.compile("(?P<first>[A-Z]+) (1)2")\n')
-    found = guest.start()
-    assert found["pattern"][-1] == "1"
+    assert either.start()["pattern"][-1] == "1"
 
 
-def test_a_package_installed_in_the_guest_brings_its_entry_points(guest: Guest) -> None:
-    (guest.packages / "new.dist-info").mkdir()
-    # Images keep whole seconds.
-    os.utime(guest.packages, (0, 0))
-    assert guest.start()["entry points"] == "scanned"
+def test_a_package_earlier_on_the_path_is_the_one_that_runs(either: Guest) -> None:
+    for package in ("placement", "oslo_vmware"):
+        shutil.copytree(either.packages / package, either.local / package)
+    (either.local / "oslo_vmware" / "api.py").write_text("import sys\nsys.api_ran = True\nSETTING = 8\n")
+    found = either.start()
+    assert (found["file"], found["loader"]) == (str(either.local / "placement" / "app.py"), "SourceFileLoader")
+    assert (found["early"], found["setting"]) == (True, 8)
 
 
-def test_neutron_writes_once_that_a_process_is_alive_however_many_rows_ovn_changes(guest: Guest) -> None:
-    assert guest.begin(TOUCH) == "first second\n"
+def test_a_users_copy_of_a_module_is_not_patched_even_under_emulation(emulated: Guest) -> None:
+    shutil.copytree(emulated.packages / "oslo_policy", emulated.local / "oslo_policy")
+    assert emulated.begin(LOOK) == "1 2 3 4 5 6 7 8\n"
 
 
-def test_a_changed_policy_is_looked_for_every_ten_seconds_not_with_every_question(guest: Guest) -> None:
-    assert guest.begin(LOOK) == "1 1 2 2 3 3 4 4\n"
+@pytest.mark.parametrize("folder", ["dist-packages/placement-1", "dist-packages/new-1", "local/dist-packages/new-1"])
+def test_entry_points_that_were_edited_or_installed_are_read(either: Guest, tmp_path: Path, folder: str) -> None:
+    (tmp_path / f"{folder}.dist-info").mkdir(parents=True, exist_ok=True)
+    (tmp_path / f"{folder}.dist-info" / "entry_points.txt").write_text("[drivers]\nother = c:d\n")
+    assert either.start()["scanned"]
 
 
-def test_a_launcher_looks_for_ended_processes_every_second_unless_told_otherwise(guest: Guest) -> None:
-    assert guest.begin(COUNT) == "conf 1 mutate conf 5 reload\n"
+def test_another_build_of_python_uses_nothing_that_was_prepared(emulated: Guest) -> None:
+    found = json.loads(emulated.begin(f"sys.version += '+'\n{START}"))
+    assert (found["loader"], found["scanned"]) == ("SourceFileLoader", True)
+
+
+def test_under_emulation_neutron_writes_one_heartbeat_however_many_rows_ovn_changes(emulated: Guest) -> None:
+    assert emulated.begin(TOUCH) == "first second\n"
+
+
+def test_under_emulation_policy_files_are_checked_every_ten_seconds(emulated: Guest) -> None:
+    assert emulated.begin(LOOK) == "1 1 2 2 3 3 4 4\n"
+
+
+def test_under_emulation_a_launcher_looks_for_ended_processes_every_second(emulated: Guest) -> None:
+    assert emulated.begin(COUNT) == "conf 1 mutate conf 5 reload\n"

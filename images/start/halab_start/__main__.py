@@ -12,7 +12,7 @@ from contextlib import redirect_stdout
 from importlib.machinery import SourceFileLoader
 from types import ModuleType
 
-from halab_start.prepared import Prepared, package_folders, stamp
+from halab_start.prepared import Prepared, PreparedLoader, distributions, stamp
 
 #: By module a function that it calls while it is loaded, and that always returns the same for the same.
 CONSTANT = {
@@ -38,8 +38,8 @@ class Fold(ast.NodeTransformer):
 def code_of(module):
     name = module.__name__
     if name not in CONSTANT:
-        return module.__loader__.get_code(name)
-    tree = ast.parse(module.__loader__.get_source(name))
+        return module.__spec__.loader.get_code(name)
+    tree = ast.parse(module.__spec__.loader.get_source(name))
     return compile(Fold(CONSTANT[name], module).visit(tree), module.__file__, "exec")
 
 
@@ -67,7 +67,7 @@ class Recorder:
 
 def prepare(script):
     """Run a script; what FILE is to hold then."""
-    recorder, before = Recorder(), set(sys.modules)
+    recorder, before, first_path = Recorder(), set(sys.modules), list(sys.path)
     with open(0 if script == "-" else script) as file, redirect_stdout(sys.stderr):
         exec(compile(file.read(), script, "exec"), {"__name__": "application", "__file__": script})
     found = Prepared()
@@ -80,21 +80,22 @@ def prepare(script):
         return size
 
     modules = 0
-    for name in sys.modules.keys() - before:
-        # What a lazy module is until it is loaded has a type of its own; what was taken from FILE, another loader.
-        spec = sys.modules[name].__spec__ if type(sys.modules[name]) is ModuleType else None
-        if spec is not None and spec.name == name and type(spec.loader) is SourceFileLoader:
-            package = spec.submodule_search_locations is not None
-            found.modules[name] = (spec.origin, package, stamp(spec.origin), put(code_of(sys.modules[name])))
-            modules += 1
-    for key, made in recorder.patterns.items():
-        found.patterns[key] = put(made)
-    if found.folders != package_folders():
-        from stevedore import _cache
+    from stevedore import _cache
 
-        found.folders, found.entry_points = package_folders(), put(_cache._build_cacheable_data())
+    for name in sys.modules.keys() - before - found.modules.keys():
+        spec = sys.modules[name].__spec__ if type(sys.modules[name]) is ModuleType else None
+        if spec is not None and spec.name == name and type(spec.loader) in (SourceFileLoader, PreparedLoader):
+            found.modules[name] = (spec.origin, stamp(spec.origin), put(code_of(sys.modules[name])))
+            modules += 1
+    for key, made in list(recorder.patterns.items()):
+        found.patterns[key] = put(made)
+    # Importing setuptools adds its vendored packages to the path, before or after a service asks for entry points.
+    for path in (list(sys.path), first_path):
+        sys.path[:] = path
+        if distributions() not in found.entry_points:
+            found.entry_points[distributions()] = put(_cache._build_cacheable_data()["groups"])
     print(f"{script}: {modules} more modules, {len(recorder.patterns)} more regular expressions", file=sys.stderr)
-    index = marshal.dumps((size, found.modules, found.patterns, found.folders, found.entry_points))
+    index = marshal.dumps((sys.version, size, found.modules, found.patterns, found.entry_points))
     return b"".join((index, *reversed(parts)))
 
 

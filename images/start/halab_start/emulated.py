@@ -1,0 +1,138 @@
+"""Shortcuts for emulated VMs, where a start costs twenty times as much. No other node loads this module.
+
+Some of them change behaviour, and docs/stock.md lists them. A module gets its prepared code, its patch or its lazy
+loading only if it is Debian's unedited file: a user's copy or edit runs as it is.
+
+Nothing that eventlet replaces may be imported here: services load this module before they call eventlet.
+"""
+
+import functools
+import gc
+import time
+from importlib.machinery import PathFinder
+from importlib.util import LazyLoader
+
+from halab_start.prepared import Finder, Prepared, PreparedLoader, use_patterns
+
+#: Imported at every start for functions that run seldom or, as configured here, never: loaded when the first attribute
+#: is taken from them. Only modules that others import whole (`from package import module`) and that stay what they are
+#: (no module that puts another object in its place) gain by it.
+LAZY = frozenset(
+    {
+        "boto3",
+        "jinja2",
+        "keystone.federation.idp",
+        "keystonemiddleware.auth_token._identity",
+        "openstack.connection",
+        "oslo_privsep.priv_context",
+        "oslo_vmware.api",
+        "oslo_vmware.vim_util",
+        "placement.db.sqlalchemy.migration",
+    }
+)
+
+#: Seconds. Neutron takes a process for lost after 120.
+TOUCH = 15
+#: Seconds after which a changed policy holds.
+LOOK = 10
+#: Seconds until a process that has ended is started again by the one over it.
+COUNT = 1
+
+
+class PatchingFinder(Finder):
+    """`patches`: by the name of a module, the function to call with it once it is loaded."""
+
+    def __init__(self, prepared, patches):
+        super().__init__(prepared)
+        self.patches = {**patches, "stevedore._cache": self.use_entry_points}
+
+    def find_spec(self, name, path=None, target=None):
+        if name not in self.prepared.modules:
+            return None
+        spec = PathFinder.find_spec(name, path, target)
+        if self.unchanged(spec):
+            *_, place = self.prepared.modules.pop(name)
+            loader = PreparedLoader(spec, self.prepared.load(place), self.patches.get(name))
+            spec.loader = LazyLoader(loader) if name in LAZY else loader
+        return spec
+
+
+def begin():
+    """Put the caches and the patches in place, and return the finder."""
+    prepared = Prepared()
+    use_patterns(prepared)
+    settle = postpone_collections()
+
+    def settle_when_ready(systemd):
+        notify_once = systemd.notify_once
+        systemd.notify_once = lambda: (settle(), notify_once())
+
+    patches = {
+        "neutron.db.ovn_hash_ring_db": touch_seldom,
+        "oslo_policy.policy": look_seldom,
+        "oslo_service.backend.eventlet.service": count_seldom,
+        "oslo_service.systemd": settle_when_ready,
+        "yaml": use_libyaml,
+    }
+    return PatchingFinder(prepared, patches)
+
+
+def use_libyaml(yaml):
+    """The loader that is written in Python is slow even with policies that are all comment, read at each start; and
+    with those 800 KB that horizon reads when the first logs in, a minute's work of an emulated guest."""
+    yaml.SafeLoader = yaml.CSafeLoader
+
+
+def touch_seldom(ring):
+    """Neutron writes to its database that a process is alive each time that OVN changes a row, if the time when it last
+    did so is 15 s ago; which it reads once a minute. For the rest of that minute every row costs a transaction.
+    """
+    touch, done = ring.touch_node, {}
+
+    def touch_node(context, node_uuid):
+        now = time.monotonic()
+        if now - done.get(node_uuid, -TOUCH) >= TOUCH:
+            done[node_uuid] = now
+            touch(context, node_uuid)
+
+    ring.touch_node = touch_node
+
+
+def look_seldom(policy):
+    """Whatever is allowed or refused, files of policies are looked for first, in half a dozen folders."""
+    load = policy.Enforcer.load_rules
+
+    def load_rules(enforcer, force_reload=False):
+        now = time.monotonic()
+        if force_reload or not enforcer.rules or now >= enforcer.look_again:
+            enforcer.look_again = now + LOOK
+            load(enforcer, force_reload)
+
+    policy.Enforcer.look_again = 0
+    policy.Enforcer.load_rules = load_rules
+
+
+def count_seldom(service):
+    """A process that has others work for it looks whether one has ended, a hundred times a second."""
+    start = service.ProcessLauncher.__init__
+    service.ProcessLauncher.__init__ = functools.partialmethod(start, wait_interval=COUNT)
+
+
+def postpone_collections():
+    """Nothing that a start makes is garbage: look for some when the service is ready, by what is returned.
+
+    Where uwsgi has loaded the application it calls that itself.
+    """
+    usual = gc.get_threshold()
+    gc.set_threshold(50_000, *usual[1:])
+
+    def settle():
+        gc.freeze()
+        gc.set_threshold(*usual)
+
+    try:
+        import uwsgi
+    except ImportError:
+        return settle
+    uwsgi.post_fork_hook = settle
+    return settle
