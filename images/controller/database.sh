@@ -15,16 +15,29 @@ start_database() {
 	galera="--wsrep-on=ON --wsrep-provider=/usr/lib/galera/libgalera_smm.so --wsrep-new-cluster
 		--wsrep-cluster-address=gcomm:// --wsrep-node-address=127.0.0.1 --binlog-format=ROW --innodb-autoinc-lock-mode=2
 		--wsrep-provider-options=gcache.size=8M;gmcast.listen_addr=tcp://127.0.0.1:4567"
+	# Galera aborts if it cannot give its thread the normal scheduling policy, as in a build under `chrt --idle`.
 	# shellcheck disable=SC2016,SC2086
-	unshare -n sh -c 'ip link set lo up && exec mariadbd "$@"' sh $options $galera --skip-networking --socket=$socket \
-		--pid-file=/run/mysqld/build.pid --innodb-flush-log-at-trx-commit=0 &
+	unshare -n sh -c 'ip link set lo up && exec chrt --other 0 mariadbd "$@"' sh $options $galera --skip-networking \
+		--socket=$socket --pid-file=/run/mysqld/build.pid --innodb-flush-log-at-trx-commit=0 &
 	server=$!
 	trap 'kill $server; wait $server' EXIT
-	mariadb-admin --socket=$socket --wait=60 --silent ping
-	tries=0
-	until mariadb --socket=$socket -N -B -e "SHOW STATUS LIKE 'wsrep_local_state_comment'" | grep -q Synced; do
-		tries=$((tries + 1))
-		[ $tries -lt 300 ]
+	await_database
+}
+
+# await_database: returns when the process $server is Synced. Exits if it has ended, or after five minutes.
+await_database() {
+	deadline=$(($(date +%s) + 300))
+	until mariadb --socket=$socket -N -B -e "SHOW STATUS LIKE 'wsrep_local_state_comment'" 2>/dev/null | grep -q Synced; do
+		if ! kill -0 "$server" 2>/dev/null; then
+			trap - EXIT
+			wait "$server" && status=0 || status=$?
+			echo "mariadbd exited with status $status before it was Synced; its messages are above" >&2
+			exit 1
+		fi
+		if [ "$(date +%s)" -ge $deadline ]; then
+			echo "mariadbd was not Synced after 300 s; its messages are above" >&2
+			exit 1
+		fi
 		sleep 0.1
 	done
 }
