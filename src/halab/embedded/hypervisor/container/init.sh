@@ -41,7 +41,7 @@ DefaultDependencies=no
 After=systemd-journald.service
 
 [Service]
-ExecStart=journalctl --follow --no-tail _PID=1
+ExecStart=journalctl --boot --follow --no-tail _PID=1
 StandardOutput=append:/var/log/console.log
 END
 # libvirt switches a container off with a TERM for each of its processes, the oldest first. Pacemaker must get no time
