@@ -155,6 +155,7 @@ def by_hand(workspace: Workspace, described: object, at: str, check: Callable[[]
             anew = is_destroyed(workspace)
             until_the_end.enter_context(alone(workspace))
             _note(workspace, at, "cli", anew=anew)
+            workspace.mark_touched()
             write_text(workspace.description, yaml.safe_dump({"config": {CONFIG_KEY: described}}, sort_keys=False))
         if workspace.checkpoint.exists():  # else Pulumi has the state elsewhere, and the tags too
             tags.write(workspace)
@@ -178,6 +179,7 @@ def under_fault(workspace: Workspace) -> Iterator[None]:
     with _locked(workspace.fault_lock):
         with _locked(workspace.up_lock):
             pass
+        workspace.mark_touched()
         yield
 
 
@@ -193,6 +195,8 @@ def _note(workspace: Workspace, at: str, engine: str, *, anew: bool) -> None:
     first = record is None or not record.since
     begun = {"owner": capacity.user(), "since": now()} if first else {}
     workspace.note(hypervisor=at, engine=engine, **begun)
+    if first and not workspace.made:
+        workspace.mark_untouched()
     if workspace.file != workspace.description:
         write_text(workspace.description, workspace.file.read_text())
 

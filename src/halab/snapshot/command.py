@@ -100,7 +100,7 @@ def listing(state: Path, *, as_json: bool) -> int:
         return DONE
     console = text.console()
     if not rows:
-        console.print("no snapshots; a verified ./halab up leaves a golden cloud, ./halab snapshot save NAME makes one")
+        console.print("no snapshots; a first ./halab up keeps a golden cloud, ./halab snapshot save NAME makes one")
         return DONE
     table = Table(box=None, pad_edge=False)
     for column in ("name", "cloud", "of stack", "saved", "last used", "VMs"):

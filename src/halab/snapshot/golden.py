@@ -1,8 +1,7 @@
-"""Golden clouds: a cloud that was verified is kept, and an up that would build the same again brings it back."""
+"""Golden clouds: a verified cloud that nobody has touched is kept, and an up that would build the same restores it."""
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -21,10 +20,6 @@ from halab.stack import hypervisors, nodes, pinned
 from halab.stack.deployed import Deployed
 from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Workspace
-from halab.status import command as status
-
-#: Seconds for all services of a cloud that was saved to be well again.
-_AGAIN = 300.0
 
 
 def key(workspace: Workspace, kind: str, domain_type: str = "") -> str:
@@ -91,7 +86,8 @@ def bring_back(workspace: Workspace, choice: Choice, domain_type: str, console: 
 def keep(workspace: Workspace, choice: Choice, console: Console, *, anew: bool) -> Place | None:
     """Save the cloud, which was verified, as golden, unless there is one (that is whole, and not built `anew`).
 
-    Where it cannot be, it says why; only a cloud that does not run on afterwards raises.
+    A cloud that may have been changed is never saved. Where it cannot be, it says why; only a cloud that does not
+    run on afterwards raises.
     """
     from halab.snapshot.save import save
     from halab.snapshot.site import Site
@@ -104,6 +100,10 @@ def keep(workspace: Workspace, choice: Choice, console: Console, *, anew: bool) 
     except RefusedError:
         return None
     place = store.golden(workspace.state, key(workspace, site.kind))
+    if not workspace.untouched:
+        if anew or not place.exists():
+            console.print("no golden cloud is kept: this cloud may have been used, and only a first up keeps one")
+        return None
     if place.exists():
         if not anew and _is_readable(place):
             return None
@@ -117,12 +117,10 @@ def keep(workspace: Workspace, choice: Choice, console: Console, *, anew: bool) 
             raise
         console.print(f"not kept: {error}", style="yellow")
         return None
-    # Its VMs went on all at once: on a busy host a Galera member may be without the others for a moment.
-    with steps("all services well"):
-        try:
-            asyncio.run(status.until_healthy(workspace, _AGAIN))
-        except HalabError as error:
-            steps.say(str(error))
+    if not workspace.untouched:
+        store.remove(place)
+        console.print("not kept: the cloud was entered while it was saved", style="yellow")
+        return None
     took = text.duration(sum(steps.seconds.values()))
     console.print(f"  {place.name} after {took}: {text.size(store.alone(place))}; see ./halab snapshot list")
     _make_room(workspace, console)

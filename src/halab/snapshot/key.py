@@ -56,6 +56,8 @@ def document(topology: Topology, images: Mapping[str, Image | Tree], host: Host)
     folder = Path(components.__path__[0])
     return {
         "format": FORMAT,
+        # Older releases kept used clouds too. Their keys lack this entry, so `up` never finds those.
+        "untouched": True,
         "host": asdict(host),
         "topology": _plain(topology),
         "images": {name: _image(image) for name, image in images.items()},

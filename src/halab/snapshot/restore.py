@@ -16,8 +16,8 @@ from pathlib import Path
 
 from halab.embedded.engine.lock import locked
 from halab.embedded.hypervisor import FenceConfig
-from halab.errors import RefusedError
-from halab.snapshot import disks, folders, guests, host, state, store
+from halab.errors import HalabError, RefusedError
+from halab.snapshot import disks, folders, guests, host, state, store, waiting
 from halab.snapshot.live import Live, pool_folder, uuid_of
 from halab.snapshot.manifest import DamagedError, Manifest
 from halab.snapshot.site import Say, Site, Step
@@ -26,7 +26,6 @@ from halab.stack import fence_daemon, intent, pinned
 from halab.stack.intent import Intent, Phase
 from halab.stack.keys import read_seed
 from halab.stack.workspace import Workspace
-from halab.status import command as status
 
 
 def restore(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> None:
@@ -83,6 +82,7 @@ def checked(site: Site, place: Place, step: Step) -> Manifest:
 def bring(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> None:
     """From whatever is there to the cloud of the snapshot; may be cut short anywhere and done again from its start."""
     workspace, nodes = site.workspace, list(found.guests)
+    workspace.mark_touched()
     site.fence.hold()
     site.start()
     with site.live() as live:
@@ -111,8 +111,12 @@ def bring(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> No
     intent.forget(workspace)
     place.touch()
     if found.containers and found.well:
-        with step("all services well"):
-            asyncio.run(status.until_healthy(site.workspace))
+        with step("services started"):
+            report = asyncio.run(waiting.look(site.workspace, wait=True))
+        if not report.serves:
+            raise HalabError(f"{place.name} is restored, but {waiting.summary(site.workspace.topology, report)}")
+        if not report.healthy:
+            say(waiting.summary(site.workspace.topology, report))
 
 
 def _objects(live: Live, folder: Path, found: Manifest) -> None:

@@ -117,7 +117,7 @@ def _refuse_unwell(site: Site, step: Step) -> None:
         wrong = asyncio.run(ask())
     if wrong:
         raise RefusedError(
-            f"{site.workspace.stack}: not well: {'; '.join(wrong)}; ./halab status shows it, --as-it-is saves it "
+            f"{site.workspace.stack}: not healthy: {'; '.join(wrong)}; ./halab status shows it, --as-it-is saves it "
             "nevertheless"
         )
 

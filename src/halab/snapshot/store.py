@@ -97,8 +97,10 @@ def find(state: Path, stack: str, name: str, key: str = "") -> Place:
         fitting = [one for one in mine if one.golden and one.folder.name == key]
         if not fitting:
             raise RefusedError(
-                f"{stack}: no golden cloud of what its stack file and recipes make today; a verified ./halab up "
-                f"--stack {stack} leaves one"
+                f"{stack}: no golden cloud matches its stack file, recipes and images, and only a first up keeps one\n"
+                f"to build one, losing the present cloud: ./halab down --stack {stack} && ./halab up --stack {stack}\n"
+                f"to use the present cloud: ./halab snapshot save NAME --stack {stack}, then fault run --from NAME or "
+                "fork --snapshot NAME"
             )
     elif name.startswith(f"{GOLDEN}-"):
         fitting = [one for one in mine if one.golden and one.folder.name.startswith(name.removeprefix(f"{GOLDEN}-"))]

@@ -35,6 +35,7 @@ def run(workspace: Workspace, name: str | None, *, log: bool, lines: int, force:
     state = cloud.domains(workspace, uri)[node.name]
     if state != "running":
         raise RefusedError(f"{node.name}: its VM is {state}; ./halab up starts it; --log shows its last words")
+    workspace.mark_touched()
     print(f"{node.name}: Enter for a root shell; Ctrl-] leaves the console", file=sys.stderr)
     os.execvp("virsh", ["virsh", "--quiet", "-c", uri, "console", node.domain, *(["--force"] if force else [])])
 

@@ -30,6 +30,7 @@ def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> i
     """
     hypervisor = cloud.running(workspace)
     own = cloud.keys(workspace)
+    workspace.mark_touched()
     documents = clients.documents(workspace.topology, str(own.ca), own.secrets.value(keystone.ADMIN))
     if document:
         print(documents[document], end="")

@@ -57,4 +57,5 @@ def run(workspace: Workspace, name: str | None, arguments: tuple[str, ...]) -> i
         raise RefusedError("ssh is not installed; run ./halab doctor")
     cloud.reach(workspace)
     line = command(workspace, target)
+    workspace.mark_touched()
     os.execvp(line[0], [*line, "--", *arguments] if arguments else line)

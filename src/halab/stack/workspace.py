@@ -17,7 +17,7 @@ from components.topology import Topology, derive
 from components.variant import StackError, load, stack_file, standing
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import RefusedError
-from halab.stack.record import FILE, checkpoint, emptied, known_record
+from halab.stack.record import FILE, UNTOUCHED, checkpoint, emptied, known_record
 from halab.stack.record import Record as Record
 from halab.stack.record import now as now
 
@@ -142,8 +142,22 @@ class Workspace:
         write_json(self.record_file, asdict(record))
         return record
 
+    @property
+    def untouched(self) -> bool:
+        """Whether only `up` has had the cloud. That is not known of a cloud that an older halab began."""
+        return (self.paths.root / UNTOUCHED).exists() and not (self.record() or Record()).used
+
+    def mark_untouched(self) -> None:
+        """For a cloud of which nothing exists yet."""
+        write_text(self.paths.root / UNTOUCHED, "")
+
+    def mark_touched(self) -> None:
+        """Called before anything but `up` may change the cloud: it will never be kept as a golden one."""
+        (self.paths.root / UNTOUCHED).unlink(missing_ok=True)
+
     def hand_over(self) -> None:
         """From now on someone may use the cloud."""
+        self.mark_touched()
         self.note(used=(self.record() or Record()).used or now())
 
     def new_log(self, command: str) -> Path:

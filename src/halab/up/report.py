@@ -22,6 +22,7 @@ from halab.snapshot.store import Place
 from halab.stack import engines
 from halab.stack.timing import RunTimes, whole
 from halab.stack.workspace import Workspace, write_json
+from halab.status import Report
 
 Checks = Sequence[Mapping[str, Any]]
 
@@ -120,6 +121,7 @@ def document(
     return {
         "stack": workspace.stack,
         "ok": accepted.ok,
+        "health": accepted.health and accepted.health.health,
         "seconds": round(parts.total, 1),
         "parts": _rounded(parts.seconds),
         "engine": runner.name,
@@ -137,10 +139,11 @@ def document(
 @dataclass(frozen=True, slots=True)
 class Accepted:
     """`checks`: what verification found, for `up --json`; `proof`: node to the seconds of its fencing; `kept`: the
-    golden cloud that was saved.
+    golden cloud that was saved; `health`: the last look at the cloud, None if there was none.
     """
 
     ok: bool
     checks: Checks = ()
     proof: Mapping[str, float] = field(default_factory=dict)
     kept: Place | None = None
+    health: Report | None = None

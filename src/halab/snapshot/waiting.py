@@ -1,0 +1,89 @@
+"""Wait for a cloud whose nodes or services have just been started, and tell what became of it."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable, Mapping
+
+from components.topology import Topology
+from halab.stack import cloud, hypervisors, nodes
+from halab.stack.workspace import Workspace
+from halab.status import NodeAnswer, Reason, Report
+from halab.status import command as status
+from halab.status.advice import next_command
+
+#: Causes that last until somebody acts.
+_LASTING = frozenset(
+    {
+        Reason.NODE_OFF,
+        Reason.NODE_PAUSED,
+        Reason.PROCESS_FROZEN,
+        Reason.MAINTENANCE,
+        Reason.STANDBY,
+        Reason.FENCING_OFF,
+        Reason.UNMANAGED,
+        Reason.DISABLED,
+        Reason.BANNED,
+    }
+)
+#: Seconds without a change that end the wait: with a lasting cause, and without. The longer one exceeds the interval of
+#: Galera's monitor, which starts the members.
+_SHORT, _LONG = 15.0, 120.0
+_EMULATED_SLOWDOWN = 20
+#: Seconds in all; more where the nodes answer slowly.
+_TIMEOUT = 600.0
+#: Troubles that a summary names.
+_SHOWN = 6
+
+Ask = Callable[[], Awaitable[tuple[Mapping[str, NodeAnswer], Report]]]
+
+
+async def look(workspace: Workspace, *, wait: bool = False) -> Report:
+    """The cloud's health, from inside its network. With `wait`: once it is healthy or has stopped changing."""
+    uri = hypervisors.choose(workspace).uri
+    async with cloud.remote(workspace) as remote:
+
+        async def ask() -> tuple[Mapping[str, NodeAnswer], Report]:
+            return await status.ask(workspace, remote, await asyncio.to_thread(cloud.domains, workspace, uri))
+
+        if not wait:
+            return (await ask())[1]
+        emulated = hypervisors.domain_type(workspace) == nodes.EMULATED
+        return await settled(ask, _EMULATED_SLOWDOWN if emulated else 1)
+
+
+async def settled(ask: Ask, slowdown: int) -> Report:
+    """The first healthy report, or the last one if waiting does not help. Returning to an old state is no change."""
+    first = changed = time.monotonic()
+    timeout, seen = _TIMEOUT, set[frozenset[object]]()
+    while True:
+        began = time.monotonic()
+        answers, report = await ask()
+        took = time.monotonic() - began
+        state = frozenset((cause.reason, cause.node, cause.subject) for cause in report.causes)
+        if state not in seen:
+            seen.add(state)
+            changed = began
+        timeout = status.patience(timeout, took, answers.values())
+        if report.healthy or began - first > timeout or began - changed > slowdown * _quiet_period(report):
+            return report
+        await asyncio.sleep(status.pause(took, answers.values()))
+
+
+def _quiet_period(report: Report) -> float:
+    reasons = {cause.reason for cause in report.causes}
+    booting = Reason.NODE_UNREACHABLE in reasons
+    return _SHORT if reasons & _LASTING and not booting else _LONG
+
+
+def summary(topology: Topology, report: Report, advice: str = "") -> str:
+    """Lines for people: the health, its causes, and the next command, which `advice` overrides."""
+    name = topology.stack.name
+    if report.healthy:
+        return f"{name} is healthy"
+    head = "is degraded, but serves" if report.serves else f"does not serve (health: {report.health})"
+    hidden = len(report.troubles) - _SHOWN
+    troubles = [*report.troubles[:_SHOWN], *([f"and {hidden} more; see ./halab status"] if hidden > 0 else [])]
+    lines = (f"  {trouble}" for trouble in troubles)
+    return "\n".join([f"{name} {head}:", *lines, f"next: {advice or next_command(topology, report)}"])
