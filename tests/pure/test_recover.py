@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from halab.fault.recover import Database, Decision, Queue, What, database, facts, galera, queue, rabbitmq
@@ -88,6 +90,19 @@ def test_nothing_is_done_where_it_could_lose_data(members: list[Database], why: 
     assert why in refused(galera(members))
 
 
+def test_of_members_with_the_same_data_one_that_has_its_state_file_is_chosen() -> None:
+    assert galera([down("a", 9), down("b", 9), replace(down("c", 9), stateless=True)]).first == "b"
+    assert galera([down("a", 9), down("b", 9), replace(down("c", 10), stateless=True)]).first == "c"
+
+
+def test_a_state_file_without_a_history_does_not_make_its_member_the_last_to_leave() -> None:
+    assert not database("a", facts("member=yes\nuuid=00000000-0000-0000-0000-000000000000\nseqno=-1\nlast=1\n")).last
+
+
+def test_a_member_whose_data_was_not_read_yet_is_not_said_to_have_another_history() -> None:
+    assert refused(galera([down("a", None, uuid=""), down("b", 8), down("c", 7)])) == "how far a came is not known"
+
+
 def test_a_rebuilt_member_has_no_say_whatever_its_image_brought() -> None:
     decision = galera([down("a", 7), down("b", 9), VIRGIN])
     assert (decision.first, decision.then) == ("b", ("a", "c"))
@@ -97,6 +112,7 @@ def test_trust_decides_and_what_is_lost_is_named() -> None:
     members = [down("a", 7, last=True), down("b", 9), down("c", 7, uuid=B), off("d")]
     decision = galera(members, trust="a")
     assert (decision.what, decision.first, decision.then) == (What.FIRST, "a", ("b", "c"))
+    assert decision.aside == ("b",), "it is ahead, and would refuse to join"
     why = "; ".join(decision.why)
     assert "b loses 2 transactions" in why
     assert "c loses its own history" in why

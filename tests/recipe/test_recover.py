@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -34,7 +35,10 @@ class Node:
         (self.root / "bin" / name).chmod(0o755)
 
     def look(self, services: str) -> dict[str, str]:
-        script = carry_out.script("look", SERVICES=services)
+        return self.run("look", SERVICES=services)
+
+    def run(self, action: str, **values: str) -> dict[str, str]:
+        script = carry_out.script(action, **values)
         for real, mine in (
             ("/var/lib/mysql", "mysql"),
             ("/run/mysqld", "run"),
@@ -70,6 +74,29 @@ def test_a_member_that_was_cut_off_does_not_know_how_far_it_came(node: Node) -> 
 def test_what_an_image_brings_is_no_member_s_data(node: Node) -> None:
     (node.root / "mysql/grastate.dat").write_text(STATE.format(seqno=252, last=0))
     assert not database("a", node.look("galera")).member
+
+
+def test_a_member_that_lost_its_state_file_and_its_cache_is_still_a_member(node: Node) -> None:
+    (node.root / "mysql/ibdata1").touch()
+    assert database("a", node.look("galera")).member
+
+
+def test_reading_a_member_s_data_gives_its_history_and_its_position(node: Node) -> None:
+    node.tool("systemctl", "exit 0")
+    node.tool("galera_recovery", f"echo --wsrep_start_position={UUID}:318")
+    found = database("a", node.run("position"))
+    assert (found.uuid, found.position) == (UUID, 318)
+
+
+@pytest.mark.parametrize("state", [None, "", STATE.format(seqno=-1, last=1).replace(UUID, re.sub(r"\w", "0", UUID))])
+def test_the_first_member_gets_a_state_file_from_its_data_if_it_has_no_usable_one(
+    node: Node, state: str | None
+) -> None:
+    if state is not None:
+        (node.root / "mysql/grastate.dat").write_text(state)
+    node.tool("galera_recovery", f"echo --wsrep_start_position={UUID}:318")
+    node.run("allow_bootstrap")
+    assert (node.root / "mysql/grastate.dat").read_text() == STATE.format(seqno=318, last=1)
 
 
 def test_a_queue_says_whom_it_knows_and_who_ran_with_it_last(node: Node) -> None:

@@ -9,13 +9,16 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """Bring database and queue back after all their members stopped, where no Pacemaker does it.
+    """Bring database and queue back after all their members stopped.
 
 Asks every member how far its data goes (Galera: grastate.dat, or what MariaDB finds in its files; RabbitMQ: who still
 ran when it stopped), starts the one that has everything, lets the others follow, and says why it chose as it did.
 
 Where the members alone cannot tell (different histories, several that claim to have been the last, one that cannot be
-asked), nothing is done until you say whose data to trust; what the others have beyond it is named, and lost."""
+asked), nothing is done until you say whose data to trust; what the others have beyond it is named, and lost.
+
+Under Pacemaker its agents choose the first member, so --trust is refused. There recover clears the records of failed
+actions, waits for the services, and names the members that the agents still wait for."""
 )
 
 EPILOG = """Examples:
@@ -26,7 +29,7 @@ EPILOG = """Examples:
 
 ./halab recover --stack keepalived --trust controller-2
 
-Changes nothing where all members are up. Exit code 1 when a member did not come, or nothing could be decided."""
+Exit code 1 when a member did not come, nothing could be decided, or the cloud does not serve afterwards."""
 
 
 def register(app: typer.Typer) -> None:

@@ -51,7 +51,7 @@ class Database:
     """One Galera member as seen: `problem` where its node does not answer; `component` while MariaDB answers.
 
     `uuid`, `position` (None: not known) and `last` (safe_to_bootstrap) count only where `member`: what an image brings
-    with it was never part of the cluster.
+    with it was never part of the cluster. `stateless`: grastate.dat names no history, so `uuid` was read from the data.
     """
 
     node: str
@@ -63,6 +63,7 @@ class Database:
     uuid: str = ""
     position: int | None = None
     last: bool = False
+    stateless: bool = False
 
     @property
     def serves(self) -> bool:
@@ -102,6 +103,7 @@ def facts(text: str) -> dict[str, str]:
 def database(node: str, seen: Mapping[str, str], problem: str = "") -> Database:
     """What a node said of its Galera member; of two positions the one that MariaDB itself tells."""
     position = next((seen[key] for key in ("committed", "seqno", "recovered") if _number(seen.get(key)) >= 0), None)
+    uuid = seen.get("uuid", "") if seen.get("uuid") != _NO_UUID else ""
     return Database(
         node=node,
         problem=problem,
@@ -109,9 +111,10 @@ def database(node: str, seen: Mapping[str, str], problem: str = "") -> Database:
         component=seen.get("component", ""),
         state=seen.get("state", ""),
         member=seen.get("member") == "yes",
-        uuid=seen.get("uuid", "") if seen.get("uuid") != _NO_UUID else "",
+        uuid=uuid,
         position=None if position is None else int(position),
-        last=seen.get("last") == "1",
+        # Galera sets the flag in the state file that it makes in place of a missing one, too.
+        last=seen.get("last") == "1" and bool(uuid),
     )
 
 
@@ -168,12 +171,12 @@ def _first_galera(members: Sequence[Database]) -> Decision:
     absent = [one for one in members if one.problem]
     if not known:
         return _refuse("no member that answers was ever in the cluster")
-    if len({one.uuid for one in known}) > 1:
-        histories = "; ".join(f"{one.node} has {one.uuid or 'none'}" for one in known)
-        return _refuse(f"the members' data are of different histories: {histories}")
     unknown = [one for one in known if one.position is None]
     if unknown:
         return _refuse(f"how far {_names(unknown)} came is not known")
+    if len({one.uuid for one in known}) > 1:
+        histories = "; ".join(f"{one.node} has {one.uuid or 'none'}" for one in known)
+        return _refuse(f"the members' data are of different histories: {histories}")
     last = [one for one in known if one.last]
     ahead = max(known, key=lambda one: one.position or 0)
     if len(last) > 1:
@@ -188,8 +191,9 @@ def _first_galera(members: Sequence[Database]) -> Decision:
     if last:
         first, why = last[0], f"{last[0].node} was the last to leave, at {last[0].position} (safe_to_bootstrap)"
     else:
-        # The last of equals, as at the first start: the agent's choice, and the plan's.
-        first = [one for one in known if one.position == ahead.position][-1]
+        # The last of equals, as at the first start: the agent's choice, and the plan's. A member without its state
+        # file may have lost it in the middle of a state transfer.
+        first = max(reversed(known), key=lambda one: (one.position or 0, not one.stateless))
         equal = [one for one in known if one.position == first.position and one is not first]
         why = f"{first.node} came farthest, to {first.position}"
         why += f", as did {_names(equal)}: the same data" if equal else ""
@@ -216,7 +220,11 @@ def _trust_galera(members: Sequence[Database], trusted: Database, doubts: tuple[
             why.append(f"{one.node} loses its own history")
         elif one.member and one.position is not None and _behind(trusted, one):
             why.append(f"{one.node} loses {one.position - trusted.position} transactions")
-    aside = tuple(one.node for one in members if one.component == "Primary" and one is not trusted and not one.problem)
+    # A member that is ahead in the same history would refuse to join.
+    others = (one for one in members if one is not trusted and not one.problem)
+    aside = tuple(
+        one.node for one in others if one.component == "Primary" or (one.uuid == trusted.uuid and _behind(trusted, one))
+    )
     what = What.JOIN if trusted.component == "Primary" else What.FIRST
     return Decision(what, trusted.node, tuple(_others(members, trusted)), aside, tuple(why))
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Collection, Iterable
+from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from components.topology import Topology
@@ -65,13 +66,14 @@ async def positions(run: Run, found: Iterable[Database]) -> tuple[Database, ...]
         return members
 
     async def one(member: Database) -> Database:
-        if member.problem or not member.member or member.position is not None:
+        if member.problem or not member.member or (member.position is not None and member.uuid):
             return member
         try:
             answer = facts(await run(member.node, script("position")))
         except _ERRORS:
             return member
-        return replace(member, position=database(member.node, answer).position)
+        read = database(member.node, answer)
+        return replace(member, uuid=read.uuid or member.uuid, position=read.position, stateless=not member.uuid)
 
     return tuple(await asyncio.gather(*(one(member) for member in members)))
 
@@ -98,6 +100,15 @@ async def rabbitmq(run: Run, decision: Decision, say: Say) -> None:
     for node in decision.aside:
         say(await run(decision.first, script("forget", MEMBER=node)))
     await _each(run, decision.then, "join_rabbitmq", say)
+
+
+async def clear_failures(topology: Topology, run: Run, answering: Collection[str]) -> None:
+    """Has each Pacemaker cluster forget its failed actions, through the first member on which that succeeds."""
+    for cluster in topology.clusters:
+        for member in (one.name for one in cluster.members if one.name in answering):
+            with suppress(*_ERRORS):
+                await asyncio.wait_for(run(member, script("clear_failures")), _LOOK_LIMIT)
+                break
 
 
 async def _each(run: Run, nodes: Iterable[str], action: str, say: Say) -> None:

@@ -16,10 +16,12 @@ from halab.admission import admission
 from halab.errors import DONE, FAILED, HalabError, RefusedError
 from halab.fault import recover
 from halab.fault.recover import Decision, What, carry_out
-from halab.fault.recover.display import decision_lines, seen_table
+from halab.fault.recover.display import awaited, decision_lines, seen_table
 from halab.screen import text
+from halab.snapshot import waiting
 from halab.stack import cloud
 from halab.stack.workspace import Workspace
+from halab.status import Report
 
 _ASKED = (Service.GALERA, Service.RABBITMQ)
 
@@ -30,7 +32,14 @@ def run(workspace: Workspace, *, trust: str, dry_run: bool, as_json: bool) -> in
         raise RefusedError(
             f"--trust: {trust!r}: no member of database or queue; there are {', '.join(sorted(members))}"
         )
+    if trust and all(workspace.topology.managed(service) for service in _ASKED):
+        raise RefusedError(
+            f"--trust: {trust!r}: Pacemaker's agents choose the first member in stack {workspace.stack}; "
+            "without --trust, recover names the members that they wait for"
+        )
     cloud.reach(workspace)
+    if not dry_run:
+        workspace.mark_touched()
     with nullcontext() if dry_run else admission.alone(workspace):
         return asyncio.run(_run(workspace, trust, dry_run, as_json))
 
@@ -53,12 +62,16 @@ async def _run(workspace: Workspace, trust: str, dry_run: bool, as_json: bool) -
         for service in _ASKED:
             if service in mine:
                 console.print(decision_lines(service, decisions[service]))
-            else:
-                console.print(f"{service}: Pacemaker brings it back by itself; what it does: ./halab status")
+            elif trust:
+                console.print(f"{service}: --trust does not apply; Pacemaker's agent chooses the first member")
         problem = "" if dry_run else await _carry_out(workspace, remote.run, decisions, console)
     refused = [service for service, decision in decisions.items() if decision.what is What.REFUSE]
     if problem:
         console.print(Text(problem, style="bold red"))
+    acted = any(decision.what is not What.NOTHING for decision in decisions.values())
+    report = await _outcome(workspace, console, may_wait=not (dry_run or refused or problem), acted=acted)
+    # A dry run of a recovery that would be carried out has succeeded.
+    serves = report.serves or (dry_run and acted and not awaited(topology, report))
     if refused:
         again = f"./halab recover --stack {workspace.stack}"
         if dry_run and any(one.member and one.position is None and not one.problem for one in databases):
@@ -74,9 +87,28 @@ async def _run(workspace: Workspace, trust: str, dry_run: bool, as_json: bool) -
             "decisions": {str(service): asdict(decision) for service, decision in decisions.items()},
             "carried_out": not dry_run,
             "problem": problem,
+            "health": report.health,
         }
         print(json.dumps(document, indent=1))
-    return FAILED if refused or problem else DONE
+    return DONE if serves and not refused and not problem else FAILED
+
+
+async def _outcome(workspace: Workspace, console: Console, *, may_wait: bool, acted: bool) -> Report:
+    """Prints and returns the cloud's health. With `may_wait`, Pacemaker first gets another try and time for it."""
+    topology = workspace.topology
+    report = await waiting.look(workspace)
+    retry = may_wait and bool(report.history)
+    if retry:
+        async with cloud.remote(workspace) as remote:
+            await carry_out.clear_failures(topology, remote.run, [one.name for one in report.nodes if not one.problem])
+        console.print(f"asked Pacemaker to clear {text.counted(len(report.history), 'failure record')}")
+    if may_wait and not report.healthy and (acted or retry or not report.serves):
+        console.print("waiting for the services")
+        report = await waiting.look(workspace, wait=True)
+    for line in awaited(topology, report):
+        console.print(Text(line, style="bold red"))
+    console.print(Text(waiting.summary(topology, report)))
+    return report
 
 
 def _plain(one: recover.Queue) -> dict[str, object]:

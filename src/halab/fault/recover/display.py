@@ -6,10 +6,14 @@ from rich.console import Group, RenderableType
 from rich.table import Table
 from rich.text import Text
 
+from components.topology import Topology
+from components.variant import Service
 from halab.fault.recover import Database, Decision, Queue, What
 from halab.fault.recover.carry_out import Seen
 from halab.screen.model import table
+from halab.status import Reason, Report
 
+_ABSENT = (Reason.STANDBY, Reason.MAINTENANCE, Reason.CLUSTER_STOPPED, Reason.NODE_OFFLINE)
 _WORDS = {
     What.NOTHING: "all members are up",
     What.JOIN: "the others follow",
@@ -44,6 +48,19 @@ def _queue(one: Queue) -> str:
     if not one.members:
         return "was never in the cluster"
     return f"ran last with {', '.join(sorted(one.later))}" if one.later else "ran last alone"
+
+
+def awaited(topology: Topology, report: Report) -> list[str]:
+    """A line for each service of Pacemaker's that no member serves, with the members that its cluster lacks."""
+    absent = {node.name: node.state for node in report.nodes if node.problem or node.reason in _ABSENT}
+    lines = []
+    for service in (Service.GALERA, Service.RABBITMQ):
+        if topology.managed(service) and not report.serving(service):
+            names = [f"{node.name} ({absent[node.name]})" for node in topology.running(service) if node.name in absent]
+            lines.append(
+                f"{service}: no member serves" + (f"; Pacemaker waits for {', '.join(names)}" if names else "")
+            )
+    return lines
 
 
 def decision_lines(service: str, decision: Decision) -> RenderableType:

@@ -10,7 +10,8 @@ status() { timeout 20 mysql --connect-timeout=10 -N -B -e "SHOW GLOBAL STATUS LI
 
 look_galera() {
     say "mariadb=$(systemctl is-active mariadb)"
-    if [ -e "$DATA/galera.cache" ]; then
+    # An image brings a state file and no cache.
+    if [ -e "$DATA/galera.cache" ] || { [ -e "$DATA/ibdata1" ] && [ ! -e "$DATA/grastate.dat" ]; }; then
         say member=yes
     fi
     if [ -S /run/mysqld/mysqld.sock ] && component=$(status wsrep_cluster_status) && [ -n "$component" ]; then
@@ -47,12 +48,32 @@ look() {
 }
 
 # How far the data of a member that does not serve goes: Debian's own program, which the unit runs at every start too.
+read_position() {
+    position=$(galera_recovery) || fail "galera_recovery failed; see $HALAB_LOG/$HALAB_STEP.log"
+    position=${position#*=}
+}
+
 position() {
-    local found
+    local position
     systemctl stop mariadb
-    found=$(galera_recovery) || fail "galera_recovery failed; see $HALAB_LOG/$HALAB_STEP.log"
+    read_position
     systemctl start --no-block mariadb
-    say "recovered=${found##*:}"
+    say "uuid=${position%:*}"
+    say "recovered=${position##*:}"
+}
+
+# A state file that is missing, empty or without a UUID would make Galera begin a new history.
+allow_bootstrap() {
+    local position
+    if [[ $(state_of uuid) == *[1-9a-f]* ]]; then
+        sed -i 's/^safe_to_bootstrap: 0/safe_to_bootstrap: 1/' "$DATA/grastate.dat"
+        return
+    fi
+    read_position
+    printf '# GALERA saved state\nversion: 2.1\nuuid:    %s\nseqno:   %s\nsafe_to_bootstrap: 1\n' \
+        "${position%:*}" "${position##*:}" >"$DATA/grastate.dat"
+    chown --reference="$DATA" "$DATA/grastate.dat"
+    say "galera: wrote grastate.dat on $HOSTNAME, at $position"
 }
 
 synced() {
@@ -80,7 +101,7 @@ first_galera() {
         retry_until 300 "a primary component" promoted
     else
         systemctl stop mariadb
-        sed -i 's/^safe_to_bootstrap: 0/safe_to_bootstrap: 1/' "$DATA/grastate.dat"
+        allow_bootstrap
         trap 'rm -f /run/mysqld/wsrep-new-cluster' EXIT
         printf '_WSREP_NEW_CLUSTER=--wsrep-new-cluster\n' >/run/mysqld/wsrep-new-cluster
         systemctl start mariadb || fail "mariadb did not start; see journalctl -u mariadb"
@@ -101,7 +122,7 @@ join_galera() {
 # Without its state file a member takes all data from the others.
 aside_galera() {
     systemctl stop mariadb
-    mv "$DATA/grastate.dat" "$DATA/grastate.dat.$(date -u +%Y%m%dT%H%M%S)"
+    [ ! -e "$DATA/grastate.dat" ] || mv "$DATA/grastate.dat" "$DATA/grastate.dat.$(date -u +%Y%m%dT%H%M%S)"
     say "galera: $HOSTNAME takes the others' data"
 }
 
@@ -130,6 +151,9 @@ forget() {
     rabbitmqctl --quiet forget_cluster_node "rabbit@$MEMBER" || printf 'rabbit@%s was not known\n' "$MEMBER"
     say "rabbitmq: $MEMBER is forgotten"
 }
+
+# Also the records of failed starts, after which Pacemaker does not try again.
+clear_failures() { crm_resource --cleanup; }
 
 halt_arbiter() { systemctl stop garb; }
 
