@@ -10,12 +10,17 @@ import pytest
 
 from components.cluster import fencing
 from components.topology import Topology, derive
-from components.variant import load
+from components.variant import Service, load
+from components.variant.loading import described
 from halab.admission import impact
 from halab.embedded.hypervisor import Fence
+from halab.errors import RefusedError
+from halab.stack import cloud
 from halab.stack.workspace import Workspace
-from halab.status import Health, Member, NodeLine, Report, ServiceLine
-from halab.up.replace import each, refusals, scope, working
+from halab.status import Health, Member, NodeLine, Reason, Report, ServiceLine
+from halab.status import command as status
+from halab.up import holdings
+from halab.up.replace import each, refusals, run, scope, working
 
 ROOT = Path(__file__).parents[2]
 NAMES = ("controller-1", "controller-2", "controller-3")
@@ -32,21 +37,22 @@ def report(dead: str = "") -> Report:
     alive = Health.DEGRADED if dead else Health.HEALTHY
     members = tuple(Member(name, "", Health.FAILED if name == dead else alive) for name in NAMES)
     services = tuple(ServiceLine(service, "Pacemaker", members, "", alive) for service in ("galera", "rabbitmq"))
+    nodes = tuple(replace(one, reason=Reason.NODE_OFF) if one.name == dead else one for one in nodes)
     return Report("collapsed", nodes, (), services, (), (), ())
 
 
-def test_a_healthy_cloud_can_do_without_any_one_controller(topology: Topology, tmp_path: Path) -> None:
+def test_a_healthy_cloud_can_do_without_any_one_controller(topology: Topology) -> None:
     for name in NAMES:
-        assert refusals(Workspace(ROOT, topology, tmp_path), topology.node(name), report()) == []
+        assert refusals(topology, topology.node(name), report()) == []
 
 
-def test_the_dead_one_can_be_replaced_and_no_other(topology: Topology, tmp_path: Path) -> None:
-    workspace, seen = Workspace(ROOT, topology, tmp_path), report("controller-2")
+def test_the_dead_one_can_be_replaced_and_no_other(topology: Topology) -> None:
+    seen = report("controller-2")
     assert working(topology, seen)["galera"] == {"controller-1", "controller-3"}
-    assert refusals(workspace, topology.node("controller-2"), seen) == []
-    refused = refusals(workspace, topology.node("controller-1"), seen)
+    assert refusals(topology, topology.node("controller-2"), seen) == []
+    refused = refusals(topology, topology.node("controller-1"), seen)
     assert [line.partition(":")[0] for line in refused[:3]] == ["Pacemaker cluster core", "galera", "rabbitmq"]
-    assert "mend the others first" in refused[-1]
+    assert refused[-1].startswith("repair the cloud first: ./halab up")
 
 
 def test_a_member_that_still_takes_its_state_has_no_vote_to_give(topology: Topology) -> None:
@@ -60,9 +66,22 @@ def test_a_member_that_still_takes_its_state_has_no_vote_to_give(topology: Topol
     ]
 
 
-def test_the_only_storage_is_not_replaced(topology: Topology, tmp_path: Path) -> None:
-    (line,) = refusals(Workspace(ROOT, topology, tmp_path), topology.node("storage-1"), report())
-    assert line.startswith("storage-1 alone holds the images of glance")
+def test_the_only_storage_is_not_replaced_and_the_option_that_overrides_is_named(
+    topology: Topology, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(cloud, "keys", lambda workspace: None)
+    monkeypatch.setattr(status, "look", lambda workspace: report())
+    monkeypatch.setattr(holdings, "tell", lambda *arguments: holdings.Holdings())
+    workspace = Workspace(ROOT, topology, tmp_path)
+    with pytest.raises(RefusedError, match=r"storage-1 alone holds the images of glance.*\n.*storage-1 --discard-data"):
+        run(workspace, "storage-1", engine="auto", yes=True, verify=True, as_json=False, discard=False)
+
+
+def test_a_member_of_ovn_is_not_replaced_while_another_is_down() -> None:
+    topology = derive(described("instances", (ROOT / "stacks/examples/Pulumi.instances.yaml").read_bytes(), ""))
+    first, second, _ = (node.name for node in topology.running(Service.OVN))
+    lines = impact.short_of_votes(topology, first, {Service.OVN: frozenset({first, second})})
+    assert f"ovn: without {first} 1 of 3 would work ({second}), and a quorum is 2" in lines
 
 
 def test_nothing_changes_but_the_node_and_the_steps_that_name_it(topology: Topology, tmp_path: Path) -> None:
@@ -89,5 +108,16 @@ def test_several_nodes_are_one_document_also_where_one_is_refused(
     (tmp_path / "halab").write_text("""#!/bin/sh\n[ "$2" = controller-3 ] && exit 2\necho '{"ok": true}'\n""")
     (tmp_path / "halab").chmod(0o755)
     names = [f"controller-{number}" for number in (1, 2, 3)]
-    assert each(Workspace(tmp_path, topology, tmp_path), names, verify=True, yes=True, as_json=True, engine="auto") == 2
+    assert (
+        each(
+            Workspace(tmp_path, topology, tmp_path),
+            names,
+            verify=True,
+            yes=True,
+            as_json=True,
+            engine="auto",
+            discard=False,
+        )
+        == 2
+    )
     assert json.loads(capsys.readouterr().out) == {"ok": False, "results": 2 * [{"ok": True}]}

@@ -257,9 +257,9 @@ def short_of_votes(topology: Topology, node: str, well: Mapping[str, frozenset[s
         for cluster in topology.clusters
         if one.cluster == cluster.name and one.membership is Membership.FULL
     ]
-    for service in _VOTING:
+    for service in (*_VOTING, Service.OVN):
         voters = [voter.name for voter in topology.voters(service)]
-        if node in voters:
+        if node in voters and not (service in _KEEPERS and len(voters) == 1):  # `lonely` names that case
             groups.append((str(service), str(service), voters))
     for what, key, voters in groups:
         left = well.get(key, frozenset()) & set(voters) - {node}

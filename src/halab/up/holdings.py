@@ -1,0 +1,212 @@
+"""Which data exists only on nodes whose disks are about to be deleted. The nodes are asked (holdings.sh)."""
+
+from __future__ import annotations
+
+import asyncio
+import shlex
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from rich.console import Console
+from rich.text import Text
+
+from components.services import glance, nova_compute, swift_storage
+from components.topology import Node, Topology
+from components.variant import Service
+from halab.admission import impact
+from halab.errors import RefusedError
+from halab.screen import text
+from halab.stack import cloud, hypervisors
+from halab.stack.remote import Remote, RemoteError
+from halab.stack.workspace import Workspace
+
+SCRIPT = Path(__file__).with_suffix(".sh")
+#: The script's checks, by the service whose data they list.
+_CHECKS = {
+    Service.GALERA: ("galera",),
+    Service.RABBITMQ: ("rabbitmq",),
+    Service.TIEBREAKER: ("rabbitmq",),
+    Service.KEYSTONE: ("keystone",),
+    Service.REDIS: ("redis",),
+    Service.SWIFT_STORAGE: ("swift",),
+    Service.COMPUTE: ("instances", "mounts"),
+    Service.GLANCE: ("mounts",),
+}
+#: Checks whose items other nodes may have copies of.
+_COMPARED = frozenset({"galera", "rabbitmq", "keystone", "swift"})
+_NOUNS = {
+    "rows": "the rows of the non-replicated table",
+    "table": "the table",
+    "account": "the database account",
+    "classic": "the classic queue",
+    "transient": "the transient queue",
+    "quorum": "the majority of the quorum queue",
+    "stream": "the stream",
+    "key": "keystone's key",
+    "keys": "Redis's keys",
+    "object": "swift's object",
+    "disk": "the local disk",
+    "folder": "files outside the shared storage in",
+}
+#: Seconds for a login and for an answer; rabbitmqctl alone takes an emulated node a minute.
+_LOGIN, _TIMEOUT = 60.0, 300.0
+#: Items of one kind that a refusal names.
+_SHOWN = 5
+
+
+@dataclass(frozen=True, slots=True)
+class Item:
+    """`version` tells two copies of the same name apart; for a queue it is the count of messages, then the members."""
+
+    check: str
+    kind: str
+    name: str
+    version: str
+
+
+@dataclass(frozen=True, slots=True)
+class Answer:
+    """`answered`: the checks that came to their end; `problem`: why the node said nothing."""
+
+    items: frozenset[Item] = frozenset()
+    answered: frozenset[str] = frozenset()
+    problem: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Holdings:
+    """Lines for people: the data that would be lost, and the nodes and services that could not be asked."""
+
+    lost: tuple[str, ...] = ()
+    unasked: tuple[str, ...] = ()
+
+
+def require(workspace: Workspace, going: Collection[str], override: str, console: Console) -> None:
+    """Raises RefusedError if only the nodes `going` hold some data. `override`: the command that accepts the loss."""
+    if lost := tell(workspace, going, console).lost:
+        raise RefusedError("\n".join(["up: nothing was changed:", *lost, f"to go on and lose that data: {override}"]))
+
+
+def tell(workspace: Workspace, going: Collection[str], console: Console) -> Holdings:
+    """Asks the nodes, from inside their network, and prints which of them did not answer."""
+    topology = workspace.topology
+    going = [node.name for node in topology.nodes if node.name in going]
+    if not going:
+        return Holdings()
+    found = asyncio.run(_ask(workspace, going))
+    for line in found.unasked:
+        console.print(Text.assemble(("warning: ", "yellow"), line))
+    return found
+
+
+async def _ask(workspace: Workspace, going: Collection[str]) -> Holdings:
+    topology = workspace.topology
+    vms = cloud.domains(workspace, hypervisors.choose(workspace).uri)
+    asked = questions(topology, going)
+    async with cloud.remote(workspace) as remote:
+
+        async def everyone() -> dict[str, Answer]:
+            answers = (_answer(remote, node, vms[node], checks) for node, checks in asked.items())
+            return dict(zip(asked, await asyncio.gather(*answers), strict=True))
+
+        answers = await everyone()
+        if any(item.check != "rabbitmq" for node in going for item in _alone(node, going, answers)):
+            # A copy that was on its way during the first request has arrived by the second.
+            later = await everyone()
+            answers |= {
+                node: replace(answer, items=answer.items | later[node].items)
+                for node, answer in answers.items()
+                if node not in going
+            }
+    return judge(topology, going, answers)
+
+
+async def _answer(remote: Remote, node: str, vm: str, checks: Iterable[str]) -> Answer:
+    if vm != "running":
+        return Answer(problem=f"it is {vm}")
+    try:
+        await remote.dial(node, limit=_LOGIN)
+        return parse((await remote.execute(node, script(checks), limit=_TIMEOUT)).stdout)
+    except RemoteError as error:
+        return Answer(problem=str(error).partition(": ")[2])
+
+
+def _checks(node: Node) -> frozenset[str]:
+    return frozenset(check for service in node.services for check in _CHECKS.get(service, ()))
+
+
+def questions(topology: Topology, going: Collection[str]) -> dict[str, frozenset[str]]:
+    """The checks by node: all its own for a node that goes, and for the others those that could find a copy."""
+    compared = _COMPARED & {check for name in going for check in _checks(topology.node(name))}
+    wanted = {node.name: _checks(node) if node.name in going else _checks(node) & compared for node in topology.nodes}
+    return {name: checks for name, checks in wanted.items() if checks}
+
+
+def script(checks: Iterable[str]) -> str:
+    values = {
+        "CHECKS": " ".join(sorted(checks)),
+        "MOUNTS": f"{glance.IMAGES} {nova_compute.INSTANCES}",
+        "OBJECTS": swift_storage.DEVICE,
+    }
+    return "".join(f"{name}={shlex.quote(value)}\n" for name, value in values.items()) + SCRIPT.read_text()
+
+
+def parse(output: str) -> Answer:
+    items = {Item(*fields) for line in output.split("\n") if len(fields := line.split("\t")) == 4}
+    answered = frozenset(item.check for item in items if item.kind == "answered")
+    return Answer(frozenset(item for item in items if item.kind in _NOUNS), answered)
+
+
+def judge(topology: Topology, going: Collection[str], answers: Mapping[str, Answer]) -> Holdings:
+    """Pure. `answers`: by node, to its `questions`."""
+    queues_known = any("rabbitmq" in answer.answered for answer in answers.values())
+    lost: list[str] = []
+    unasked: list[str] = []
+    for node in (node for node in going if node in answers):
+        answer = answers[node]
+        silent = _checks(topology.node(node)) - answer.answered - ({"rabbitmq"} if queues_known else set())
+        if silent:
+            why = answer.problem or "no answer from the service"
+            unasked.append(
+                f"{node} could not be asked about {', '.join(sorted(silent))} ({why}); data that only it holds is lost"
+            )
+        lost += _lines(node, _alone(node, going, answers))
+    return Holdings(tuple(lost), tuple(unasked))
+
+
+def _alone(node: str, going: Collection[str], answers: Mapping[str, Answer]) -> Iterator[Item]:
+    staying = [answer for name, answer in answers.items() if name not in going]
+    copies = {_identity(item) for answer in staying for item in answer.items}
+    keys_compared = any("keystone" in answer.answered for answer in staying)
+    for item in answers.get(node, Answer()).items:
+        # The only keystone node has nobody to compare with; its first keys are made again from the stack's seed.
+        if item.check != "rabbitmq" and _identity(item) not in copies and (item.kind != "key" or keys_compared):
+            yield item
+    queues = {item for answer in answers.values() for item in answer.items if item.check == "rabbitmq"}
+    yield from {queue.name: queue for queue in queues if _queue_is_lost(queue, node, going)}.values()
+
+
+def _identity(item: Item) -> Item:
+    """A rotation renames a key."""
+    return replace(item, name="") if item.kind == "key" else item
+
+
+def _queue_is_lost(queue: Item, node: str, going: Collection[str]) -> bool:
+    messages, *members = queue.version.split()
+    if node not in members or (queue.kind == "transient" and messages == "0"):
+        return False
+    needed = impact.quorum(len(members)) if queue.kind == "quorum" else 1
+    return len(set(members) - set(going)) < needed
+
+
+def _lines(node: str, items: Iterable[Item]) -> Iterator[str]:
+    kinds: dict[str, list[str]] = {}
+    for item in items:
+        messages = item.version.partition(" ")[0] if item.check == "rabbitmq" else ""
+        count = f" ({text.counted(int(messages), 'message')})" if messages.isdigit() else ""
+        kinds.setdefault(item.kind, []).append(item.name + count)
+    for kind, names in sorted(kinds.items()):
+        yield from (f"{node} alone holds {_NOUNS[kind]} {name}" for name in sorted(names)[:_SHOWN])
+        if len(names) > _SHOWN:
+            yield f"{node} alone holds {len(names) - _SHOWN} more of that kind"
