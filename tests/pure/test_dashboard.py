@@ -104,7 +104,7 @@ def test_clients_have_their_latency_and_their_outages_of_the_last_minutes() -> N
     early = [[now - WINDOW - 5, 0.5, "no answer in time"]]
     api = [[now - 20 + one, 0.03, "" if one not in (5, 6, 7) else "status 503"] for one in range(20)]
     watched.take({"samples": {"ping": early, "api": api, "token": []}}, now)
-    ping, found, token = watched.document(now)["clients"]
+    ping, found, token, _ = watched.document(now)["clients"]
     assert ping["samples"] == token["samples"] == ping["outages"] == []
     assert (found["median"], found["worst"]) == (30.0, 30.0)
     assert found["outages"] == [{"ago": 15.0, "seconds": 3.0, "over": True, "problem": "status 503"}]

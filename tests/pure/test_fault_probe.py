@@ -20,7 +20,8 @@ from typing import Any
 import pytest
 
 from components.secrets import Secrets
-from halab.fault.probe import Https, Loop, Ping, Row, Token, echo, reason, replies
+from halab.fault.probe import Https, Loop, Password, Ping, Row, StoppedError, Token, echo, reason, replies
+from halab.stack.account import Login
 
 #: Made now: their certificates are checked by the clock.
 SECRETS = Secrets(bytes(32), datetime.now(UTC))
@@ -31,7 +32,7 @@ class Keystone(http.server.BaseHTTPRequestHandler):
     """/v3, and tokens: the first for the right password, others for that token."""
 
     asked: list[list[str]]
-    status = 200
+    status, issued = 200, 201
 
     def log_message(self, *_: object) -> None: ...
 
@@ -48,7 +49,7 @@ class Keystone(http.server.BaseHTTPRequestHandler):
             else identity["token"]["id"] == "first"
         )
         assert body["auth"]["scope"]["project"]["name"] == "admin"
-        self._answer(201 if right else 401, "first")
+        self._answer(self.issued if right else 401, "first")
 
     def _answer(self, status: int, token: str = "") -> None:
         self.send_response(status)
@@ -98,12 +99,36 @@ def test_a_server_of_another_name_is_no_answer(server: Any, files: tuple[Path, P
 
 
 def test_a_token_is_bought_once_by_password_and_then_exchanged(server: Any, files: tuple[Path, Path]) -> None:
-    probe = Token(client(server[0], files[1]), "right", 60.0)
+    https = client(server[0], files[1])
+    probe = Token(https, Password(https, Login("halab", "right", "admin")), 60.0)
     probe.ask()
     probe.ask()
     assert server[1].asked == [["password"], ["token"], ["token"]]
-    with pytest.raises(ValueError, match="status 401"):
-        Token(client(server[0], files[1]), "wrong", 60.0)
+
+
+def test_the_login_probe_sends_the_password_every_time(server: Any, files: tuple[Path, Path]) -> None:
+    probe = Password(client(server[0], files[1]), Login("halab", "right", "admin"))
+    probe.ask()
+    probe.ask()
+    assert server[1].asked == [["password"], ["password"]]
+
+
+def test_after_one_401_no_probe_sends_the_password_again(server: Any, files: tuple[Path, Path]) -> None:
+    https = client(server[0], files[1])
+    probe = Password(https, Login("halab", "wrong", "admin"))
+    for attempt in (probe.ask, probe.ask, lambda: Token(https, probe, 60.0)):
+        with pytest.raises(StoppedError, match="keystone refused the password of halab"):
+            attempt()
+    assert server[1].asked == [["password"]]
+
+
+def test_the_login_probe_goes_on_after_any_other_failure(server: Any, files: tuple[Path, Path]) -> None:
+    probe = Password(client(server[0], files[1]), Login("halab", "right", "admin"))
+    server[1].issued = 500
+    with pytest.raises(ValueError, match="status 500"):
+        probe.ask()
+    server[1].issued = 201
+    probe.ask()
 
 
 @pytest.fixture

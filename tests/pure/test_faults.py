@@ -20,7 +20,7 @@ from halab.fault.faults import FAULTS, active_backend, core, find, only
 from halab.fault.figures import MEASURES
 from halab.fault.messages import counted
 from halab.fault.outage import STEADY
-from halab.fault.probe import Loop
+from halab.fault.probe import Loop, StoppedError
 from halab.fault.scene import Fault, Scene
 from halab.stack.power import Vm
 from tests.pure.test_scale import example
@@ -179,6 +179,34 @@ def test_all_nodes_of_the_clusters_go_off_and_on_in_the_order_of_the_seed(topolo
     assert len(orders) > 1
 
 
+@pytest.mark.parametrize("name", ["vip-move", "proxy-hang", "cache-hang", "api-deaf"])
+def test_a_timed_fault_is_undone_at_once_when_it_is_interrupted(
+    topology: Topology, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(gray_faults, "LASTS", 3600)
+    world = World(topology)
+
+    async def interrupted() -> None:
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(find(name).inject(world.scene()), 0.01)
+
+    asyncio.run(interrupted())
+    injection, undoing = (script.splitlines() for script in world.done)
+    assert undoing[-1] == "undo"
+    assert injection[:-1] == undoing[:-1], "on the same node, and with the same name of the unit"
+
+
+def test_a_vip_is_moved_by_the_software_that_manages_it(topology: Topology) -> None:
+    world = World(topology)
+    (victim,) = asyncio.run(find("vip-move").inject(world.scene()))
+    node, action = world.done[0].partition(":")[0], world.done[0].splitlines()[-1]
+    if topology.running(Service.KEEPALIVED):
+        assert (node, action) == (victim, "stop_keepalived")
+    else:
+        assert node != victim
+        assert action == f"ban {topology.vip(Service.GALERA).resource} {victim}"
+
+
 def test_goals_name_probes_or_the_cluster(topology: Topology) -> None:
     for fault in FAULTS:
         assert fault.goals(topology).keys() <= {*MEASURES}
@@ -258,7 +286,7 @@ def on() -> dict[str, Vm]:
 
 
 @pytest.mark.usefixtures("quick")
-def test_a_course_ends_when_probes_and_cluster_are_well_again_and_tells_when_each_was() -> None:
+def test_a_course_ends_when_probes_and_cluster_are_healthy_again_and_tells_when_each_was() -> None:
     client = Client()
     vm, back, noticed = "1", 0.0, 0
 
@@ -284,13 +312,13 @@ def test_a_course_ends_when_probes_and_cluster_are_well_again_and_tells_when_eac
     assert found.problem == ""
     assert found.fenced["controller-1"] >= 0.4
     assert found.steady is not None
-    assert found.well is not None
-    assert found.steady <= found.well
-    assert found.well >= 0.7
+    assert found.healthy is not None
+    assert found.steady <= found.healthy
+    assert found.healthy >= 0.7
     events = [what for _, what in found.events]
     assert events[0] == "controller-1 switched off"
     assert "galera on controller-1: Joining" in events
-    assert events[-1] == "all is well"
+    assert events[-1] == "the cloud is healthy"
 
 
 async def nothing(scene: Scene) -> tuple[str, ...]:
@@ -299,22 +327,22 @@ async def nothing(scene: Scene) -> tuple[str, ...]:
 
 
 @pytest.mark.usefixtures("quick")
-def test_a_cluster_that_has_not_noticed_yet_is_not_believed_to_be_well() -> None:
+def test_a_cluster_that_has_not_noticed_yet_is_not_believed_to_be_healthy() -> None:
     found = conduct(Fault("none", "", "", nothing, lambda _: {}), Client(), lambda: Look(), on)
     assert found.problem == ""
-    assert found.well is not None
+    assert found.healthy is not None
     assert found.ended >= 0.2
 
 
 @pytest.mark.usefixtures("quick")
-def test_a_course_that_does_not_end_well_says_what_is_not(clock: Clock) -> None:
+def test_a_course_that_times_out_says_what_it_saw(clock: Clock) -> None:
     def look() -> Look:
         clock.skipped += 30
         return Look("no quorum")
 
     found = conduct(Fault("none", "", "", nothing, lambda _: {}), Client(), look, on)
-    assert found.problem == "waited 60 s for all to be well; seen: no quorum"
-    assert found.well is None
+    assert found.problem == "waited 60 s for a healthy cloud; seen: no quorum"
+    assert found.healthy is None
 
 
 @pytest.mark.usefixtures("quick")
@@ -357,6 +385,50 @@ def test_a_libvirt_that_misses_a_question_ends_no_course() -> None:
     found = conduct(Fault("none", "", "", nothing, lambda _: {}), Client(), look, vms)
     assert found.problem == ""
     assert "libvirt: no answer" in [what for _, what in found.events]
+
+
+async def command(scene: Scene) -> tuple[str, ...]:
+    scene.strike("begun: reboot")
+    return ()
+
+
+@pytest.mark.usefixtures("quick")
+@pytest.mark.parametrize("new_domain", [False, True], ids=["VM", "container"])
+@pytest.mark.parametrize("fenced", [False, True], ids=["rebooted", "fenced"])
+def test_a_watch_outlasts_a_slow_reboot_and_tells_it_from_fencing(new_domain: bool, fenced: bool) -> None:
+    node = frozenset({"controller-1"})
+    # Ten checks take longer than the cluster's time to settle.
+    leaving = [Look("controller-1 is shutting down")] * 10
+
+    def look() -> Look:
+        return leaving.pop() if leaving else Look(fenced=node) if fenced else Look(rebooted=node)
+
+    def vms() -> dict[str, Vm]:
+        return {"controller-1": Vm("2" if new_domain and not leaving else "1", "running")}
+
+    found = conduct(Fault("watch", "", "", command, lambda _: {}), Client(), look, vms)
+    assert (found.problem, leaving) == ("", [])
+    assert (set(found.fenced), found.rebooted) == ((node, set()) if fenced else (set(), node))
+
+
+class Refused(Client):
+    def ask(self) -> None:
+        if self.down:
+            raise StoppedError("keystone refused the password")
+
+
+@pytest.mark.usefixtures("quick")
+def test_a_login_that_is_refused_fails_the_run_without_waiting_for_the_timeout() -> None:
+    client = Refused()
+
+    async def inject(scene: Scene) -> tuple[str, ...]:
+        client.down = True
+        return await command(scene)
+
+    found = conduct(Fault("watch", "", "", inject, lambda _: {}), client, Look, on)
+    assert found.problem == "api: keystone refused the password"
+    with pytest.raises(HalabError, match="refused the password; no fault was injected"):
+        conduct(Fault("watch", "", "", inject, lambda _: {}), client, Look, on)
 
 
 def test_a_message_may_be_missing_only_if_it_was_never_confirmed_and_never_come_twice() -> None:

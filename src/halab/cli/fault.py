@@ -11,9 +11,9 @@ from halab.cli import options
 HELP = options.prose(
     """Break a cloud on purpose and measure, from outside, what its clients notice.
 
-Clients ask every half second: a ping of the database's VIP, a GET of keystone's API, a new token, a row written and
-read, a message through RabbitMQ, an instance where there are any. An outage lasts from the first question that failed
-to the first of three that were answered."""
+Probes send requests all the time: a ping of the database's VIP, a GET of keystone's API, a new token, a login by
+password, a row written and read, a message through RabbitMQ, a page of an instance where there are any. An outage lasts
+from the first failed request to the first of three successful ones."""
 )
 
 app = typer.Typer(
@@ -35,10 +35,10 @@ def list_(stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = 
 
 @app.command(
     "run",
-    epilog="Exit code 1 when the cloud is not well again in time, loses a write or a message, or repeats a message.",
+    epilog="Exit code 1 when the cloud is not healthy in time, loses a write or a message, or repeats a message.",
 )
 def run(
-    names: Annotated[list[str], typer.Argument(metavar="NAME", help="Of ./halab fault list.")],
+    names: Annotated[list[str], typer.Argument(metavar="NAME", help="Fault names; see ./halab fault list.")],
     stack: options.Stack = options.DEFAULT_STACK,
     restore: Annotated[
         bool, typer.Option("--restore/--no-restore", help="Restore a snapshot first; later changes are lost.")
@@ -46,14 +46,14 @@ def run(
     snapshot: Annotated[str, typer.Option("--from", metavar="NAME", help="Restore this snapshot first.")] = "golden",
     seed: Annotated[int | None, typer.Option(help="Repeat the random order of an earlier run.")] = None,
     limit: Annotated[
-        int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not well by then.")
+        int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not healthy by then.")
     ] = 1800,
     as_json: options.Json = False,
     confirmed: Annotated[str, typer.Option(hidden=True, help="The blow that the dashboard asked about.")] = "",
 ) -> int:
-    """A fault, from a cloud that is well to a cloud that is well again; the result is kept for ./halab compare.
+    """Inject a fault and measure until the cloud is healthy again; the result is kept for ./halab compare.
 
-    Several follow one another on the same cloud, until the first after which it is not well."""
+    Several follow one another on the same cloud, until the first that fails."""
     found = options.standing(stack)
     from halab.fault.command import FaultOptions, run
 
@@ -69,7 +69,7 @@ def watch(
     command: Annotated[list[str], typer.Argument(metavar="COMMAND", help="What is to be watched.")],
     stack: options.Stack = options.DEFAULT_STACK,
     limit: Annotated[
-        int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not well by then.")
+        int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not healthy by then.")
     ] = 3600,
     as_json: options.Json = False,
 ) -> int:

@@ -17,7 +17,7 @@ EPILOG = """Examples:
 
 ./halab logs                                the last run, and where earlier ones are
 
-./halab logs controller-1                   its step logs and the end of its journal
+./halab logs controller-1                   its step logs and its journal of this boot and the previous one
 
 ./halab logs --bundle halab-logs.tar.gz     runs, nodes, consoles and hypervisor; no secret in it"""
 

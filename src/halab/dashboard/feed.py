@@ -24,10 +24,9 @@ from halab.dashboard.rehearsal import rehearse
 from halab.errors import DONE, HalabError, RefusedError
 from halab.fault import clients
 from halab.fault.faults import FAULTS, active_backend
-from halab.fault.probe import Https, Loop, Token, reason
+from halab.fault.probe import Https, Loop, Password, Token, reason
 from halab.fault.scene import Run
-from halab.stack import cloud, hypervisors
-from halab.stack.keys import Keys
+from halab.stack import account, cloud, hypervisors
 from halab.stack.remote import Remote
 from halab.stack.workspace import Workspace
 from halab.status import NodeAnswer
@@ -43,8 +42,8 @@ _RENEWAL, _RETRY = 1800.0, 5.0
 class Login:
     """The token probe of a watch without an end: what one login gives expires."""
 
-    def __init__(self, api: Https, keys: Keys) -> None:
-        self._api, self._keys = api, keys
+    def __init__(self, api: Https, password: Password) -> None:
+        self._api, self._password = api, password
         self._token: Token | None = None
         self._problem = ""
         self._tried = threading.Event()
@@ -53,7 +52,7 @@ class Login:
         """Logs in again and again; an earlier login stays while there is no other. Never ends by itself."""
         while True:
             try:
-                self._token = await asyncio.to_thread(clients.log_in, self._api, self._keys)
+                self._token = await asyncio.to_thread(clients.log_in, self._api, self._password)
                 pause = _RENEWAL
             except (OSError, ValueError, HTTPException) as error:
                 self._problem = f"no login: {reason(error)}"
@@ -127,9 +126,12 @@ async def _hits(
 
 async def _ask_on(workspace: Workspace) -> None:
     topology, keys = workspace.topology, cloud.keys(workspace)
-    api = clients.api(topology, keys.ca, clients.PROBE_LIMIT[hypervisors.domain_type(workspace)])
-    token = Login(api, keys)
-    with Loop({"ping": clients.ping(topology), "api": api, "token": token}, _QUESTION) as loop:
+    domain_type = hypervisors.domain_type(workspace)
+    api = clients.api(topology, keys.ca, clients.PROBE_LIMIT[domain_type])
+    login = clients.password(topology, keys.ca, domain_type, account.login(workspace))
+    token = Login(api, login)
+    slower = {"login": 2 * clients.LOGIN_INTERVAL[domain_type]}
+    with Loop({"ping": clients.ping(topology), "api": api, "token": token, "login": login}, _QUESTION, slower) as loop:
         await asyncio.gather(token.keep(), _hand_on(loop))
 
 

@@ -16,6 +16,7 @@ CLIENTS = {
     "ping": "an echo from the database's VIP",
     "api": "a GET of keystone's API, over TLS",
     "token": "a new token from keystone",
+    "login": "a login by password",
 }
 
 

@@ -7,12 +7,15 @@ from pathlib import Path
 from components import services
 from components.topology import Topology
 from components.variant import Service
-from halab.fault.probe import Https, Ping, Token
-from halab.stack.keys import Keys
+from halab.fault.probe import Https, Password, Ping, Token
+from halab.stack.account import Login
+from halab.stack.nodes import EMULATED
 
 #: Seconds for one answer, by what runs the guests: an emulated one needs a second for what a real one does at once.
 PROBE_LIMIT = {"kvm": 2.0, "lxc": 2.0, "qemu": 5.0}
-#: Seconds for a login by password.
+#: Seconds from one login to the next: a password's hash takes an emulated CPU a second.
+LOGIN_INTERVAL = {"kvm": 1.0, "lxc": 1.0, "qemu": 4.0}
+#: Seconds for the first login.
 _LOGIN = 120.0
 
 
@@ -34,6 +37,11 @@ def api(topology: Topology, ca: Path, limit: float) -> Https:
     return Https(address, port, topology.endpoint_host(Service.KEYSTONE), ca, limit)
 
 
-def log_in(https: Https, keys: Keys) -> Token:
-    """By password, once: what it gives is good for an hour. Raises OSError or ValueError."""
-    return Token(https, keys.secrets.value("KEYSTONE_ADMIN"), _LOGIN)
+def password(topology: Topology, ca: Path, domain_type: str, login: Login) -> Password:
+    """The login probe. Under emulation its timeout is three times that of the other probes."""
+    return Password(api(topology, ca, PROBE_LIMIT[domain_type] * (3 if domain_type == EMULATED else 1)), login)
+
+
+def log_in(https: Https, password: Password) -> Token:
+    """The token probe, which is good for an hour. Raises OSError, ValueError or HTTPException."""
+    return Token(https, password, _LOGIN)

@@ -29,8 +29,8 @@ from halab.stack.workspace import Workspace
 
 @dataclass(frozen=True, slots=True)
 class FaultOptions:
-    """`restore`: the snapshot to begin with, "" for the cloud as it is; `limit`: seconds until all must be well again;
-    `seed`: of what is left to chance, None for a new one; `confirmed`: the only blow that may fall, "" for any."""
+    """`restore`: the snapshot to begin with, "" for the cloud as it is; `limit`: seconds until the cloud must be
+    healthy; `seed`: of what is left to chance, None for a new one; `confirmed`: the only injection allowed, if any."""
 
     restore: str = "golden"
     seed: int | None = None
@@ -121,7 +121,7 @@ def _watch(workspace: Workspace, command: Sequence[str], options: FaultOptions) 
             raise HalabError(f"{' '.join(command)}: exit {begun.returncode}")
         return ()
 
-    fault = Fault("watch", " ".join(command), "", inject, lambda topology: {})
+    fault = Fault("watch", " ".join(command), "", inject, lambda topology: {}, may_reboot=True)
     with children.attended(begun):
         return _carry_out(workspace, [fault], options, text.console(error=options.json))
 
@@ -162,6 +162,7 @@ def _restore(workspace: Workspace, snapshot: str, console: Console) -> None:
     done = children.run(command, stdout=sys.stderr)
     if done.returncode:
         raise (RefusedError if done.returncode == RefusedError.code else HalabError)(
-            f"{workspace.stack}: no fault, since the restore of {snapshot} before it ended with {done.returncode}; "
-            "a verified ./halab up keeps a golden cloud, and --no-restore takes the cloud as it is"
+            f"{workspace.stack}: the restore of {snapshot} failed with exit code {done.returncode}; "
+            "no fault was injected; a verified ./halab up keeps a golden cloud, "
+            "and --no-restore takes the cloud as it is"
         )

@@ -1,4 +1,4 @@
-"""One fault from a cloud that is well to a cloud that is well again, and the notes taken on the way."""
+"""Inject one fault into a healthy cloud, wait until it is healthy again, and record the events in between."""
 
 from __future__ import annotations
 
@@ -25,40 +25,49 @@ _HANDS = 60.0
 
 @dataclass(frozen=True, slots=True)
 class Look:
-    """How the cloud looked: `problem` is "" when it was well.
+    """One check of the cloud's health: `problem` is "" if it was healthy.
 
-    `breach`: what must never be, however short, "" if it is not.
+    `breach`: a violation that fails the run however short it is. `rebooted`, `fenced`: the nodes that are known so far
+    to have rebooted by themselves, and to have been fenced by a cluster.
     """
 
     problem: str = ""
     breach: str = ""
+    rebooted: frozenset[str] = frozenset()
+    fenced: frozenset[str] = frozenset()
 
     @property
-    def well(self) -> bool:
+    def healthy(self) -> bool:
         return not self.problem
 
 
 @dataclass
 class Course:
-    """Seconds count from the fault. `fenced`: until each node that was off, or was turned off, ran again; `steady`:
-    until all probes had their last outage behind them; `well`: until the cloud looked well for good, None if it never
-    did; `hands`: what a person would have had to do; `breaches`: what must never be, and was.
+    """Seconds count from the fault. `restarted`: until each node that went down ran again; `rebooted`: those of them
+    that rebooted by themselves; `steady`: until the end of the probes' last outage; `healthy`: until the cloud stayed
+    healthy, None if it never did; `hands`: what an operator would have had to do; `breaches`: violations.
     """
 
     victims: tuple[str, ...] = ()
     events: list[tuple[float, str]] = field(default_factory=list)
-    fenced: dict[str, float] = field(default_factory=dict)
+    restarted: dict[str, float] = field(default_factory=dict)
+    rebooted: frozenset[str] = frozenset()
     steady: float | None = None
-    well: float | None = None
+    healthy: float | None = None
     ended: float = 0.0
     hands: list[str] = field(default_factory=list)
     breaches: list[str] = field(default_factory=list)
     problem: str = ""
 
+    @property
+    def fenced(self) -> dict[str, float]:
+        """The restarted nodes that were fenced, or otherwise switched off."""
+        return {node: seconds for node, seconds in self.restarted.items() if node not in self.rebooted}
+
 
 class Conductor:
-    """Carries one fault out. `settle`: seconds from which on a cloud that looks well is believed: until then it may
-    not have noticed. `limit`: seconds for all to be well again; `looks`: between two looks at the cloud."""
+    """Carries one fault out. `settle`: seconds from which on a healthy report is believed: until then it may
+    not have noticed. `limit`: seconds until the cloud must be healthy; `looks`: between two looks at the cloud."""
 
     def __init__(
         self,
@@ -94,6 +103,8 @@ class Conductor:
         began = time.monotonic()
         while True:
             now = time.monotonic()
+            if stopped := self._stopped():
+                raise HalabError(f"{stopped}; no fault was injected; see ./halab status")
             found = self._loop.samples()
             bad = sorted(name for name, samples in found.items() if not self._quiet(samples, now))
             if now - began >= self._calm and not bad:
@@ -117,7 +128,7 @@ class Conductor:
         return problems[-1] if problems else "too slow"
 
     async def carry_out(self, scene: Scene) -> Course:
-        """From the blow until all is well, or the limit: then `problem` says what is not."""
+        """From the injection until the cloud is healthy, or until the timeout: then `problem` says what was seen."""
         before = await asyncio.to_thread(self._vms)
         self.course.victims = await self._fault.inject(scene)
         watching = asyncio.create_task(self._look_on())
@@ -132,8 +143,9 @@ class Conductor:
                     await self._heal(scene)
                 if watching.done():
                     watching.result()
-                if calm and self._is_well():
-                    self._note("all is well")
+                if calm and self._is_healthy():
+                    self._note("the cloud is healthy")
+                    self.course.problem = self._stopped()
                     return self.course
                 await asyncio.sleep(_TICK)
         finally:
@@ -142,7 +154,7 @@ class Conductor:
         failing = self._failing()
         last = self._looks[-1][1].problem if self._looks else "nothing"
         seen = f"not answered: {', '.join(failing)}" if failing else last
-        self.course.problem = f"waited {self._limit:.0f} s for all to be well; seen: {seen}"
+        self.course.problem = f"waited {self._limit:.0f} s for a healthy cloud; seen: {seen}"
         return self.course
 
     async def _heal(self, scene: Scene) -> None:
@@ -152,7 +164,7 @@ class Conductor:
             if told := await self._fault.heal(scene, self.course.victims):
                 self._by_hand(told)
         except HalabError as error:
-            self._note(f"by hand, in vain: {error}")
+            self._note(f"the operator's action failed: {error}")
 
     async def _look_on(self) -> None:
         """Looks at the cloud while the probes are answered; never ends by itself."""
@@ -164,9 +176,10 @@ class Conductor:
             try:
                 look = await self._look()
             except HalabError as error:
-                look = Look(str(error))
+                look = Look(str(error), rebooted=self.course.rebooted)
             self._looks.append((at, look))
-            if not look.well:
+            self._note_boots(look)
+            if not look.healthy:
                 self._note(look.problem)
             if look.breach and look.breach not in self.course.breaches:
                 self.course.breaches.append(look.breach)
@@ -187,13 +200,25 @@ class Conductor:
 
     def _watch(self, before: Mapping[str, Vm], now: Mapping[str, Vm]) -> None:
         for node, vm in now.items():
-            if vm.runs and vm.id != before[node].id and node not in self.course.fenced:
-                self.course.fenced[node] = round(self._now(), 1)
-                self._note(f"{node} runs anew")
+            if vm.runs and vm.id != before[node].id:
+                self._note_restart(node)
+
+    def _note_restart(self, node: str) -> None:
+        if node not in self.course.restarted:
+            self.course.restarted[node] = round(self._now(), 1)
+            self._note(f"{node} has restarted")
+
+    def _note_boots(self, look: Look) -> None:
+        for node in sorted(look.rebooted | look.fenced):
+            self._note_restart(node)
+        self.course.rebooted = look.rebooted
+
+    def _stopped(self) -> str:
+        return "; ".join(f"{name}: {why}" for name, why in self._loop.stopped.items())
 
     def _failing(self) -> list[str]:
         samples = self._loop.samples(self._zero)
-        return sorted(name for name, one in samples.items() if not steady(one, 0.0))
+        return sorted(name for name, one in samples.items() if not steady(one, 0.0) and name not in self._loop.stopped)
 
     def _probes_steady(self) -> bool:
         if self._failing():
@@ -204,12 +229,15 @@ class Conductor:
             self._note("all probes are answered")
         return True
 
-    def _is_well(self) -> bool:
-        well = streak((at, look.well) for at, look in self._looks)
-        self.course.well = None if well is None else round(well, 1)
-        # Once all victims run anew there is nothing left for a cluster to notice.
-        anew = [self.course.fenced.get(victim, self._settle) for victim in self.course.victims]
-        return well is not None and self._looks[-1][0] >= min(self._settle, max(anew, default=self._settle))
+    def _is_healthy(self) -> bool:
+        since = streak((at, look.healthy) for at, look in self._looks)
+        self.course.healthy = None if since is None else round(since, 1)
+        # Once all victims have restarted, a cluster has nothing left to notice. A watched command names no victims.
+        victims = self.course.victims or self.course.rebooted
+        back = max((self.course.restarted.get(victim, self._settle) for victim in victims), default=self._settle)
+        # A check that began before a node restarted cannot have seen how it went down.
+        noticed = max([min(self._settle, back), *self.course.restarted.values()])
+        return since is not None and self._looks[-1][0] >= noticed
 
 
 def settle(token: float, monitor: float) -> float:

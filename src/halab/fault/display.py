@@ -8,6 +8,7 @@ from rich.text import Text
 from components.topology import Topology
 from halab.fault import messages
 from halab.fault.faults import FAULTS
+from halab.fault.figures import label
 from halab.fault.result import Result
 from halab.screen.model import table
 from halab.screen.text import duration
@@ -19,7 +20,7 @@ def listing(topology: Topology, domain_type: str) -> RenderableType:
     found = table("fault", "does", "expects", "goals")
     for fault in FAULTS:
         lacking = fault.why_not(topology, domain_type)
-        goals = ", ".join(f"{name} ≤ {seconds:.0f} s" for name, seconds in fault.goals(topology).items())
+        goals = ", ".join(f"{label(name)} ≤ {seconds:.0f} s" for name, seconds in fault.goals(topology).items())
         if lacking:
             last = Text(f"not here: {lacking}", style="yellow")
         elif limitation := fault.limitation(domain_type):
@@ -51,14 +52,18 @@ def outcome(result: Result) -> RenderableType:
         )
     lines = [f"nodes: {WORDS[result.accelerator]}"]
     lines += [f"hit: {', '.join(result.victims)}"] if result.victims else []
-    lines += [f"{node} ran anew after {duration(seconds)}" for node, seconds in result.fenced.items()]
+    lines += [
+        f"{node} was fenced or switched off, and ran again after {duration(seconds)}"
+        for node, seconds in result.fenced.items()
+    ]
+    lines += [f"{node} rebooted by itself and was not fenced" for node in result.rebooted]
     if result.well is not None:
         goal = result.goals.get("well")
-        lines.append(f"the cluster was well after {duration(result.well)}" + (f" (goal {goal:.0f} s)" if goal else ""))
+        lines.append(f"the cloud was healthy after {duration(result.well)}" + (f" (goal {goal:.0f} s)" if goal else ""))
     lines.append(f"{result.acknowledged} writes confirmed, {result.lost} lost")
     lines += [check["evidence"] for check in result.checks if check["check"] == messages.CHECK]
     lines += [f"by hand: {one}" for one in result.hands]
-    missed = [name for name in result.goals if not result.met(name)]
+    missed = [label(name) for name in result.goals if not result.met(name)]
     if missed:
         why = ": guests are emulated on this host" if result.accelerator == "qemu" else ""
         lines.append(f"goals not met: {', '.join(missed)}{why}")

@@ -8,6 +8,8 @@ import secrets
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
+from http.client import HTTPException
 
 from rich.console import Console
 
@@ -15,6 +17,7 @@ from components.variant import Service
 from halab import children, status
 from halab.errors import HalabError
 from halab.fault import clients, course, faults, result, witness
+from halab.fault.boots import Boots
 from halab.fault.course import Conductor, Course, Look
 from halab.fault.messages import Messages
 from halab.fault.outage import ProbeSummary, summary
@@ -22,13 +25,14 @@ from halab.fault.probe import Loop, Probe, Row
 from halab.fault.result import Result
 from halab.fault.scene import Fault, Scene
 from halab.fault.witness import Witness
-from halab.stack import cloud, hypervisors
+from halab.stack import account, cloud, hypervisors
 from halab.stack.keys import Keys
 from halab.stack.nodes import CONTAINERS, EMULATED
 from halab.stack.power import Power
-from halab.stack.remote import Remote
+from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace, now
 from halab.status import command as status_action
+from halab.status.advice import next_command
 from halab.verify.context import Context, script
 from halab.verify.questions.messaging import SECRET
 from halab.verify.report import Finding
@@ -52,12 +56,13 @@ SQL
 """
 _READ = 'mysql -N -B -e "SET SESSION wsrep_sync_wait=1; SELECT n FROM $user.probe"\n'
 _DROP = "mysql -e \"DROP USER IF EXISTS '$user'@'%'; DROP DATABASE IF EXISTS $user\"\n"
-_CLEAN_UP = "{ crm_resource --cleanup && crm_resource --wait --timeout=60s; } >/dev/null 2>&1\n"
+#: Seconds for one node to tell its boot, and for a cloud to be healthy after its failure records were cleared.
+_BOOT_LIMIT, _CLEARED_LIMIT = 60.0, 60.0
 
 
 class Experiment:
     """From this process, which is where the cloud's addresses are. `seed`: of what is left to chance; `key`: of the
-    golden cloud; `limit`: seconds after each fault until all must be well again."""
+    golden cloud; `limit`: seconds after each fault until the cloud must be healthy."""
 
     def __init__(self, workspace: Workspace, uri: str, seed: int, key: str, limit: float, console: Console) -> None:
         self._workspace, self._seed, self._until = workspace, seed, limit
@@ -70,7 +75,7 @@ class Experiment:
     async def carry_out(self, faults: Sequence[Fault], keep: Callable[[Result], None]) -> bool:
         """One after the other, while the same instance is asked; `keep` has each result as soon as there is one.
 
-        False after the first that the cloud did not go through well: the others are left out.
+        Returns False after the first fault that fails, and skips the others.
         """
         async with cloud.remote(self._workspace) as remote:
             if self._workspace.topology.running(Service.COMPUTE):
@@ -96,21 +101,23 @@ class Experiment:
             probes["message"] = messages = await asyncio.to_thread(Messages, members, password, self._limit)
             if instance:
                 probes["instance"] = instance.probe(self._limit)
-            with Loop(probes) as loop:
+            with Loop(probes, slower={"login": clients.LOGIN_INTERVAL[self._accelerator]}) as loop:
                 done, summaries = await self._watched(remote, fault, loop)
-            seen = await instance.findings(done.fenced) if instance else []
+            seen = await instance.findings(done.restarted) if instance else []
             seen.append(await asyncio.to_thread(messages.collect, self._workspace.topology.voters(Service.RABBITMQ)))
             lost = await self._lost(remote, row.acknowledged)
         finally:
             with suppress(HalabError):
                 await self._sql(remote, script(_DROP, user=_USER))
         checks = await self._checks(remote, seen)
-        with suppress(HalabError):
-            await self._forget(remote)
+        if not done.problem:
+            with suppress(HalabError):
+                await self._forget()
         failed = [str(check["check"]) for check in checks if not check["ok"]]
         problems = [
             done.problem,
             *done.breaches,
+            f"fenced: {', '.join(done.fenced)}" if done.fenced and not fault.may_fence else "",
             f"{lost} confirmed writes are gone" if lost else "",
             f"fails after the fault: {'; '.join(failed)}" if failed else "",
         ]
@@ -166,21 +173,23 @@ class Experiment:
         topology, ca = self._workspace.topology, self._keys.ca
         api = clients.api(topology, ca, self._limit)
         row = Row(*clients.entrance(topology, Service.GALERA), _USER, self._password, ca, self._limit)
+        login = clients.password(topology, ca, self._accelerator, account.login(self._workspace))
         try:
-            token = clients.log_in(api, self._keys)
-        except (OSError, ValueError) as error:
+            token = clients.log_in(api, login)
+        except (OSError, ValueError, HTTPException) as error:
             address, _ = clients.entrance(topology, Service.KEYSTONE)
             raise HalabError(f"no token through {address} before the fault: {error}; see ./halab status") from None
-        return row, {"ping": clients.ping(topology), "api": api, "token": token, "database": row}
+        return row, {"ping": clients.ping(topology), "api": api, "token": token, "login": login, "database": row}
 
     async def _watched(self, remote: Remote, fault: Fault, loop: Loop) -> tuple[Course, Mapping[str, ProbeSummary]]:
         """The fault between a calm and a calm, and what each probe saw of it."""
         timers = self._workspace.topology.stack.timers
         calm, looks = (course.CALM, None) if self._accelerator == EMULATED else (_CALM, _LOOKS)
+        boots = Boots(partial(_briefly, remote)) if fault.may_reboot else None
         conductor = Conductor(
             fault,
             loop,
-            lambda: self._look(remote),
+            lambda: self._look(remote, boots),
             self._power.vms,
             settle=course.settle(timers.token / 1000, _MONITOR),
             limit=self._until,
@@ -190,20 +199,23 @@ class Experiment:
         )
         self._console.print(f"{fault.name}: {fault.does}; seed {self._seed}")
         scene = await self._scene(remote, conductor)
+        if boots:
+            await boots.begin(node.name for node in self._workspace.topology.nodes)
         await conductor.calm()
         done = await conductor.carry_out(scene)
         samples = loop.samples(conductor.zero)
         return done, {name: summary(found, -calm, done.ended) for name, found in samples.items()}
 
     async def _scene(self, remote: Remote, conductor: Conductor) -> Scene:
-        """Raises HalabError for a cloud that is not well."""
+        """Raises HalabError for a cloud that is not healthy."""
         topology = self._workspace.topology
         answers, report = await self._report(remote)
         if not report.healthy:
             raise HalabError(
-                f"{self._workspace.stack} is not well before the fault: {_trouble(report)}; ./halab status"
+                f"{self._workspace.stack} is not healthy: {_line(report.troubles)}; no fault was injected; "
+                f"run {next_command(topology, report)}"
             )
-        owners = {vip.name: vip.owner for vip in report.vips}
+        owners = {vip.name: vip.holders[0] for vip in report.vips}
         stats = answers[owners[topology.vip(Service.GALERA).name]].said.get("haproxy", "")
         writer = faults.active_backend(stats, Service.GALERA)
         if not writer:
@@ -224,22 +236,29 @@ class Experiment:
         vms = await asyncio.to_thread(cloud.domains, self._workspace, self._uri)
         return await status_action.ask(self._workspace, remote, vms)
 
-    async def _look(self, remote: Remote) -> Look:
+    async def _look(self, remote: Remote, boots: Boots | None = None) -> Look:
         self._renew(remote)
         _, report = await self._report(remote)
-        twice = [f"VIP {vip.name} is held by {vip.owner} at once" for vip in report.vips if len(vip.holders) > 1]
-        return Look("" if report.healthy else _trouble(report), "; ".join(twice))
+        twice = "; ".join(
+            f"VIP {vip.name} is held by {vip.owner} at once" for vip in report.vips if len(vip.holders) > 1
+        )
+        troubles = () if report.healthy else report.troubles or (f"the cloud's health is {report.health}",)
+        if boots is None:
+            return Look(_line(troubles), twice)
+        # A node that has begun to shut down is healthy for some seconds more.
+        leaving = await boots.check(node.name for node in report.nodes if not node.problem)
+        return Look(_line((*leaving, *troubles)), twice, boots.rebooted, boots.fenced)
 
     def _renew(self, remote: Remote) -> None:
         """The stack as it stands: a command that is watched may change what it consists of."""
         self._workspace = self._workspace.as_it_stands()
         remote.meet({node.name: str(node.ip) for node in self._workspace.topology.nodes})
 
-    async def _forget(self, remote: Remote) -> None:
-        """Without a resource's name all records of failed actions, some of which never expire. What had failed is
-        looked at again: the next fault needs to find it running."""
-        for cluster in self._workspace.topology.clusters:
-            await remote.run(cluster.members[0].name, _CLEAN_UP)
+    async def _forget(self) -> None:
+        """Clear Pacemaker's failure records. It then probes those resources again, which the next fault must await."""
+        if self._workspace.topology.clusters:
+            await status_action.clear_history(self._workspace)
+            await status_action.until_healthy(self._workspace, _CLEARED_LIMIT)
 
     async def _recover(self) -> None:
         """Again and again, as a person would, until the nodes that boot answer. Raises HalabError at the limit."""
@@ -271,7 +290,14 @@ class Experiment:
         return tuple({"check": f.check, "ok": f.ok, "evidence": f.evidence} for f in (*found, *report.findings))
 
 
-def _trouble(report: status.Report) -> str:
-    """One line of what a report shows in red."""
-    found = report.troubles
-    return "; ".join(found[:4]) + (f" and {len(found) - 4} more" if len(found) > 4 else "")
+async def _briefly(remote: Remote, node: str, text: str) -> str:
+    """`Remote.run` with a timeout, for a node that may go down at any moment."""
+    done = await remote.execute(node, text, limit=_BOOT_LIMIT)
+    if done.status:
+        raise RemoteError(node, f"exit {done.status} when asked for its boot", done.status)
+    return done.stdout
+
+
+def _line(troubles: Sequence[str]) -> str:
+    """The first troubles as one line; causes come before their effects."""
+    return "; ".join(troubles[:4]) + (f" and {len(troubles) - 4} more" if len(troubles) > 4 else "")

@@ -1,7 +1,7 @@
 """The faults there are: to whom they apply, what they do, what is to come of them. All of it asked of the topology.
 
 Goals are those of OPNFV Yardstick's HA cases, ETSI's service availability levels and fuel-qa, in seconds: what a client
-may notice, and "well", until the cluster is as it was.
+may notice, and under the released key "well", until the cloud is healthy again.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from components.services import openstack
 from components.topology import Node, Topology
 from components.variant import Role, Service, VipManager
 from halab.errors import RefusedError
-from halab.fault import compute_faults, gray_faults
+from halab.fault import compute_faults, gray_faults, maintenance_faults
 from halab.fault.scene import Fault, Goals, Inject, Scene, fenced, kill_unit, off, unfenced
 
 #: Roles without a second node to take over by design: switched off, they are an outage that says nothing of a cluster.
@@ -199,6 +199,7 @@ FAULTS = (
         _all_back,
         heal=_recover,
     ),
+    *maintenance_faults.FAULTS,
     *gray_faults.FAULTS,
     *compute_faults.FAULTS,
 )

@@ -17,7 +17,7 @@ from components.variant.problems import shown
 from halab.fault.faults import FAULTS
 
 #: What a row is about, in the order of rows within a fault: the probes, then the cluster.
-MEASURES = ("ping", "api", "token", "database", "message", "instance", "well")
+MEASURES = ("ping", "api", "token", "login", "database", "message", "instance", "well")
 _FAULTS = tuple(fault.name for fault in FAULTS)
 
 #: Types whose values must pass a check; behind it stands what is needed.
@@ -85,6 +85,11 @@ class Figures:
 
     ups: Mapping[str, Up] = field(default_factory=dict)
     faults: Mapping[str, Mapping[FaultName, Series]] = field(default_factory=dict)
+
+
+def label(measure: str) -> str:
+    """A measure's name for people. Stored files keep the released key."""
+    return "healthy" if measure == "well" else measure
 
 
 def write(figures: Figures) -> str:

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import secrets
+from contextlib import suppress
 from pathlib import Path
 
 from components.services import messaging, openstack
 from components.topology import Topology
 from components.variant import Service
+from halab.errors import HalabError
 from halab.fault import lossy
 from halab.fault.scene import Fault, Scene
 from halab.verify.context import script
@@ -21,9 +24,23 @@ _LOSS, _DELAY = 10, 100
 _JUMP = 2
 
 
-async def _on(scene: Scene, victim: str, action: str) -> None:
-    values = {"LASTS": LASTS, "LOSS": _LOSS, "DELAY": _DELAY, "JUMP": _JUMP, "PORT": messaging.PORT}
-    await scene.run(victim, script(f"{_SCRIPT.read_text()}\n{action}\n", **{k: str(v) for k, v in values.items()}))
+async def _on(scene: Scene, node: str, action: str, undo: str = "halab-fault") -> None:
+    values = {"LASTS": LASTS, "LOSS": _LOSS, "DELAY": _DELAY, "JUMP": _JUMP, "PORT": messaging.PORT, "UNDO": undo}
+    await scene.run(node, script(f"{_SCRIPT.read_text()}\n{action}\n", **{k: str(v) for k, v in values.items()}))
+
+
+async def for_a_while(scene: Scene, node: str, action: str) -> None:
+    """Run an action of gray_faults.sh and undo it after LASTS seconds, or at once if halab is interrupted.
+
+    The node has a timer for the same, in case halab is killed or cannot reach it.
+    """
+    undo = f"halab-fault-{secrets.token_hex(4)}"
+    try:
+        await _on(scene, node, action, undo)
+        await asyncio.sleep(LASTS)
+    finally:
+        with suppress(HalabError):
+            await _on(scene, node, "undo", undo)
 
 
 async def _fill(scene: Scene) -> tuple[str, ...]:
@@ -41,8 +58,7 @@ async def _impair(scene: Scene) -> tuple[str, ...]:
         ):
             await asyncio.sleep(LASTS)
     else:
-        await _on(scene, victim, "impair_network")
-        await asyncio.sleep(LASTS)
+        await for_a_while(scene, victim, "impair_network")
     return (victim,)
 
 
@@ -66,8 +82,20 @@ async def _roll(scene: Scene) -> tuple[str, ...]:
 async def _deafen(scene: Scene) -> tuple[str, ...]:
     victim = scene.bystander(Service.KEYSTONE)
     scene.strike(f"keystone on {victim} stands still")
-    await _on(scene, victim, f"deafen {openstack.KEYSTONE.unit}")
-    await asyncio.sleep(LASTS)
+    await for_a_while(scene, victim, f"hang {openstack.KEYSTONE.unit}")
+    return (victim,)
+
+
+async def _hang_proxy(scene: Scene) -> tuple[str, ...]:
+    scene.strike(f"HAProxy on {scene.owner} stopped by SIGSTOP")
+    await for_a_while(scene, scene.owner, "hang haproxy")
+    return (scene.owner,)
+
+
+async def _hang_cache(scene: Scene) -> tuple[str, ...]:
+    victim = scene.bystander(Service.MEMCACHED)
+    scene.strike(f"memcached on {victim} stopped by SIGSTOP")
+    await for_a_while(scene, victim, "hang memcached")
     return (victim,)
 
 
@@ -113,5 +141,20 @@ FAULTS = (
         "neither systemd nor Pacemaker notices; HAProxy's checks time out, and it sends requests to the others",
         _deafen,
         lambda topology: {"api": 30, "token": 30, "well": 120},
+    ),
+    Fault(
+        "proxy-hang",
+        f"SIGSTOP to HAProxy on the node that holds the database's VIP, for {LASTS} s",
+        "its health check times out: Pacemaker restarts it, or keepalived moves the VIPs",
+        _hang_proxy,
+        lambda topology: {"api": 30, "token": 30, "login": 30, "database": 30, "well": 120},
+    ),
+    Fault(
+        "cache-hang",
+        f"SIGSTOP to one memcached, for {LASTS} s",
+        "the APIs time out on that cache and go on without it",
+        _hang_cache,
+        lambda topology: {"api": 5, "token": 10, "login": 10, "well": 120},
+        lacking=lambda topology: "" if topology.running(Service.MEMCACHED) else "no memcached",
     ),
 )

@@ -114,8 +114,8 @@ def summary(samples: Iterable[Sample], since: float, until: float) -> ProbeSumma
 
 
 def streak(looks: Iterable[tuple[float, bool]]) -> float | None:
-    """When the looks (time, well) began to be well for good: None where the last one was not."""
+    """Since when the checks (time, healthy) have all been healthy: None if the last was not."""
     began: float | None = None
-    for at, well in looks:
-        began = (at if began is None else began) if well else None
+    for at, healthy in looks:
+        began = (at if began is None else began) if healthy else None
     return began

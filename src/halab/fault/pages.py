@@ -10,14 +10,14 @@ from rich.console import Group, RenderableType
 from rich.text import Text
 
 from halab.fault.comparison import EMULATED, Cell, Comparison, Row, baseline, dates, mixed, reasons, sources
-from halab.fault.figures import Series
+from halab.fault.figures import Series, label
 from halab.screen.model import table
 from halab.screen.text import duration
 
 TITLE = "The architectures compared"
 INTRODUCTION = (
-    "Seconds of the longest outage that a client noticed (ping, api, token, database), or until the cluster was as "
-    "before (well). Of several runs the worst. Beside it the goal; a ✗ is one that was missed."
+    "Seconds of the longest outage that a client noticed (ping, api, token, database), or until the cloud was "
+    "healthy. Of several runs the worst. Beside it the goal; a ✗ is one that was missed."
 )
 _SLOW = (
     "Where guests are emulated, a CPU second of theirs takes ten to twenty of a real one. Goals are for real machines; "
@@ -48,7 +48,7 @@ def screen(comparison: Comparison) -> RenderableType:
             Text(words(cell), style="dim" if not cell.runs else "red" if cell.missed else "green" if cell.goal else "")
             for cell in row.cells
         ]
-        faults.add_row(row.fault if first else "", row.measure, *cells)
+        faults.add_row(row.fault if first else "", label(row.measure), *cells)
     costs = table("up", *comparison.stacks)
     for name, values in _costs(comparison):
         costs.add_row(name, *values)
@@ -61,7 +61,7 @@ def markdown(comparison: Comparison) -> str:
     lines += _table(
         ("fault", "measure", *stacks),
         (
-            (row.fault if first else "", row.measure, *(words(cell) for cell in row.cells))
+            (row.fault if first else "", label(row.measure), *(words(cell) for cell in row.cells))
             for row, first in _rows(comparison)
         ),
     )
@@ -83,7 +83,7 @@ def page(comparison: Comparison) -> str:
     """One HTML file that needs no other."""
     head = "".join(f"<th>{html.escape(name)}</th>" for name in ("fault", "measure", *comparison.stacks))
     rows = "".join(
-        f"<tr><th>{row.fault if first else ''}</th><td>{row.measure}</td>{''.join(map(_td, row.cells))}</tr>\n"
+        f"<tr><th>{row.fault if first else ''}</th><td>{label(row.measure)}</td>{''.join(map(_td, row.cells))}</tr>\n"
         for row, first in _rows(comparison)
     )
     stacks = "".join(f"<th>{html.escape(name)}</th>" for name in ("", *comparison.stacks))
@@ -151,8 +151,8 @@ def _bar(svg: ET.Element, cell: Cell, index: int, top: float, scale: float) -> N
         goal = cell.goal * scale
         _rect(svg, _LEFT + goal - 1, top - 1, 2, _BAR + 2, "#0f172a")
         after = max(width, goal) if goal < width + _LABEL else width
-    label = "did not come back" if cell.seconds is None else duration(cell.seconds)
-    _text(svg, _LEFT + after + 4, top + _BAR - 1, label, **{"font-size": "9"})
+    shown = "did not come back" if cell.seconds is None else duration(cell.seconds)
+    _text(svg, _LEFT + after + 4, top + _BAR - 1, shown, **{"font-size": "9"})
 
 
 def _colour(index: int) -> str:

@@ -21,12 +21,17 @@ from typing import Any, Protocol
 import pymysql
 
 from halab.fault.outage import Sample
+from halab.stack.account import Login
 
 #: Seconds from one question to the next, unless the answer takes longer.
 INTERVAL = 0.5
 #: Seconds for what the guests' kernels answer alone, an echo and a TCP connection, however slow their programs are. A
 #: question that waits longer would see a VIP that has come back only at its own end.
 PROMPT = 2.0
+
+
+class StoppedError(ValueError):
+    """A probe sends no more requests."""
 
 
 class Probe(Protocol):
@@ -38,9 +43,13 @@ class Probe(Protocol):
 class Loop:
     """The probes at work, from `with` to its end. `samples` may be read at any time; `at` is time.monotonic()."""
 
-    def __init__(self, probes: Mapping[str, Probe], interval: float | None = None) -> None:
-        """`interval`: seconds between questions, INTERVAL unless given."""
-        self._interval = interval or INTERVAL
+    def __init__(
+        self, probes: Mapping[str, Probe], interval: float | None = None, slower: Mapping[str, float] | None = None
+    ) -> None:
+        """`interval`: seconds between requests, INTERVAL unless given; `slower`: the same for single probes."""
+        self._intervals = {**dict.fromkeys(probes, interval or INTERVAL), **(slower or {})}
+        #: By probe, why it has stopped.
+        self.stopped: Mapping[str, str] = {}
         self._samples: dict[str, list[Sample]] = {name: [] for name in probes}
         self._ended = threading.Event()
         self._threads = [
@@ -77,8 +86,10 @@ class Loop:
                 problem = ""
             except Exception as error:
                 problem = reason(error)
+                if isinstance(error, StoppedError):
+                    self.stopped = {**self.stopped, name: problem}
             self._samples[name].append(Sample(at, time.monotonic() - at, problem))
-            due = max(due + self._interval, time.monotonic())
+            due = max(due + self._intervals[name], time.monotonic())
 
 
 def reason(error: Exception) -> str:
@@ -137,30 +148,51 @@ class Page:
             raise ValueError(f"status {status}")
 
 
-class Token:
-    """A new token from keystone each time, in exchange for one that a password bought once.
+class Password:
+    """A login by password, which needs keystone's database. It stops after one 401: more would lock the account."""
 
-    A login by password is a second of an emulated CPU, for its hash alone; the exchange is a few hundredths, and the
-    token is issued all the same.
-    """
+    def __init__(self, https: Https, login: Login) -> None:
+        self._https, self._login = https, login
+        self.project = login.project
+        self._refused = False
 
-    _SCOPE: Mapping[str, Any] = {"project": {"name": "admin", "domain": {"id": "default"}}}
-
-    def __init__(self, https: Https, password: str, limit: float) -> None:
-        """Logs in, within `limit` seconds. Raises OSError or ValueError."""
-        self._https = https
-        user = {"name": "admin", "domain": {"id": "default"}, "password": password}
-        self._first = self._issue({"methods": ["password"], "password": {"user": user}}, limit)
-
-    def _issue(self, identity: Mapping[str, Any], limit: float | None = None) -> str:
-        body = {"auth": {"identity": identity, "scope": self._SCOPE}}
-        status, headers = self._https.request("POST", "/v3/auth/tokens", body, limit)
-        if status != 201:
-            raise ValueError(f"status {status}")
-        return str(headers["X-Subject-Token"])
+    def token(self, limit: float | None = None) -> str:
+        """Raises OSError, ValueError or HTTPException."""
+        if not self._refused:
+            user = {"name": self._login.user, "domain": {"id": "default"}, "password": self._login.password}
+            status, token = _issue(
+                self._https, {"methods": ["password"], "password": {"user": user}}, self.project, limit
+            )
+            if status == 201:
+                return token
+            if status != 401:
+                raise ValueError(f"status {status}")
+            self._refused = True
+        raise StoppedError(f"keystone refused the password of {self._login.user} (401), so no more logins are tried")
 
     def ask(self) -> None:
-        self._issue({"methods": ["token"], "token": {"id": self._first}})
+        self.token()
+
+
+class Token:
+    """A new token each time, in exchange for the token of a single login. Keystone can answer that from its cache."""
+
+    def __init__(self, https: Https, password: Password, limit: float) -> None:
+        """Logs in, within `limit` seconds. Raises what Password.token does."""
+        self._https, self._project = https, password.project
+        self._first = password.token(limit)
+
+    def ask(self) -> None:
+        status, _ = _issue(self._https, {"methods": ["token"], "token": {"id": self._first}}, self._project)
+        if status != 201:
+            raise ValueError(f"status {status}")
+
+
+def _issue(https: Https, identity: Mapping[str, Any], project: str, limit: float | None = None) -> tuple[int, str]:
+    """The status of a request for a token, and the token."""
+    body = {"auth": {"identity": identity, "scope": {"project": {"name": project, "domain": {"id": "default"}}}}}
+    status, headers = https.request("POST", "/v3/auth/tokens", body, limit)
+    return status, str(headers["X-Subject-Token"])
 
 
 class Row:

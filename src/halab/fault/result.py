@@ -29,6 +29,9 @@ class Result:
     the golden cloud's (halab.snapshot.key), so that results of one and the same cloud are known.
 
     `limitation`: what this kind of node cannot show of the fault. With one, `ok` only means that nothing failed.
+
+    `fenced`: seconds until each node that was fenced or switched off ran again; `rebooted`: the nodes that rebooted by
+    themselves; `well`: seconds until the cloud was healthy.
     """
 
     fault: str
@@ -56,10 +59,11 @@ class Result:
     versions: Mapping[str, str]
     key: str
     limitation: str = ""
+    rebooted: tuple[str, ...] = ()
     version: int = VERSION
 
     def measured(self, what: str) -> float | None:
-        """Seconds for a goal's name: the probe's longest outage, or until the cluster was well."""
+        """Seconds for a goal's name: the probe's longest outage, or until the cloud was healthy."""
         if what == "well":
             return self.well
         found = self.probes.get(what)
@@ -76,8 +80,9 @@ def from_course(course: Course, summaries: Mapping[str, ProbeSummary], **rest: A
         victims=course.victims,
         probes={name: _rounded(asdict(one)) for name, one in summaries.items()},
         fenced=course.fenced,
+        rebooted=tuple(sorted(course.rebooted)),
         steady=course.steady,
-        well=course.well,
+        well=course.healthy,
         ended=course.ended,
         hands=tuple(course.hands),
         events=tuple(course.events),

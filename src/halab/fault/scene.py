@@ -65,7 +65,8 @@ class Fault:
 
     `lacking`: why a topology cannot have it, "" if it can. `expects` is for people, `goals` for the comparison.
     `needs_vms`: why containers cannot have it, "" if they can. `in_containers`: what containers cannot show of a fault
-    that runs there all the same.
+    that runs there all the same. `may_reboot`: a node may reboot by itself, which is told apart from fencing.
+    `may_fence`: if not, the run fails when a node is fenced.
     """
 
     name: str
@@ -77,6 +78,8 @@ class Fault:
     heal: Heal | None = None
     needs_vms: str = ""
     in_containers: str = ""
+    may_reboot: bool = False
+    may_fence: bool = True
 
     def limitation(self, domain_type: str) -> str:
         """What a run on this kind of node cannot show, or "". A run with a limitation enters no comparison."""

@@ -18,5 +18,9 @@ for log in /var/log/pacemaker/*.log /var/log/corosync/*.log /var/log/mysql/*.log
     [ -f "$log" ] && part cat "$log"
 done
 part ip -brief address
+# The previous boot holds the reason for a fencing. Older images keep no journal over a boot.
+if journalctl --quiet --boot=-1 --lines=0 2>/dev/null; then
+    part journalctl --boot=-1 --no-pager --lines "$LINES_OF_EACH"
+fi
 part journalctl --boot --no-pager --lines "$LINES_OF_EACH"
 exit 0

@@ -1,0 +1,77 @@
+"""Ordinary operation in every architecture: each node reboots in turn, and clients hardly notice."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+import pytest
+
+from components.topology import Node
+from components.variant import Service, Variant
+from halab.fault.faults import core
+from halab.selftest import CHOICE, variants
+from tests.lab.cloud import LIMIT, Cloud, described, shipped
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
+#: Seconds that any probe may be out.
+OUTAGE = 5.0
+PROBES = {"ping", "api", "token", "login", "database", "message"}
+FAULTS = ("reboot", "vip-move", "proxy-hang", "cache-hang")
+LEFT_BEHIND = "{ systemctl list-units --all; cibadmin --query --scope constraints; } 2>&1 | grep halab-fault; :"
+
+
+def report(cloud: Cloud, what: str, result: Any) -> None:
+    outages = ", ".join(f"{name} {probe['outage']:.1f}" for name, probe in result["probes"].items())
+    print(
+        f"[lab] {cloud.stack}: {what}: seconds out: {outages}; healthy after {result['well']} s; "
+        f"{result['acknowledged']} writes, {result['lost']} lost; fenced: {', '.join(result['fenced']) or 'nobody'}",
+        flush=True,
+    )
+
+
+def misses(result: Any, goals: dict[str, float]) -> list[str]:
+    """Each way in which a run was worse than ordinary operation may be."""
+    assert result["acknowledged"] > 0
+    assert all(result["probes"][name]["asked"] > 0 for name in PROBES)
+    found = [f"{node} was fenced" for node in result["fenced"]]
+    found += [result["problem"]] if not result["ok"] else []
+    found += [
+        f"{name} was out for {probe['outage']:.1f} s: {probe['outages']}"
+        for name, probe in result["probes"].items()
+        if name in goals and probe["outage"] > goals[name]
+    ]
+    return found
+
+
+def reboot(cloud: Cloud, node: Node) -> list[str]:
+    result = cloud.watch("ssh", node.name, "--", "systemctl", "reboot")
+    report(cloud, f"reboot of {node.name}", result)
+    found = misses(result, dict.fromkeys(PROBES, OUTAGE))
+    if result["rebooted"] != [node.name]:
+        found.append(f"the nodes that rebooted by themselves are {result['rebooted']}")
+    return found
+
+
+def inject(cloud: Cloud, fault: str) -> list[str]:
+    topology = cloud.workspace.topology
+    result = cloud.json("fault", "run", fault, "--no-restore", "--limit", "400")
+    report(cloud, fault, result)
+    assert result["rebooted"] == (result["victims"] if fault == "reboot" else [])
+    if fault == "vip-move":
+        assert cloud.ssh(result["victims"][0], f"ip -o address show to {topology.vip(Service.GALERA).ip}") == ""
+    if fault == "proxy-hang":
+        assert result["probes"]["database"]["failures"] > 0, "the proxy never hung"
+    assert [left for node in core(topology) if (left := cloud.ssh(node.name, LEFT_BEHIND))] == []
+    return misses(result, result["goals"])
+
+
+@pytest.mark.parametrize("variant", variants(os.environ.get(CHOICE) or ",".join(Variant)))
+def test_every_node_reboots_in_turn_unfenced_and_no_probe_is_out_for_more_than_five_seconds(variant: Variant) -> None:
+    with described(variant, shipped(variant)) as cloud:
+        cloud.run("up", "--no-fence-proof", "--no-golden", "--overcommit")
+        missed = [f"{node.name}: {miss}" for node in core(cloud.workspace.topology) for miss in reboot(cloud, node)]
+        if variant in (Variant.COLLAPSED, Variant.KEEPALIVED):
+            missed += [f"{fault}: {miss}" for fault in FAULTS for miss in inject(cloud, fault)]
+        assert missed == []
+        cloud.down()
