@@ -105,10 +105,13 @@ def _clone(parent: ET.Element, cluster: Cluster, resource: Resource) -> None:
     _primitive(clone, resource.service, resource.agent, resource.parameters, resource.operations)
 
 
-def _vip(parent: ET.Element, vip: Vip) -> None:
-    operations = [Operation("start", timeout=_SLOW), Operation("stop", timeout=_SLOW), Operation("monitor", 60, _SLOW)]
-    parameters = {"ip": str(vip.ip), "cidr_netmask": "32", "nic": _CLOUD_NIC}
-    _primitive(parent, vip.resource, "ocf:halab:vip", parameters, operations)
+def _vip(parent: ET.Element, topology: Topology, vip: Vip) -> None:
+    """With the network's prefix, a VIP is a secondary address. With /32 its holder's own clients would send from it,
+    and after a move no reset could reach them."""
+    monitor = Operation("monitor", topology.stack.timers.vip_monitor, _SLOW)
+    operations = [Operation("start", timeout=_SLOW), Operation("stop", timeout=_SLOW), monitor]
+    parameters = {"ip": str(vip.ip), "cidr_netmask": str(topology.cloud.cidr.prefixlen), "nic": _CLOUD_NIC}
+    _primitive(parent, vip.resource, "ocf:heartbeat:IPaddr2", parameters, operations)
 
 
 def _members_only(parent: ET.Element, ids: Iterable[str]) -> None:
@@ -171,7 +174,7 @@ def configuration(topology: Topology, cluster: Cluster, managed: Iterable[Resour
     for node in cluster.remotes:
         _remote(section, topology, node)
     for vip in vips:
-        _vip(section, vip)
+        _vip(section, topology, vip)
     for resource in resources:
         _clone(section, cluster, resource)
     constraints = ET.SubElement(root, "constraints")

@@ -22,14 +22,12 @@ _PATIENCE_UNIT = f"""[Unit]
 Description=Pacemaker's patience with its daemons
 BindsTo=pacemaker.service
 After=pacemaker.service
+ConditionPathExists=/etc/halab/emulated
 
 [Service]
 ExecStart={_PATIENT}
 """
-_DROP_INS = {
-    "corosync.service": "[Service]\nCPUWeight=1000\n",
-    "pacemaker.service": f"[Unit]\nWants={_PATIENCE}\n[Service]\nCPUWeight=1000\n",
-}
+_DROP_INS = dict.fromkeys(("corosync.service", "pacemaker.service"), "[Service]\nCPUWeight=1000\n")
 #: When a node goes down, Pacemaker is to stop what it started, before systemd does; nobody else restarts it.
 MANAGED_DROP_IN = "[Unit]\nBefore=pacemaker.service\n[Service]\nRestart=no\n"
 _HERE = Path(__file__).parent / "files"
@@ -93,10 +91,9 @@ def _files(topology: Topology, cluster: Cluster, units: Iterable[str]) -> tuple[
     return (
         File("/etc/corosync/corosync.conf", config(topology, cluster)),
         File(INITIAL_CIB, cib.initial(topology, cluster), "root", "haclient", 0o640),
-        *(
-            File(f"/usr/lib/ocf/resource.d/halab/{agent}", (_HERE / f"{agent}.ocf").read_text(), mode=0o755)
-            for agent in ("unit", "vip")
-        ),
+        File("/usr/lib/ocf/resource.d/halab/unit", (_HERE / "unit.ocf").read_text(), mode=0o755),
+        # Only an emulated member puts these three to use (corosync.sh).
+        File("/usr/local/lib/halab/vip.ocf", (_HERE / "vip.ocf").read_text(), mode=0o755),
         File(_PATIENT, (_HERE / "patient.sh").read_text(), mode=0o755),
         File(f"/etc/systemd/system/{_PATIENCE}", _PATIENCE_UNIT),
         *(File(f"/etc/systemd/system/{unit}.d/pacemaker.conf", text) for unit, text in drop_ins.items()),

@@ -1,6 +1,8 @@
 # shellcheck shell=bash
 # A full member: corosync's ring, Pacemaker on it. FENCE_KEY_FILE, INITIAL_CIB.
 
+IPADDR2=/usr/lib/ocf/resource.d/heartbeat/IPaddr2
+
 # Whether corosync runs with the members that its file names.
 same_members() {
     diff <(corosync-cmapctl | sed -n 's/^nodelist\.node\.[0-9]*\.name (str) = //p' | sort) \
@@ -14,7 +16,12 @@ spare_emulated() {
     put_file /etc/default/pacemaker root root 0644 'PCMK_ipc_type=socket'
     put_file /etc/systemd/system/corosync.service.d/emulated.conf root root 0644 \
         $'[Service]\nRestrictRealtime=yes\nTimerSlackNSec=150ms\n'
-    put_file /etc/systemd/system/pacemaker.service.d/emulated.conf root root 0644 $'[Service]\nTimerSlackNSec=150ms\n'
+    put_file /etc/systemd/system/pacemaker.service.d/emulated.conf root root 0644 \
+        $'[Unit]\nWants=pacemaker-patience.service\n[Service]\nTimerSlackNSec=150ms\n'
+    if [ ! -L "$IPADDR2" ]; then
+        dpkg-divert --local --rename --divert /usr/local/lib/halab/IPaddr2 --add "$IPADDR2"
+        ln -s /usr/local/lib/halab/vip.ocf "$IPADDR2"
+    fi
 }
 
 start() {
@@ -22,8 +29,12 @@ start() {
     secret_file COROSYNC_AUTHKEY /etc/corosync/authkey root root 0400
     secret_file PACEMAKER_AUTHKEY /etc/pacemaker/authkey root haclient 0640
     secret_file FENCE_KEY "$FENCE_KEY_FILE" root root 0600
-    if [ "$(systemd-detect-virt)" = qemu ]; then
+    if [ -e /etc/halab/emulated ]; then
         spare_emulated
+    elif systemctl is-active --quiet pacemaker-patience.service; then
+        # Earlier releases ran it on every member, and it left pacemakerd in the idle scheduling class.
+        systemctl stop pacemaker-patience.service
+        chrt --other --pid 0 "$(systemctl show --property MainPID --value pacemaker.service)"
     fi
     reload_units
     # A running ring takes changed timers without losing a member; only the key needs a restart. Other members are the

@@ -9,6 +9,14 @@ keepalive() {
     sysctl -q -p $file
 }
 
+# Only an emulated VM gets halab's changes to the behaviour of its software (docs/stock.md).
+mark_emulation() {
+    if ! in_container && [ "$(systemd-detect-virt)" = qemu ]; then
+        mkdir -p /etc/halab
+        : >/etc/halab/emulated
+    fi
+}
+
 ready() {
     local result=/run/cloud-init/result.json
     retry_until 600 "cloud-init's result" test -e "$result"
@@ -16,6 +24,7 @@ ready() {
         fail "cloud-init met errors: $(tr -d '\n' <"$result"); see /var/log/cloud-init.log"
     fi
     keepalive
+    mark_emulation
     say "machine: up for $(($(ps -o etimes= -p 1))) s"
 }
 

@@ -5,7 +5,7 @@ configure() {
     secret_file PACEMAKER_AUTHKEY /etc/pacemaker/authkey root haclient 0640
     # At each start it makes itself a prime, for a key exchange that neither side then chooses (both have TLS 1.3). At the
     # default of 2048 bits an emulated guest takes two minutes for it.
-    if [ "$(systemd-detect-virt)" = qemu ]; then
+    if [ -e /etc/halab/emulated ]; then
         put_file /etc/default/pacemaker root root 0644 'PCMK_dh_max_bits=1024'
     fi
     converge_unit pacemaker_remote.service /etc/pacemaker/authkey /etc/default/pacemaker

@@ -188,6 +188,7 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
                 Whole(3, 120, "seconds"),
                 "silence after which Galera suspects a member; twice: lost; under Pacemaker from its next start on",
             ),
+            "vip_monitor": (Whole(1, 300, "seconds"), "how often Pacemaker checks that a VIP is on its node"),
         },
     ),
     "hypervisor": _defaults(

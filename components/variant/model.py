@@ -204,6 +204,7 @@ class Timers:
     remote_monitor: int = 20
     haproxy_check: int = 3
     galera_suspect: int = 20
+    vip_monitor: int = 10
 
 
 @dataclass(frozen=True, slots=True)

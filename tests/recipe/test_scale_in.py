@@ -258,7 +258,7 @@ def test_galeras_agent_is_told_its_members_by_mariadbs_own_file(action: str, tmp
 
 
 @pytest.mark.parametrize(("state", "asked"), [("200 OK", False), ("503 Service Unavailable", True)])
-def test_a_recurring_monitor_costs_the_agent_nothing_while_the_member_serves(
+def test_under_emulation_a_recurring_monitor_costs_the_agent_nothing_while_the_member_serves(
     state: str, asked: bool, tmp_path: Path
 ) -> None:
     real = tmp_path / "resource.d" / "heartbeat" / "galera"
@@ -280,6 +280,9 @@ def test_a_recurring_monitor_costs_the_agent_nothing_while_the_member_serves(
             "PATH": "/bin:/usr/bin",
         }
         recurring = {**env, "OCF_RESKEY_CRM_meta_interval": "60000"}
+        native = subprocess.run(["bash", galera.AGENT, "monitor"], env=recurring, capture_output=True, text=True)
+        assert (native.returncode, native.stdout) == (9, "asked\n"), "outside emulation the monitor is Debian's"
+        env["HALAB_EMULATED"] = recurring["HALAB_EMULATED"] = str(tmp_path)
         done = subprocess.run(["bash", galera.AGENT, "monitor"], env=recurring, capture_output=True, text=True)
         assert (done.returncode, done.stdout) == ((9, "asked\n") if asked else (8, ""))
         probe = subprocess.run(["bash", galera.AGENT, "monitor"], env=env, capture_output=True, text=True)
@@ -287,12 +290,15 @@ def test_a_recurring_monitor_costs_the_agent_nothing_while_the_member_serves(
         server.shutdown()
 
 
-def test_a_database_that_is_not_primary_while_its_component_forms_anew_is_no_failure(tmp_path: Path) -> None:
+def test_only_under_emulation_may_a_database_be_non_primary_while_its_component_forms(tmp_path: Path) -> None:
     real = tmp_path / "resource.d" / "heartbeat" / "galera"
     real.parent.mkdir(parents=True)
     real.write_text(f'#!/bin/sh\n[ -e "{tmp_path}/seen" ] && exit 8\ntouch "{tmp_path}/seen"\nexit 1\n')
     real.chmod(0o755)
     env = {"OCF_ROOT": str(tmp_path), "PATH": "/bin:/usr/bin"}
+    assert subprocess.run(["bash", galera.AGENT, "monitor"], env=env, check=False).returncode == 1
+    (tmp_path / "seen").unlink()
+    env["HALAB_EMULATED"] = str(tmp_path)
     assert subprocess.run(["bash", galera.AGENT, "monitor"], env=env, check=False).returncode == 8
     real.write_text(f'#!/bin/sh\necho asked >>"{tmp_path}/asked"\nexit 7\n')
     assert subprocess.run(["bash", galera.AGENT, "monitor"], env=env, check=False).returncode == 7

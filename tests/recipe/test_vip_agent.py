@@ -1,4 +1,4 @@
-"""The resource agent for VIPs, in a network of its own, with a stand-in for the agent that it passes on to."""
+"""The emulated nodes' shortcut for VIPs, in a network of its own, with a stand-in for Debian's agent."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ AGENT = Path(__file__).resolve().parents[2] / "components" / "cluster" / "files"
 NOT_RUNNING = 7
 _LOOKS = """
 ip link set lo up
-ip address add 10.9.8.7/32 dev lo
+ip address add 10.9.8.7/24 dev lo
 look() { OCF_RESKEY_nic=lo OCF_RESKEY_ip=$1 sh "$AGENT" "$2"; echo "$?"; }
 look 10.9.8.7 monitor
 look 10.9.8.70 monitor
@@ -27,7 +27,7 @@ def test_whether_a_vip_is_there_is_asked_of_the_agent_only_where_its_interface_i
     other.chmod(0o755)
     done = subprocess.run(
         ["unshare", "--map-root-user", "--net", "sh", "-c", _LOOKS],
-        env={"OCF_ROOT": str(tmp_path), "AGENT": str(AGENT), "PATH": "/usr/sbin:/usr/bin:/sbin:/bin"},
+        env={"HALAB_IPADDR2": str(other), "AGENT": str(AGENT), "PATH": "/usr/sbin:/usr/bin:/sbin:/bin"},
         capture_output=True,
         text=True,
         timeout=60,
