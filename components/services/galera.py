@@ -203,7 +203,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             )
             for node in nodes
         )
-    running = {"pacemaker.ready"} if managed else {on(RECIPE, "start", first.name)}
+    running = {"pacemaker.ready"} if managed else {step.name for step in start}
     schemas = Step(
         name="database.ready",
         node=first.name,
@@ -223,7 +223,6 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         after=frozenset(
             {
                 schemas.name,
-                *(step.name for step in start),
                 *({"garbd.ready"} if topology.running(Service.GARBD) else ()),
             }
         ),

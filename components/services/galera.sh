@@ -90,6 +90,8 @@ start() {
 statements() {
     local pair name
     printf "CREATE USER IF NOT EXISTS clustercheck@localhost IDENTIFIED VIA unix_socket;\n"
+    printf 'CREATE DATABASE IF NOT EXISTS halab;\nCREATE TABLE IF NOT EXISTS halab.health (id INT PRIMARY KEY);\n'
+    printf 'GRANT DELETE ON halab.health TO clustercheck@localhost;\n'
     for pair in $DATABASES; do
         name=${pair%%:*}
         printf 'CREATE DATABASE IF NOT EXISTS %s CHARACTER SET utf8mb4;\n' "$name"
@@ -99,10 +101,14 @@ statements() {
     done
 }
 
+# A member that joins can block its donor's writes, so the services' first writes wait for all members.
 databases() {
+    local member
     retry_until 900 "this node to be Synced in a primary component" synced
     statements | mysql --connect-timeout=10 || fail "the databases' users were not made; see $HALAB_LOG/$HALAB_STEP.log"
-    retry_until 60 "the check on port $CHECK_PORT" serves "$ADDRESS"
+    for member in $MEMBERS; do
+        retry_until 900 "the member at $member" serves "$member"
+    done
     say "galera: a primary component, $(wc -w <<<"$DATABASES") databases"
 }
 

@@ -18,7 +18,7 @@ from components.services import galera
 from tests.recipe.stand_in import reserved
 
 SCRIPT = Path(galera.__file__).parent / "files" / "galera_check.py"
-#: A client whose server is the file `state`: "STATE COMPONENT", or nothing while the server is down.
+#: A client whose server is the file `state`: "STATE COMPONENT [ERROR OF A WRITE]", or nothing while it is down.
 _CLIENT = """
 from pathlib import Path
 _STATE = Path(__file__).parent / "state"
@@ -27,7 +27,9 @@ class MySQLError(Exception): pass
 class Cursor:
     def __enter__(self): return self
     def __exit__(self, *_): pass
-    def execute(self, text): self.words = _STATE.read_text().split()
+    def execute(self, text):
+        self.words = _STATE.read_text().split()
+        if "DELETE" in text and self.words[2:]: raise MySQLError(int(self.words[2]))
     def fetchall(self):
         if not self.words: raise MySQLError(2006)
         return (("wsrep_local_state", self.words[0]), ("wsrep_cluster_status", self.words[1]))
@@ -93,7 +95,7 @@ def running(tmp_path: Path, port: int) -> Iterator[Check]:
     made = Check(tmp_path, port)
     made.state("4 Primary")
     # The client is found whether or not this Python puts a script's own folder on its path (PYTHONSAFEPATH).
-    environment = {**os.environ, "PYTHONPATH": str(tmp_path)}
+    environment = {**os.environ, "PYTHONPATH": str(tmp_path), "HALAB_DRAINING": str(tmp_path / "draining")}
     command = [sys.executable, str(tmp_path / "galera_check.py"), "127.0.0.1", str(port), str(tmp_path)]
     process = subprocess.Popen(command, env=environment)
     try:
@@ -112,8 +114,22 @@ def test_a_synced_member_is_in_service(check: Check) -> None:
     assert check.status() == 200
 
 
-def test_a_donor_stays_in_service(check: Check) -> None:
-    check.state("2 Primary")
+@pytest.mark.parametrize("state", ["2 Primary 1205", "4 Primary 1290"], ids=["a backup's lock", "read_only"])
+def test_a_member_that_cannot_write_is_out_of_service(check: Check, state: str) -> None:
+    check.state(state)
+    assert check.becomes(503)
+    assert check.text() == "cannot write"
+
+
+def test_a_node_that_shuts_down_is_out_of_service_at_once(check: Check) -> None:
+    assert check.status() == 200
+    (check.root / "draining").touch()
+    assert (check.status(), check.text()) == (503, "shutting down")
+
+
+@pytest.mark.parametrize("state", ["2 Primary", "4 Primary 1146"], ids=["a donor", "no table to test"])
+def test_a_member_whose_write_is_not_refused_stays_in_service(check: Check, state: str) -> None:
+    check.state(state)
     time.sleep(1.1)
     assert check.status() == 200
 

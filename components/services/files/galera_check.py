@@ -2,8 +2,11 @@
 
 A 503 ends with "holds data" where DIRECTORY, MariaDB's, was a member's before.
 
-A donor serves: when a member comes back it gets what it missed (IST), which blocks nothing; going out of service for
-that would cut every client's connection. A donor of all files (SST) makes writes wait until it is done.
+A member serves only while it can write. The test is a DELETE that matches no row: it takes the locks of a write, so it
+fails under a backup's lock, a full state transfer (SST) or `read_only`, but it replicates and syncs nothing. A donor
+that can write keeps serving, because leaving would cut every client's connection.
+
+A node that is shutting down does not serve (components/cluster/files/shutdown.sh).
 
 One process, one connection kept to MariaDB's socket, one thread; a state is asked for at most once a second.
 """
@@ -20,6 +23,12 @@ _SOCKET = "/run/mysqld/mysqld.sock"
 _ASK = "SHOW GLOBAL STATUS WHERE Variable_name IN ('wsrep_local_state', 'wsrep_cluster_status')"
 #: wsrep_local_state: Donor/Desynced and Synced.
 _SERVING = ("2", "4")
+_WRITE = "SET STATEMENT lock_wait_timeout = 1 FOR DELETE FROM halab.health WHERE FALSE"
+#: No right to the table, or no table: as before the step `database.ready`, and during the restore of a dump.
+_NO_TABLE = (1044, 1049, 1142, 1146)
+#: A lock wait timeout, and `read_only`.
+_NO_WRITE = (1205, 1290)
+_DRAINING = os.environ.get("HALAB_DRAINING", "/run/halab/draining")
 _LIMIT = 3.0
 _FRESH = 1.0
 
@@ -40,12 +49,23 @@ class State:
         with self.connection.cursor() as cursor:
             cursor.execute(_ASK)
             status = dict(cursor.fetchall())
-        if status.get("wsrep_cluster_status") != "Primary":
-            return "no primary component"
-        return "" if status.get("wsrep_local_state") in _SERVING else "not synced"
+            if status.get("wsrep_cluster_status") != "Primary":
+                return "no primary component"
+            if status.get("wsrep_local_state") not in _SERVING:
+                return "not synced"
+            try:
+                cursor.execute(_WRITE)
+            except pymysql.MySQLError as error:
+                if error.args[0] in _NO_WRITE:
+                    return "cannot write"
+                if error.args[0] not in _NO_TABLE:
+                    raise
+        return ""
 
     def problem(self) -> str:
         """Empty while in service."""
+        if os.path.exists(_DRAINING):
+            return "shutting down"
         if time.monotonic() - self.asked >= _FRESH:
             try:
                 self.text = self._ask()
