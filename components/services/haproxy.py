@@ -21,13 +21,23 @@ CERTIFICATE = "/etc/haproxy/endpoint.pem"
 #: Proxies whose backends enter when they are up, each kind in a file of its own beside haproxy.cfg.
 ENTERED = "/etc/haproxy/entered"
 _ENTRIES = {"haproxy.enter": "apis.cfg", "haproxy.enter-later": "later.cfg"}
-#: Where HAProxy answers for itself, to who holds the VIPs on its node.
+#: Where HAProxy answers for itself, to the cluster manager on its node.
 HEALTH_ADDRESS, HEALTH_PORT = "127.0.0.1", 8404
 HEALTH = f"""listen health
     bind {HEALTH_ADDRESS}:{HEALTH_PORT}
     mode http
     http-request return status 200
 """
+_CHECK = Path(__file__).parent / "files" / "haproxy_check.sh"
+CHECK_PATH = "/usr/local/lib/halab/haproxy_check"
+#: The command that fails when this node's HAProxy does not answer.
+CHECK = f"{CHECK_PATH} {HEALTH_ADDRESS} {HEALTH_PORT}"
+#: A worker that hangs would keep its VIPs dead for systemd's default of 90 s more.
+_PROMPT_STOP = "[Service]\nTimeoutStopSec=3\n"
+#: Bytes of a request's body that fit into HAProxy's buffer beside its headers.
+_BUFFERED = 8192
+#: Paths whose answers can be of any size, as regular expressions.
+_DOWNLOADS = {Service.GLANCE: "/file$", Service.SWIFT_PROXY: "^/v1/[^/]+/[^/]+/."}
 _HEAD = """global
     log /dev/log local0 notice
     user haproxy
@@ -42,7 +52,10 @@ defaults
     log global
     mode tcp
     option dontlognull
-    option redispatch
+    option redispatch 1
+    # Keepalive ends a request to a node that has lost power; the interval is the kernel's (machine.sh).
+    option srvtcpka
+    srvtcpka-cnt 3
     retries 3
     timeout connect 10s
     timeout queue 5m
@@ -82,8 +95,32 @@ def _balanced(topology: Topology, listener: Listener) -> Iterator[str]:
         yield from ("    option forwardfor", "    http-request set-header X-Forwarded-Proto https")
         # A screen on which nothing happens.
         yield "    timeout tunnel 90m"
+    nodes = topology.running(listener.service)
     options = "rise 2" + (f" maxconn {listener.at_once}" if listener.at_once else "")
-    yield from _servers(topology, listener, topology.running(listener.service), options)
+    yield from _servers(topology, listener, nodes, options)
+    if listener.at_once:
+        yield from _transfers(listener, nodes)
+
+
+def _transfers(listener: Listener, nodes: Iterable[Node]) -> Iterator[str]:
+    """Keep slow clients from taking all threads of an API.
+
+    A small body arrives whole before its request takes a thread. Large bodies and downloads have a backend and threads
+    of their own.
+    """
+    api = next(
+        api for api in declared(openstack.Api) if (api.service, api.port) == (listener.service, listener.backend_port)
+    )
+    yield f"    acl transfer req.hdr_val(content-length) gt {_BUFFERED}"
+    yield "    acl transfer req.hdr(transfer-encoding) -m found"
+    if listener.service in _DOWNLOADS:
+        yield f"    acl transfer path_reg {_DOWNLOADS[listener.service]}"
+    yield "    http-request wait-for-body time 1m if !transfer"
+    yield f"    use_backend {listener.proxy}-transfers if transfer"
+    yield from (f"\nbackend {listener.proxy}-transfers", "    mode http", "    balance leastconn")
+    for node in nodes:
+        tracked = f"track {listener.proxy}/{node.name} maxconn {api.transfers}"
+        yield f"    server {node.name} {node.ip}:{listener.backend_port} {tracked}"
 
 
 def _single(topology: Topology, listener: Listener) -> Iterator[str]:
@@ -96,6 +133,11 @@ def _single(topology: Topology, listener: Listener) -> Iterator[str]:
     # A database client may sleep for long between two statements. One that is gone must not keep its locks so long.
     patient = ("    timeout client 90m", "    timeout server 90m", "    option tcpka")
     yield from (*patient, "    stick-table type ip size 1 peers reload", "    stick on dst")
+    # A client whose VIP has moved away cannot close its session, which may hold locks.
+    yield "    clitcpka-cnt 3"
+    # After a reload the table is empty until the old process has handed it over.
+    yield "    tcp-request inspect-delay 500ms"
+    yield from ("    tcp-request content accept if { table_cnt gt 0 }", "    tcp-request content accept if WAIT_END")
     yield "    default-server on-marked-down shutdown-sessions"
     for index, (node, relay) in enumerate(relays.items()):
         yield f"    server {node.name} abns@{relay} track {relay}/{node.name}{' backup' if index else ''}"
@@ -122,9 +164,8 @@ def _servers(topology: Topology, listener: Listener, nodes: Iterable[Node], opti
 
 def config(topology: Topology) -> str:
     """haproxy.cfg, the same on every node; every proxy is named after its service."""
-    health = [HEALTH] if topology.running(Service.KEEPALIVED) else []
     here = (one for one in listeners(topology) if one not in _apart(topology))
-    return "\n".join([_HEAD, *health, *(_proxy(topology, listener) for listener in here)])
+    return "\n".join([_HEAD, HEALTH, *(_proxy(topology, listener) for listener in here)])
 
 
 def _apart(topology: Topology) -> tuple[Listener, ...]:
@@ -157,6 +198,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     files: tuple[File, ...] = (
         File("/etc/haproxy/haproxy.cfg", config(topology), "root", "haproxy", 0o640),
         File("/etc/sysctl.d/60-halab-haproxy.conf", "net.ipv4.ip_nonlocal_bind = 1\n"),
+        File(CHECK_PATH, _CHECK.read_text(), mode=0o755),
+        File("/etc/systemd/system/haproxy.service.d/halab.conf", _PROMPT_STOP),
     )
     env = {"CERTIFICATE": CERTIFICATE, "ENTERED": ENTERED}
     apart = _apart(topology)
@@ -195,8 +238,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    operations = (Operation("start", timeout=300), Operation("stop", timeout=120), Operation("monitor", 20, 60))
-    unit = {"unit": "haproxy.service"}
+    operations = (Operation("start", timeout=300), Operation("stop", timeout=120), Operation("monitor", 10, 60))
+    unit = {"unit": "haproxy.service", "check": CHECK}
     return Resource(Service.HAPROXY, UNIT_AGENT, operations, unit, meta={"interleave": "true"})
 
 

@@ -18,6 +18,7 @@ configure() {
     secret_file ENDPOINT_PEM "$CERTIFICATE" root haproxy 0640
     sysctl -q -p /etc/sysctl.d/60-halab-haproxy.conf
     install -d -m 0750 -o root -g haproxy "$ENTERED"
+    reload_units
     accepted
     with_files refresh_unit haproxy.service reload
     say "haproxy: configured"
@@ -31,7 +32,7 @@ start() {
 enter() {
     accepted
     with_files refresh_unit haproxy.service reload
-    say "haproxy: $(cat "$ENTERED"/*.cfg | grep -c '^    server ') backends entered"
+    say "haproxy: $(cat "$ENTERED"/*.cfg | grep -c '^    server .* check$') backends entered"
 }
 
 # The kernel asks ever more seldom for an address that nobody has yet.

@@ -7,16 +7,15 @@ from pathlib import Path
 from components.parts import ServicePart
 from components.recipe import File, Recipe
 from components.services import haproxy
-from components.steps import Step, configured, starts
+from components.steps import Step, configured, on, starts
 from components.topology import Node, Topology, Vip
 from components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 PASSWORD = "VRRP_AUTH"
-CHECK = "/usr/local/lib/halab/haproxy_check"
-_CHECK = Path(__file__).parent / "files" / "haproxy_check.sh"
-#: Debian's unit stays down; an address would stay on a node that no longer says it has it.
-_SUPERVISED = "[Unit]\nStartLimitIntervalSec=0\n\n[Service]\nRestart=always\nRestartSec=1\n"
+#: Debian's unit stays down; an address would stay on a node that no longer says it has it. At a shutdown the addresses
+#: leave before HAProxy stops.
+_SUPERVISED = "[Unit]\nAfter=haproxy.service\nStartLimitIntervalSec=0\n\n[Service]\nRestart=always\nRestartSec=1\n"
 #: A HAProxy that ends is noticed at once by its process, one that hangs by its silence. The limit is of microseconds at
 #: work without a pause: of the default, 10 ms, a busy emulated guest makes an end of the process that holds addresses.
 _HEAD = """global_defs {{
@@ -38,7 +37,7 @@ vrrp_track_process haproxy {{
 }}
 
 vrrp_script haproxy_answers {{
-    script "{check} {address} {port}"
+    script "{check}"
     interval 3
     timeout 10
     fall 2
@@ -84,7 +83,7 @@ vrrp_instance {vip.name} {{
 def config(topology: Topology, node: Node) -> str:
     """keepalived.conf of a node."""
     instances = [_instance(topology, node, vip) for vip in topology.vips if node.name in vip.nodes]
-    head = _HEAD.format(name=node.name, check=CHECK, address=haproxy.HEALTH_ADDRESS, port=haproxy.HEALTH_PORT)
+    head = _HEAD.format(name=node.name, check=haproxy.CHECK)
     return head + "".join(instances)
 
 
@@ -96,10 +95,10 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             node.name,
             files=(
                 File("/etc/keepalived/halab.conf.in", config(topology, node), mode=0o600),
-                File(CHECK, _CHECK.read_text(), mode=0o755),
                 File("/etc/systemd/system/keepalived.service.d/halab.conf", _SUPERVISED),
             ),
             secrets=frozenset({PASSWORD}),
+            after={on(haproxy.RECIPE, "configure", node.name)},
         )
         for node in nodes
     )

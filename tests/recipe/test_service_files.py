@@ -20,7 +20,7 @@ import pytest
 
 from components.recipe import File
 from components.secrets import Secrets
-from components.services import PARTS, galera, glance, keepalived, nfs, nova_compute
+from components.services import PARTS, galera, glance, haproxy, nfs, nova_compute
 from components.steps import Step
 from components.topology import Topology, derive
 from components.variant import Service, Variant, load
@@ -115,13 +115,13 @@ def test_keepalived_reads_its_configuration(placed: Placed, put: Callable[[str, 
         pytest.skip("keepalived looks for the interface it names: root is needed to make one")
     text = placed.text().replace("interface eth0", "interface cloud0")
     text = re.sub(r"(auth_pass .{8}).*", r"\1", text)
-    script = next(file for file in placed.step.files if file.path == keepalived.CHECK)
+    script = next(one.file for one in PLACED if one.file.path == haproxy.CHECK_PATH)
     make = (
         "ip link add cloud0 type veth peer name cloud1 && mount -t tmpfs -o mode=755 tmpfs /usr/local/lib && "
         'mkdir "$(dirname "$1")" && install -m "$2" "$3" "$1" && shift 3 && exec "$@"'
     )
     check = [program("keepalived"), "-t", "-f", str(put("keepalived.conf", text))]
-    place = [keepalived.CHECK, f"{script.mode:o}", str(put("check", script.content))]
+    place = [haproxy.CHECK_PATH, f"{script.mode:o}", str(put("check", script.content))]
     command = ["unshare", "--net", "--mount", "sh", "-e", "-c", make, "sh", *place, *check]
     done = subprocess.run(command, capture_output=True, text=True, timeout=110)
     # Version 2.2.7 (bookworm) ends its test of a configuration that has a script by SIGTERM, wrong or right.

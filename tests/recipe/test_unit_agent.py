@@ -20,7 +20,8 @@ case $1 in
     is-active) cat state; [ "$(cat state)" = active ] ;;
     show) case $* in *LoadState*) cat load ;; *) echo exit-code ;; esac ;;
     start) [ ! -e broken ] || exit 1; echo active >state ;;
-    stop) [ ! -e broken ] || exit 1; echo inactive >state ;;
+    is-system-running) cat system ;;
+    stop) [ ! -e broken ] || exit 1; echo "$2" >mode; echo inactive >state ;;
 esac
 """
 
@@ -48,6 +49,7 @@ def agent(tmp_path: Path) -> Agent:
     systemctl.write_text(_SYSTEMCTL)
     systemctl.chmod(0o755)
     (tmp_path / "load").write_text("loaded\n")
+    (tmp_path / "system").write_text("running\n")
     made = Agent(tmp_path)
     made.unit("inactive")
     return made
@@ -81,6 +83,26 @@ def test_a_start_that_does_not_block_returns_while_the_unit_is_on_its_way_up(age
     assert agent("monitor") == SUCCESS
 
 
+def test_a_unit_that_runs_but_fails_its_check_is_an_error(agent: Agent) -> None:
+    agent.unit("active")
+    assert agent("monitor", check="true") == SUCCESS
+    assert agent("monitor", check="false") == GENERIC
+    assert "ocf-exit-reason:haproxy.service runs, but does not answer" in agent.said
+
+
+@pytest.mark.parametrize(("state", "code"), [("activating", SUCCESS), ("inactive", NOT_RUNNING)])
+def test_the_check_does_not_count_against_a_unit_that_has_not_started(agent: Agent, state: str, code: int) -> None:
+    agent.unit(state)
+    assert agent("monitor", check="false") == code
+
+
+@pytest.mark.parametrize(("system", "mode"), [("running", "replace"), ("stopping", "ignore-dependencies")])
+def test_only_during_a_shutdown_does_a_stop_ignore_the_order_of_units(agent: Agent, system: str, mode: str) -> None:
+    (agent.root / "system").write_text(f"{system}\n")
+    assert agent("stop") == SUCCESS
+    assert (agent.root / "mode").read_text() == f"--job-mode={mode}\n"
+
+
 def test_what_systemd_refuses_is_an_error_that_says_where_to_look(agent: Agent) -> None:
     (agent.root / "broken").touch()
     assert agent("start") == GENERIC
@@ -99,4 +121,4 @@ def test_its_metadata_offer_every_action_and_the_parameter(agent: Agent) -> None
     assert agent("meta-data") == SUCCESS
     root = ET.fromstring(agent.said)
     assert {action.get("name") for action in root.iter("action")} >= {"start", "stop", "monitor", "meta-data"}
-    assert [parameter.get("name") for parameter in root.iter("parameter")] == ["unit", "block"]
+    assert [parameter.get("name") for parameter in root.iter("parameter")] == ["unit", "block", "check"]

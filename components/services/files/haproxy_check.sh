@@ -1,5 +1,5 @@
 #!/bin/bash
-# haproxy_check ADDRESS PORT: whether this node's HAProxy answers. keepalived asks every few seconds, so bash does it all.
+# haproxy_check ADDRESS PORT: whether this node's HAProxy answers. It runs every few seconds, so it starts no program.
 exec 3<>"/dev/tcp/$1/$2" || exit 1
 printf 'GET / HTTP/1.0\r\n\r\n' >&3
 IFS= read -r -t 5 line <&3
