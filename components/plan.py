@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from components.cluster import corosync, machine, pacemaker, remote
+from components.cluster import corosync, machine, pacemaker, remote, shutdown
 from components.parts import Resource, ServicePart
 from components.services import PARTS
 from components.steps import StepGraph, merge
@@ -29,6 +29,7 @@ def plan(topology: Topology) -> StepGraph:
             corosync.steps(topology, managed(topology)),
             pacemaker.steps(topology, managed(topology)),
             remote.steps(topology),
+            shutdown.steps(topology),
             *(part.steps(topology) for part in parts(topology)),
         )
     )
