@@ -45,7 +45,7 @@ def test_a_node_that_is_shutting_down_or_silent_is_a_trouble_and_has_not_reboote
 
 def test_a_new_boot_after_an_orderly_shutdown_is_a_reboot() -> None:
     boots, troubles = after((AGAIN, FIRST))
-    assert (boots.rebooted, boots.fenced, troubles) == ({"controller-1"}, set(), [])
+    assert (set(boots.rebooted), set(boots.fenced), troubles) == ({"controller-1"}, set(), [])
 
 
 def test_a_new_boot_without_a_shutdown_is_no_reboot() -> None:
@@ -54,10 +54,10 @@ def test_a_new_boot_without_a_shutdown_is_no_reboot() -> None:
 
 def test_a_node_that_is_fenced_after_its_shutdown_stays_fenced_when_the_history_is_gone() -> None:
     boots, _ = after((AGAIN, FIRST), (AGAIN, FIRST + event("2026-12-26 08:00:30.123456Z")), (AGAIN, FIRST))
-    assert (boots.rebooted, boots.fenced) == (set(), {"controller-1"})
+    assert (set(boots.rebooted), set(boots.fenced)) == (set(), {"controller-1"})
 
 
 def test_an_earlier_fencing_and_a_failed_one_do_not_count() -> None:
     history = event("2026-12-26 08:59:30.123456 +01:00") + event("2026-12-26 08:00:30Z", "failed")
     boots, _ = after((AGAIN, FIRST + history))
-    assert (boots.rebooted, boots.fenced) == ({"controller-1"}, set())
+    assert (set(boots.rebooted), set(boots.fenced)) == ({"controller-1"}, set())
