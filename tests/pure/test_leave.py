@@ -155,7 +155,7 @@ def test_the_first_node_that_is_not_replaced_is_the_last_that_is_tried(
 
     monkeypatch.setattr(children, "run", run)
     workspace = Workspace(ROOT, derive(load(ROOT, "collapsed")), tmp_path)
-    code = replace.each(workspace, names, verify=True, yes=True, as_json=False, engine="auto")
+    code = replace.each(workspace, names, verify=True, yes=True, as_json=False, engine="auto", discard=False)
     assert [command[:2] for command in tried] == [["replace", name] for name in names[:done]]
     assert all("--yes" in command for command in tried)
     assert code == bool(fails)
