@@ -15,9 +15,10 @@ from pulumi_command import remote
 
 from components import sdk
 from components.recipe import File
-from components.secrets import ENDPOINT_PEM, LIBVIRT_PEM, Secrets
+from components.secrets import ENDPOINT_PEM, KEYSTONE_HOSTS, LIBVIRT_PEM, Secrets
 from components.steps import BOOT, Step, StepGraph
 from components.topology import Topology
+from components.variant import Service
 
 # Here, for every copy of `__main__.py`, and before any of its resources is made.
 sdk.relieve()
@@ -72,6 +73,7 @@ def secrets_file(names: Iterable[str], topology: Topology, secrets: Secrets) -> 
     named = {
         ENDPOINT_PEM: lambda: secrets.endpoint_pem(hosts, topology.certified),
         LIBVIRT_PEM: lambda: secrets.libvirt_pem(hosts),
+        KEYSTONE_HOSTS: lambda: secrets.keystone_hosts(node.name for node in topology.running(Service.KEYSTONE)),
     }
     lines = [f"{name}={named[name]() if name in named else secrets.value(name)}\n" for name in sorted(names)]
     return File(SECRETS_FILE, "".join(lines), mode=0o600)

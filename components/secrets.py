@@ -30,7 +30,7 @@ KEYS = {
     "PACEMAKER_AUTHKEY": 4096,
     "FENCE_KEY": 512,
 }
-#: Fernet keys (32 bytes, urlsafe base64 text); keystone's repository files of the same number.
+#: Fernet keys (32 bytes, urlsafe base64 text); keystone's first repository files, of the same number.
 FERNET = ("FERNET_0", "FERNET_1", "CREDENTIAL_0", "CREDENTIAL_1")
 #: The certificate and key of the cloud's endpoints as one PEM (HAProxy's form).
 ENDPOINT_PEM = "ENDPOINT_PEM"
@@ -42,11 +42,13 @@ OVN_PEM = "OVN_PEM"
 CONSOLE_PEM = "CONSOLE_PEM"
 #: The same for the computes' libvirt, which moves running instances from one to another.
 LIBVIRT_PEM = "LIBVIRT_PEM"
-#: Certificates with the names of a topology's nodes, which their users check.
-NAMED = frozenset({ENDPOINT_PEM, LIBVIRT_PEM})
-#: The stack's CA certificate, for nodes that ask the endpoints; not secret, but handed over the same way.
+#: The SSH key with which a keystone node asks its peers for their fernet keys, and their host keys as known_hosts.
+KEYSTONE_SSH, KEYSTONE_HOSTS = "KEYSTONE_SSH", "KEYSTONE_HOSTS"
+#: Files with the names of a topology's nodes, which their users check.
+NAMED = frozenset({ENDPOINT_PEM, LIBVIRT_PEM, KEYSTONE_HOSTS})
 #: By it nova logs in to the other computes.
 NOVA_SSH = "NOVA_SSH"
+#: The stack's CA certificate, for nodes that ask the endpoints; not secret, but handed over the same way.
 CA_PEM = "CA_PEM"
 #: Of a new cloud's seed. A cloud of version 1 has no id, and its certificates expire after 825 days.
 VERSION = 2
@@ -103,8 +105,8 @@ class Secrets:
         if name == CONSOLE_PEM:
             authority = self._authority("halab console CA", "console-ca")
             return self._identity("halab console", "console", authority, "console-ca")
-        if name == NOVA_SSH:
-            return base64.b64encode(self.ssh_private("nova").encode()).decode()
+        if name in (NOVA_SSH, KEYSTONE_SSH):
+            return base64.b64encode(self.ssh_private(name.removesuffix("_SSH").lower()).encode()).decode()
         if name in NAMED:
             raise ValueError(f"{name} needs names: use {name.lower()}")
         return self.bytes(name, 24).hex()
@@ -119,6 +121,10 @@ class Secrets:
         key = ed25519.Ed25519PrivateKey.from_private_bytes(self.bytes(f"ssh/{name}", 32))
         encoded = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
         return encoded.decode()
+
+    def keystone_hosts(self, nodes: Iterable[str]) -> str:
+        """known_hosts for the given nodes, in base64."""
+        return base64.b64encode("".join(f"{node} {self.ssh_public(node)}\n" for node in nodes).encode()).decode()
 
     def _ec(self, name: str) -> ec.EllipticCurvePrivateKey:
         scalar = int.from_bytes(self.bytes(f"ec/{name}", 40), "big") % (_P256_ORDER - 1) + 1

@@ -37,6 +37,7 @@ def wanted(topology: Topology) -> str:
     return json.dumps(
         {
             "keystone": openstack.endpoint(topology, KEYSTONE),
+            "login": {"user": keystone.HALAB.name, "project": keystone.PROJECT},
             "users": list(_users(topology)),
             "roles": {name: ["admin"] for name in trusted},
             "guest": {
@@ -66,7 +67,7 @@ def wanted(topology: Topology) -> str:
 
 def steps(topology: Topology) -> tuple[Step, ...]:
     """`cloud.ready`, after which an instance can be asked for."""
-    passwords = (keystone.ADMIN, *_users(topology).values())
+    passwords = (keystone.HALAB.secret, *_users(topology).values())
     ready = Step(
         name="cloud.ready",
         node=topology.running(Service.NOVA)[0].name,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
 from pathlib import Path
 
 from components.parts import UNIT_AGENT, Operation, Resource, ServicePart
@@ -13,6 +14,26 @@ from components.variant import CacheScope, Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 PORT = 11211
+
+
+@dataclass(frozen=True, slots=True)
+class Timing:
+    """A client's seconds: an entry's `lifetime`, the `timeout` of a request, and how long it avoids a silent member.
+
+    A silent member misses invalidations and keeps its memory. So `dead_retry` is never shorter than `lifetime`: when a
+    client returns to the member, the entries there have expired. oslo.cache's `memcache_pool_flush_on_reconnect` is no
+    alternative: towards a member that still hangs, the flush fails the API request with an uncaught timeout, and its
+    late reply puts every later answer on that connection out of step.
+    """
+
+    lifetime: int
+    timeout: float
+    dead_retry: int
+
+
+#: A login uses five of keystone's connection pools, and each waits for a hung member once.
+NATIVE = Timing(lifetime=10, timeout=0.5, dead_retry=20)
+EMULATED = Timing(lifetime=60, timeout=3, dead_retry=60)
 
 
 def places(nodes: Iterable[Node]) -> tuple[str, ...]:

@@ -8,5 +8,5 @@ configure() {
 
 account() {
     bootstrap
-    say "swift-proxy: its user and its endpoints are in keystone"
+    say "swift-proxy: its user is in keystone"
 }

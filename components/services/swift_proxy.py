@@ -41,7 +41,10 @@ def config(topology: Topology, node: Node) -> str:
     sections["filter:keystoneauth"] |= {"operator_roles": "admin, member", "project_reader_roles": "reader"}
     sections["filter:versioned_writes"] |= {"allow_versioned_writes": "true", "allow_object_versioning": "true"}
     if servers:
-        sections["filter:memcache"] |= {"memcache_servers": ",".join(servers)}
+        sections["filter:memcache"] |= {
+            "memcache_servers": ",".join(servers),
+            "io_timeout": str(memcached.NATIVE.timeout),
+        }
     return openstack.ini(
         {
             "DEFAULT": {"bind_ip": str(node.ip), "bind_port": str(SWIFT.port), "workers": "0", "log_level": "WARNING"},
@@ -50,6 +53,9 @@ def config(topology: Topology, node: Node) -> str:
                 "use": "egg:swift#proxy",
                 "account_autocreate": "true",
                 "concurrent_gets": "true",
+                # Seconds in memcached, where a member that was silent has missed the deletions.
+                "recheck_account_existence": str(memcached.NATIVE.lifetime),
+                "recheck_container_existence": str(memcached.NATIVE.lifetime),
                 **swift.TIMEOUTS,
             },
             **sections,
@@ -59,16 +65,15 @@ def config(topology: Topology, node: Node) -> str:
 
 def account(topology: Topology) -> str:
     """What cloud_bootstrap.py makes in keystone, as JSON."""
-    urls = openstack.interfaces(topology, SWIFT, SWIFT.path)
     # Ceilometer asks for what every project has (keystoneauth's `reseller_admin_role`).
     measures = {CEILOMETER.user: ["ResellerAdmin"]} if topology.running(Service.CEILOMETER) else {}
     return json.dumps(
         {
             "keystone": openstack.endpoint(topology, KEYSTONE),
+            "login": {"user": keystone.HALAB.name, "project": keystone.PROJECT},
             "users": [SWIFT.user],
             # To check others' tokens, and to list what its own project has, as the gate does.
             "roles": {SWIFT.user: ["service", "reader"], **measures},
-            "services": [{"name": SWIFT.user, "type": SWIFT.catalog_type, "region": openstack.REGION, "urls": urls}],
         },
         indent=2,
     )
@@ -93,10 +98,10 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         env={
             "CA_FILE": openstack.CA_FILE,
             "WANTED": _WANTED,
-            "PASSWORDS": f"{keystone.ADMIN} {SWIFT.user_secret}",
+            "PASSWORDS": f"{keystone.HALAB.secret} {SWIFT.user_secret}",
         },
         files=(cloud.PROGRAM, File(_WANTED, account(topology))),
-        secrets=frozenset({CA_PEM, keystone.ADMIN, SWIFT.user_secret}),
+        secrets=frozenset({CA_PEM, keystone.HALAB.secret, SWIFT.user_secret}),
         after=frozenset({on(RECIPE, "configure", chosen.name), "keystone.ready"}),
         timeout=900,
     )

@@ -83,3 +83,21 @@ def test_the_wait_ends_when_the_database_answers(tmp_path: Path) -> None:
     assert len(asked) == 2
     assert asked[0].startswith("--defaults-file=/etc/client.cnf ")
     assert "FROM alembic_version" in asked[0]
+
+
+@pytest.mark.parametrize("emulated", [False, True])
+def test_every_cached_entry_expires_before_a_client_returns_to_a_silent_member(emulated: bool) -> None:
+    steps = plan(derive(load(PROJECT, "collapsed"))).by_name
+
+    def seconds(service: str, section: str, option: str) -> float:
+        step, parser = steps[f"{service}.configure@controller-1"], configparser.RawConfigParser()
+        parser.read_string(next(file.content for file in step.files if file.path == FILES[service][0]))
+        assert any(f"EnvironmentFile=-{step.env['OVERRIDES']}\n" in file.content for file in step.files)
+        variables = dict(line.split("=") for line in step.env["IF_EMULATED"].splitlines())
+        return float(variables[f"OS_{section}__{option}".upper()] if emulated else parser[section][option])
+
+    lifetimes = [("cache", "expiration_time"), *((name, "cache_time") for name in ("identity", "revoke", "receipt"))]
+    assert max(seconds("keystone", *one) for one in lifetimes) <= seconds("keystone", "cache", "memcache_dead_retry")
+    for service in ("glance", "placement"):
+        section = "keystone_authtoken"
+        assert seconds(service, section, "token_cache_time") <= seconds(service, section, "memcache_pool_dead_retry")

@@ -224,6 +224,7 @@ def test_the_cloud_s_first_step_makes_its_user_and_the_roles_that_are_missing(tm
     with served(Cloud()) as url:
         wanted = {
             "keystone": url,
+            "login": {"user": "halab", "project": "admin"},
             "users": ["evacuator"],
             "roles": {"evacuator": ["admin", "measurer"]},
             "guest": guest,

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # What the recipes of the APIs share. UNIT, OWNER, CA_FILE, CONFIGS (all that they read), WORKERS (units), MANAGED, LOCKS
 # (memcached's address:port ...); schema: DATABASE_HOST; ready: URL, PROBE (what is asked there), BACKENDS, KEYSTONE.
+# configure: IF_EMULATED (variables for the unit on an emulated node), OVERRIDES (their file).
 
 stage() { printf '%s' "${HALAB_STEP%%.*}"; }
 
@@ -43,6 +44,7 @@ with_files() { "$@" $CONFIGS; }
 
 configure_api() {
     secret_file CA_PEM "$CA_FILE" root root 0644
+    if [ -e /etc/halab/emulated ] && [ -n "${OVERRIDES:-}" ]; then put_file "$OVERRIDES" root root 0644 "$IF_EMULATED"; fi
     reload_units
     if [ -n "$MANAGED" ]; then
         in_turn "$UNIT" with_files refresh_unit "$UNIT" restart

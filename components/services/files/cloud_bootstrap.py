@@ -1,8 +1,8 @@
-"""Makes of a cloud's users, services, images, flavors and networks what is wanted, unless it is there.
+"""Makes of a cloud's users, images, flavors and networks what is wanted, unless it is there.
 
-In: argv[1] a JSON file, argv[2] the CA certificate; stdin the password of keystone's admin, and in further lines those
-of the users that are to be made. Only the standard library:
-a client of OpenStack's takes an emulated guest half a minute to load.
+In: argv[1] a JSON file, argv[2] the CA certificate; stdin the password of halab's account, and in further lines those
+of the users that are to be made. Only the standard library: a client of OpenStack's takes an emulated guest half a
+minute to load.
 """
 
 from __future__ import annotations
@@ -14,30 +14,34 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 _LIMIT = 900
 
 
 class Cloud:
-    """Requests as admin. `urls`: the catalog's, by type of service."""
+    """Requests with the admin role. `urls`: the catalog's, by type of service."""
 
-    def __init__(self, keystone: str, password: str, ca: str) -> None:
+    def __init__(self, keystone: str, login: dict[str, str], password: str, ca: str) -> None:
         self._tls = ssl.create_default_context(cafile=ca)
         self._headers: dict[str, str] = {}
         domain = {"id": "default"}
-        user = {"name": "admin", "domain": domain, "password": password}
+        user = {"name": login["user"], "domain": domain, "password": password}
         identity = {"methods": ["password"], "password": {"user": user}}
-        scope = {"project": {"name": "admin", "domain": domain}}
+        scope = {"project": {"name": login["project"], "domain": domain}}
         answer, headers = self.ask(
             "POST", f"{keystone}/v3/auth/tokens", {"auth": {"identity": identity, "scope": scope}}
         )
         self._headers = {"X-Auth-Token": headers["X-Subject-Token"]}
-        self.urls = {
-            service["type"]: endpoint["url"]
+        public = [
+            (service["type"], endpoint["url"])
             for service in answer["token"]["catalog"]
             for endpoint in service["endpoints"]
             if endpoint["interface"] == "public"
-        }
+        ]
+        # Endpoints in the cloud's DNS domain win over those that a user has added, as for another region.
+        inside = urlsplit(keystone).netloc.partition(".")[2].rpartition(":")[0]
+        self.urls = dict(sorted(public, key=lambda pair: f".{inside}:" in pair[1]))
 
     def ask(self, method: str, url: str, body: Any = None, kind: str = "application/json") -> tuple[Any, Any]:
         """The answer's body as JSON, and its headers. Raises HTTPError for a refusal."""
@@ -74,22 +78,6 @@ def grant(cloud: Cloud, wanted: dict[str, list[str]]) -> None:
         who = known("user", name)
         for role in roles:
             cloud.ask("PUT", f"{url}/projects/{project}/users/{who}/roles/{known('role', role)}")
-
-
-def service(cloud: Cloud, wanted: dict[str, Any]) -> None:
-    """A service in the catalog; `urls` by interface."""
-    url = f"{cloud.urls['identity']}/v3"
-    found = cloud.ask("GET", f"{url}/services?type={wanted['type']}")[0]["services"]
-    body = {"name": wanted["name"], "type": wanted["type"]}
-    made = found[0] if found else cloud.ask("POST", f"{url}/services", {"service": body})[0]["service"]
-    there = cloud.ask("GET", f"{url}/endpoints?service_id={made['id']}")[0]["endpoints"]
-    for interface, where in wanted["urls"].items():
-        place = {"interface": interface, "region_id": wanted["region"], "url": where, "service_id": made["id"]}
-        old = next((one for one in there if one["interface"] == interface), None)
-        if old is None:
-            cloud.ask("POST", f"{url}/endpoints", {"endpoint": place})
-        elif old["url"] != where:
-            cloud.ask("PATCH", f"{url}/endpoints/{old['id']}", {"endpoint": place})
 
 
 def image(cloud: Cloud, name: str, description: dict[str, str], content: bytes) -> str:
@@ -137,13 +125,11 @@ def network(cloud: Cloud, wanted: dict[str, Any], subnet: dict[str, Any]) -> Non
 
 def main() -> None:
     wanted = json.loads(Path(sys.argv[1]).read_text())
-    admin, *passwords = sys.stdin.read().split()
-    cloud = Cloud(wanted["keystone"], admin, sys.argv[2])
+    own, *passwords = sys.stdin.read().split()
+    cloud = Cloud(wanted["keystone"], wanted["login"], own, sys.argv[2])
     for name, password in zip(wanted["users"], passwords, strict=True):
         user(cloud, name, password)
     grant(cloud, wanted["roles"])
-    for one in wanted.get("services", ()):
-        service(cloud, one)
     if "guest" in wanted:
         guest(cloud, wanted["guest"])
         flavor(cloud, wanted["flavor"])

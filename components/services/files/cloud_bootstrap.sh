@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Makes through the APIs what a cloud is to have. CA_FILE, WANTED (JSON), PASSWORDS (names of secrets, admin's first).
+# Makes through the APIs what a cloud is to have. CA_FILE, WANTED (JSON), PASSWORDS (names of secrets, that of halab's account first).
 
 bootstrap() {
     local name

@@ -16,7 +16,7 @@ from components.variant import StackError
 from halab.embedded.hypervisor.paths import HypervisorError, state_folder
 from halab.errors import HalabError, RefusedError
 from halab.project import ROOT
-from halab.stack import pinned
+from halab.stack import account, pinned
 from halab.stack.deployed import Deployed
 from halab.stack.hypervisors import DOMAIN_TYPE, URI
 from halab.stack.keys import Keys
@@ -41,6 +41,7 @@ class Host:
         """Note that all which the program asked for is there."""
         if self.workspace:
             self.workspace.note(built=now())
+            account.note(self.workspace)
 
 
 def take(topology: Topology, described: object, preview: bool) -> Host:
