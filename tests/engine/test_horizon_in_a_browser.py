@@ -16,6 +16,7 @@ from pathlib import Path
 from threading import Thread
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 from urllib.parse import parse_qs
 
 import pytest
@@ -76,6 +77,7 @@ def topology(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Topolo
         monkeypatch.setattr(horizon, "PORT", server.server_port)
         here = SimpleNamespace(ip=IPv4Address("127.0.0.1"), name="horizon")
         monkeypatch.setattr(Topology, "vip", lambda topology, service: here)
+        monkeypatch.setattr("halab.verify.questions.dashboard.get_token", AsyncMock(return_value="a token"))
         yield found
         server.shutdown()
 

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from components.topology import Topology
+from halab.stack.account import Login
 from halab.verify import tempest
 from halab.verify.tempest import Guest, Result
 from tests.pure.test_scale import example
@@ -21,7 +22,7 @@ SERVERS = "setUpClass (tempest.api.compute.servers.test_create_server.ServersTes
 
 def told(topology: Topology, guest: Guest | None = None) -> configparser.ConfigParser:
     parser = configparser.ConfigParser(interpolation=None, default_section="")
-    parser.read_string(tempest.config(topology, guest, EXTENSIONS))
+    parser.read_string(tempest.config(topology, Login("halab", "its own", "admin"), guest, EXTENSIONS))
     return parser
 
 
@@ -30,8 +31,9 @@ def test_only_services_that_the_stack_has_are_tested(collapsed: Topology) -> Non
     assert set(told(example("instances"))["service_available"].values()) == {"true", "false"}
 
 
-def test_its_configuration_is_made_without_a_secret(collapsed: Topology) -> None:
-    assert told(collapsed)["auth"]["admin_password"] == "@{KEYSTONE_ADMIN}"
+def test_it_logs_in_with_the_account_of_the_checks(collapsed: Topology) -> None:
+    auth = told(collapsed)["auth"]
+    assert (auth["admin_username"], auth["admin_password"]) == ("halab", "its own")
 
 
 def test_instances_are_made_of_what_the_cloud_has() -> None:

@@ -1,4 +1,4 @@
-"""What a verification makes of a cluster: `fixtures/crm_mon.xml` is crm_mon of a healthy default stack, as it was."""
+"""How verify runs its checks and reports them. test_verify_failures.py has the checks themselves."""
 
 from __future__ import annotations
 
@@ -18,16 +18,13 @@ from components.secrets import Secrets
 from components.topology import Topology, derive
 from components.variant import load
 from halab.errors import RefusedError
-from halab.status import crm
 from halab.verify import Context, Finding, Report, questions, run
 from halab.verify.command import line
 from halab.verify.context import Question
-from halab.verify.questions.cluster import absent, fencing, misplaced
-from halab.verify.questions.database import one_writer
+from halab.verify.questions.cluster import fencing
 from halab.verify.questions.guide import checklists
 
 ROOT = Path(__file__).parents[2]
-XML = (Path(__file__).parent / "fixtures" / "crm_mon.xml").read_text()
 
 _ASK = """
 import asyncio, sys
@@ -42,56 +39,6 @@ asyncio.run(Context(None, None, None, None).http("GET", "127.0.0.1", int(sys.arg
 @pytest.fixture
 def topology() -> Topology:
     return derive(load(ROOT, "collapsed"))
-
-
-def problems(topology: Topology, xml: str) -> list[str]:
-    cluster, state = topology.clusters[0], crm.parse(xml)
-    return [*absent(cluster, state), *misplaced(topology, cluster, state)]
-
-
-def edited(path: str, **attributes: str) -> str:
-    """The healthy cluster's XML with attributes of the one element at `path` changed."""
-    root = etree.fromstring(XML.encode())
-    (element,) = root.findall(path)
-    for name, value in attributes.items():
-        element.set(name, value)
-    return etree.tostring(root, encoding="unicode")
-
-
-def test_a_healthy_cluster_has_nothing_to_mend(topology: Topology) -> None:
-    assert problems(topology, XML) == []
-
-
-@pytest.mark.parametrize(
-    ("path", "attributes", "said"),
-    [
-        ("summary/current_dc", {"with_quorum": "false"}, "no quorum"),
-        ("summary/cluster_options", {"maintenance-mode": "true"}, "maintenance mode"),
-        ("nodes/node[@name='controller-2']", {"online": "false"}, "controller-2 is OFFLINE"),
-        ("nodes/node[@name='controller-2']", {"unclean": "true"}, "controller-2 is UNCLEAN"),
-        ("nodes/node[@name='compute-1']", {"online": "false"}, "compute-1 is OFFLINE"),
-        ("nodes/node[@name='compute-1']", {"name": "compute-9"}, "compute-9 (remote) is in the cluster and not"),
-        ("resources/resource[@id='vip-galera']", {"active": "false"}, "vip-galera: on no node"),
-        ("resources/resource[@id='vip-galera']", {"blocked": "true"}, "vip-galera: failed or blocked"),
-        ("resources/resource[@id='vip-galera']", {"managed": "false"}, "vip-galera: not managed"),
-        ("resources/resource[@id='fence-a']", {"active": "false"}, "fence-a: not started"),
-        ("resources/resource[@id='compute-1']", {"active": "false"}, "compute-1: its connection is not started"),
-        (
-            "resources/clone[@id='galera-clone']/resource[1]",
-            {"role": "Unpromoted"},
-            "galera: Promoted on ",
-        ),
-        ("resources/clone[@id='rabbitmq-clone']/resource[1]", {"active": "false"}, "rabbitmq: started on "),
-    ],
-)
-def test_each_fault_of_a_cluster_is_named(topology: Topology, path: str, attributes: dict[str, str], said: str) -> None:
-    found = problems(topology, edited(path, **attributes))
-    assert any(said in problem for problem in found), found
-
-
-def test_what_is_not_crm_mons_xml_says_what_came_instead() -> None:
-    with pytest.raises(ValueError, match="cluster is not available"):
-        crm.parse("error: cluster is not available on this node")
 
 
 def context(topology: Topology, tmp_path: Path) -> Context:
@@ -148,7 +95,32 @@ def test_what_an_architecture_does_not_do_by_design_is_told_and_fails_nothing() 
     assert (suite.get("failures"), suite.get("skipped")) == ("0", "1")
     (skipped,) = suite.findall("testcase/skipped")
     assert skipped.get("message") == "by design: Keystone HA"
-    assert "by design (Keystone HA): accepted by b" in line(aside).plain
+    assert line(aside).plain == "limit  a revoked token is refused everywhere: accepted by b (Keystone HA)"
+    assert (report.summary, report.next_commands) == ("1 passed, 1 known limitation", ())
+
+
+def test_a_failure_is_counted_and_names_a_command_even_if_its_check_knows_none() -> None:
+    report = Report("mine", (Finding("a", True, "fine"), Finding("b", False, "wrong")))
+    assert report.summary == "1 passed, 1 failed"
+    assert report.next_commands[0].startswith("./halab logs --stack mine --bundle")
+    advised = Finding("c", False, "wrong", advice="./halab recover")
+    assert replace(report, findings=(*report.findings, advised, advised)).next_commands == ("./halab recover",)
+
+
+@pytest.mark.parametrize(("error", "said"), [(TimeoutError(), "timed out"), (EOFError(), "EOFError")])
+def test_an_error_without_a_text_is_named(topology: Topology, tmp_path: Path, error: Exception, said: str) -> None:
+    async def silent(_: Context) -> list[Finding]:
+        raise error
+
+    (finding,) = asyncio.run(run(context(topology, tmp_path), [silent])).findings
+    assert finding.evidence == f"did not complete: {said}"
+
+
+def test_a_request_without_an_answer_names_its_address_and_its_timeout(topology: Topology, tmp_path: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        port = silent.getsockname()[1]
+        with pytest.raises(OSError, match=f"^GET 127.0.0.1:{port}/v3: no answer within 1 s$"):
+            asyncio.run(replace(context(topology, tmp_path), limit=0.6).http("GET", "127.0.0.1", port, "/v3?secret"))
 
 
 def fencing_answers(topology: Topology, tmp_path: Path, foreign: str = "") -> list[Finding]:
@@ -158,7 +130,7 @@ def fencing_answers(topology: Topology, tmp_path: Path, foreign: str = "") -> li
         cluster = topology.cluster_of(topology.node(node))
         assert cluster is not None
         names = [target.domain for target in targets(topology, cluster)] + [foreign][: bool(foreign)]
-        return "".join(f"{name}  uuid on\n" for name in names) + "---\ntrue\n"
+        return "".join(f"{name}  uuid on\n" for name in names)
 
     return asyncio.run(fencing(replace(context(topology, tmp_path), run=lists)))
 
@@ -202,20 +174,6 @@ def test_a_question_that_a_busy_guest_missed_is_asked_again_and_a_wrong_answer_i
     assert sorted(finding.check for finding in told) == ["Does it answer", "busy", "wrong"]
 
 
-@pytest.mark.parametrize(("later", "ok"), [("UP", True), ("DOWN", False)])
-def test_haproxy_has_a_moment_to_notice_a_member_that_has_just_joined(
-    topology: Topology, tmp_path: Path, later: str, ok: bool
-) -> None:
-    states = iter(["DOWN"])
-
-    async def stats(node: str, script: str) -> str:
-        return f"# pxname,svname,status,act\ngalera,controller-1,UP,1\ngalera,controller-2,{next(states, later)},0\n"
-
-    (finding,) = asyncio.run(run(replace(context(topology, tmp_path), run=stats), [one_writer])).findings
-    assert finding.ok is ok
-    assert "backend controller-2 is not UP" in finding.evidence
-
-
 def test_what_has_the_cloud_make_things_is_asked_alone_when_all_else_is_answered(
     topology: Topology, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -242,6 +200,11 @@ def test_a_subject_alone_can_be_asked_about_and_an_unknown_one_is_refused_by_nam
     assert questions.about([]) == questions.QUESTIONS
     with pytest.raises(RefusedError, match="--only: 'gatway': did you mean gateway"):
         questions.about(["gatway"])
+
+
+@pytest.mark.parametrize("subject", ["addresses", "cluster"])
+def test_the_subjects_that_the_health_model_covers_select_it(subject: str) -> None:
+    assert questions.subject(questions.about([subject])[0]) == "health"
 
 
 def test_who_interrupts_a_question_does_not_wait_for_its_answer() -> None:

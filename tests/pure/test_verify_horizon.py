@@ -48,6 +48,8 @@ class Dashboard(Context):
         headers: Mapping[str, str] | None = None,
         tls_name: str | None = None,
     ) -> Response:
+        if path == "/v3/auth/tokens":
+            return Response(201, {"x-subject-token": "t"}, b"")
         cookies = dict(pair.split("=", 1) for pair in (headers or {}).get("Cookie", "").split("; ") if pair)
         if method == "POST":
             sent = {name: values[0] for name, values in parse_qs(body.decode()).items()}

@@ -12,9 +12,9 @@ import sys
 import time
 from pathlib import Path
 
-from halab.stack import cloud
+from halab.stack import account, cloud
 from halab.stack.workspace import Workspace
-from halab.verify.client import get_token
+from halab.verify.client import Rejected, get_token
 from halab.verify.context import Context
 
 
@@ -27,7 +27,7 @@ def main(stack: str, limit: float) -> str:
     async def nowhere(node: str, script: str) -> str:
         raise AssertionError("a token needs no node")
 
-    context = Context(topology=workspace.topology, run=nowhere, secrets=own.secrets, ca=own.ca, limit=limit)
+    context = Context(workspace.topology, nowhere, own.secrets, own.ca, limit=limit, login=account.login(workspace))
     return asyncio.run(_ask(context, time.monotonic() + limit))
 
 
@@ -36,6 +36,8 @@ async def _ask(context: Context, deadline: float) -> str:
         try:
             await get_token(context, None)
             return ""
+        except Rejected as error:
+            return str(error)
         except (OSError, ValueError) as error:
             if time.monotonic() > deadline:
                 return f"no token through the VIP within {context.limit:.0f} s; last: {error}"

@@ -10,11 +10,11 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """The acceptance of a cloud: ask it whether everything works that should, and print the evidence.
+    """Check that everything in the cloud works, and print the evidence.
 
-Quorum and placement, Galera through the VIP and on each node, RabbitMQ queues on each node, tokens and images through
-every backend, the gateway's ports, an instance with a volume where the stack runs instances, and no secret in the clear
-anywhere.
+The health of every node, member and backend; fencing; the same rows, accounts and schemas on Galera's members, and one
+writer; a queue through each RabbitMQ; the same keys on every keystone; tokens and images through every backend; the
+gateway's ports; an instance with a volume where the stack runs instances; and no secret in the clear.
 
 With --tempest it then runs those of OpenStack's own tests that tempest calls smoke."""
 )
@@ -33,7 +33,7 @@ EPILOG = """Examples:
 
 ./halab verify --tempest-tests 'api.(identity|compute)'
 
-Exit code 1 when a check fails; the evidence says what was seen."""
+Exit code 1 when a check fails; the evidence says what was seen, and the last lines name the next command."""
 
 
 def register(app: typer.Typer) -> None:

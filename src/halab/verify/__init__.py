@@ -1,33 +1,69 @@
-"""The acceptance of a cloud: it asks the topology what to expect and the cloud what is so."""
+"""The acceptance of a cloud: the topology says what to expect, and the checks observe the cloud."""
 
 from __future__ import annotations
 
 import asyncio
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 
 from halab.verify.context import Context, Question
-from halab.verify.report import Finding, Report
+from halab.verify.report import Finding, Report, reason
 
 __all__ = ["Context", "Finding", "Report", "run"]
 
 
-#: How often a question that could not be asked is asked anew, alone: with all questions at once, or soon after a fault,
-#: a busy guest misses one. A wrong answer is an answer and stands.
-_AGAIN = 2
+#: How often a check that raised an error is repeated, alone: with all checks at once, or soon after a fault, a busy
+#: guest drops a request. A wrong answer is final.
+_RETRIES = 2
+LOGIN = "keystone: accepts the password of halab's checks"
 
 
-async def _answer(context: Context, question: Question) -> tuple[Finding, ...]:
-    start = time.monotonic()
-    findings = await question(context)
-    seconds = time.monotonic() - start
-    return tuple(replace(finding, seconds=round(seconds, 2)) for finding in findings)
+@dataclass
+class _Run:
+    """`errors`: why a question has no answer yet."""
 
+    context: Context
+    on_finding: Callable[[Finding], None]
+    answers: dict[Question, tuple[Finding, ...]] = field(default_factory=dict)
+    errors: dict[Question, str] = field(default_factory=dict)
 
-def _unasked(question: Question, error: Exception) -> Finding:
-    name = (question.__doc__ or question.__name__).partition("\n")[0].rstrip(".")
-    return Finding(name, False, f"could not be asked: {error}")
+    def failed(self, check: str) -> bool:
+        return any(one.check == check and not one.ok for found in self.answers.values() for one in found)
+
+    def record(self, question: Question, findings: Sequence[Finding]) -> None:
+        self.answers[question] = tuple(findings)
+        for finding in findings:
+            self.on_finding(finding)
+
+    async def attempt(self, question: Question) -> None:
+        start = time.monotonic()
+        try:
+            findings = await question(self.context)
+        except Exception as error:
+            self.errors[question] = f"did not complete: {reason(error)}"
+            return
+        # After a rejected login, a failure says nothing about the service that was checked.
+        if all(finding.ok for finding in findings) or not self.context.logins.rejection:
+            seconds = round(time.monotonic() - start, 2)
+            self.record(question, [replace(finding, seconds=seconds) for finding in findings])
+
+    async def together(self, questions: Sequence[Question], hopeless: Callable[[], bool]) -> None:
+        """Once waiting is `hopeless`, the open checks get a moment to finish, and another to remove what they made."""
+        start, grace = time.monotonic(), self.context.lag / 4
+        tasks = {asyncio.create_task(self.attempt(question)): question for question in questions}
+        pending = set(tasks)
+        try:
+            while pending and not hopeless():
+                _, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
+            if pending:
+                _, pending = await asyncio.wait(pending, timeout=grace)
+        finally:
+            for task in pending:
+                self.errors[tasks[task]] = f"no answer within {time.monotonic() - start:.0f} s"
+                task.cancel()
+            if pending:
+                await asyncio.wait(pending, timeout=grace)
 
 
 async def run(
@@ -35,35 +71,44 @@ async def run(
     questions: Sequence[Question] | None = None,
     on_finding: Callable[[Finding], None] = lambda finding: None,
 ) -> Report:
-    """Ask all that only look at once; then, one by one, those that have things made, and what could not be asked.
+    """Run the checks that only observe concurrently; then, one by one, those that create things, and the retries.
 
-    The report keeps the order of the questions. Never raises for a sick cloud.
+    The report keeps the order of the questions. Never raises for a broken cloud.
     """
-    from halab.verify.questions import MAKING, QUESTIONS
+    from halab.verify.questions import MAKING, QUESTIONS, health
 
-    asked = tuple(questions if questions is not None else QUESTIONS)
+    asked, logins = tuple(questions if questions is not None else QUESTIONS), context.logins
+    state = _Run(context, on_finding)
 
-    async def told(question: Question, tries: int) -> tuple[Finding, ...] | None:
-        try:
-            findings = await _answer(context, question)
-        except Exception as error:
-            if tries:
-                return None
-            findings = (_unasked(question, error),)
-        for finding in findings:
-            on_finding(finding)
-        return findings
+    def cause_known() -> bool:
+        return bool(logins.rejection) or state.failed(health.HEALTHY)
 
-    looking = [question for question in asked if question not in MAKING]
-    looked = await asyncio.gather(*(told(question, _AGAIN) for question in looking))
-    answers = dict(zip(looking, looked, strict=True))
+    await state.together([question for question in asked if question not in MAKING], cause_known)
     for question in asked:
-        if question not in answers:
-            answers[question] = await told(question, _AGAIN)
-    for tries in reversed(range(_AGAIN)):
+        if question in MAKING and not logins.rejection and not state.failed(health.SERVES):
+            await state.attempt(question)
+    for _ in range(_RETRIES):
         for question in asked:
-            if answers[question] is None:
-                answers[question] = await told(question, tries)
-    return Report(
-        context.topology.stack.name, tuple(finding for question in asked for finding in answers[question] or ())
-    )
+            if question not in state.answers and not cause_known():
+                await state.attempt(question)
+    rejected: tuple[Finding, ...] = ()
+    if logins.rejection:
+        rejected = (_rejected(context),)
+        on_finding(*rejected)
+    else:
+        for question, error in state.errors.items():
+            if question not in state.answers:
+                state.record(question, [Finding(_title(question), False, error)])
+    found = (finding for question in asked for finding in state.answers.get(question, ()))
+    complete = all(question in state.answers for question in asked)
+    return Report(context.topology.stack.name, (*rejected, *found), complete)
+
+
+def _title(question: Question) -> str:
+    return (question.__doc__ or question.__name__).partition("\n")[0].rstrip(".")
+
+
+def _rejected(context: Context) -> Finding:
+    evidence = f"{context.logins.rejection}: its password was changed, or the account is disabled or locked out"
+    advice = f"./halab up --repair --stack {context.topology.stack.name} (sets up halab's own keystone account)"
+    return Finding(LOGIN, False, evidence, advice=advice)

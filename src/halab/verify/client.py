@@ -7,11 +7,12 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from components.services import keystone, openstack
+from components.services import openstack
 from components.services.openstack import Api
 from components.services.swift import SWIFT
 from components.topology import Node
 from components.variant import Service
+from halab.stack.account import Login
 from halab.verify.context import Context, Response
 
 #: Seconds for something to go, and between two questions.
@@ -32,29 +33,49 @@ _VERSIONS = {
 }
 
 
-def _login(password: str) -> dict[str, Any]:
+class Rejected(ValueError):
+    """Keystone has answered 401 to the account's password."""
+
+
+def _credentials(account: Login) -> dict[str, Any]:
     domain = {"id": "default"}
-    user = {"name": "admin", "domain": domain, "password": password}
+    user = {"name": account.user, "domain": domain, "password": account.password}
     return {
         "auth": {
             "identity": {"methods": ["password"], "password": {"user": user}},
-            "scope": {"project": {"name": "admin", "domain": domain}},
+            "scope": {"project": {"name": account.project, "domain": domain}},
         }
     }
 
 
 async def get_token(context: Context, node: Node | None) -> str:
-    """A token through one backend, or through the VIP over TLS. Raises ValueError with what came instead."""
-    port = openstack.KEYSTONE.port
-    body = _login(context.secrets.value(keystone.ADMIN))
+    """A token through one backend, or through the VIP over TLS. Raises ValueError with what came instead.
+
+    After one 401 it raises Rejected without another request.
+    """
+    async with context.logins.first:
+        if not context.logins.accepted:
+            return await _log_in(context, node)
+    return await _log_in(context, node)
+
+
+async def _log_in(context: Context, node: Node | None) -> str:
+    logins, port, body = context.logins, openstack.KEYSTONE.port, _credentials(context.account)
+    if logins.rejection:
+        raise Rejected(logins.rejection)
     if node is None:
         vip = context.topology.vip(Service.KEYSTONE)
         name = context.topology.endpoint_host(Service.KEYSTONE)
         answer = await context.http("POST", str(vip.ip), port, "/v3/auth/tokens", body=body, tls_name=name)
     else:
         answer = await context.http("POST", str(node.ip), port, "/v3/auth/tokens", body=body)
+    answered = f"{node.name if node else 'the VIP'} answered {answer.status}"
+    if answer.status == 401:
+        logins.rejection = f"{answered} to the login of {context.account.user}"
+        raise Rejected(logins.rejection)
     if answer.status != 201:
-        raise ValueError(f"{node.name if node else 'the VIP'} answered {answer.status}")
+        raise ValueError(answered)
+    logins.accepted = True
     return answer.headers["x-subject-token"]
 
 
@@ -64,7 +85,7 @@ class Refused(Exception):
 
 @dataclass
 class User:
-    """The cloud's admin. `made`: how to undo what they did, which is repeated until it is gone."""
+    """The account of the checks. `made`: how to undo what they did, which is repeated until it is gone."""
 
     context: Context
     token: str = ""
@@ -159,9 +180,9 @@ def _next(page: Any, kind: str) -> str:
 
 
 async def admin(context: Context) -> tuple[User, str]:
-    """The cloud's admin, and the id of its project."""
+    """The account of the checks, which has the admin role, and the id of its project."""
     user = User(context)
-    return user, await user.named(openstack.KEYSTONE, "project", "admin")
+    return user, await user.named(openstack.KEYSTONE, "project", context.account.project)
 
 
 async def until(ask: Callable[[], Awaitable[_T]], what: str, limit: float) -> _T:

@@ -6,7 +6,7 @@ import asyncio
 import json
 import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -17,12 +17,17 @@ from rich.text import Text
 from halab.errors import DONE, FAILED, RefusedError
 from halab.host import owner
 from halab.screen import text
-from halab.stack import cloud, image, nodes
-from halab.stack.workspace import Workspace, now
+from halab.stack import account, cloud, image, nodes
+from halab.stack.workspace import Record, Workspace, now
 
 if TYPE_CHECKING:
-    from halab.verify import Finding, Report
+    from halab.stack.remote import Remote
+    from halab.status.model import Report as HealthReport
+    from halab.verify import Context, Finding, Report
     from halab.verify.context import Question
+
+#: Seconds for one answer, and for a state to converge.
+_NATIVE, _EMULATED = (60.0, 20.0), (890.0, 400.0)
 
 
 def run(workspace: Workspace, *, only: Sequence[str], junit: Path | None, tempest: str | None, as_json: bool) -> int:
@@ -45,7 +50,8 @@ def run(workspace: Workspace, *, only: Sequence[str], junit: Path | None, tempes
         owner.hand_back(junit)
     if as_json:
         found = [asdict(finding) for finding in report.findings]
-        print(json.dumps({"stack": workspace.stack, "ok": report.ok, "checks": found}, indent=1))
+        document = {"stack": workspace.stack, "ok": report.ok, "checks": found, "next": report.next_commands}
+        print(json.dumps(document, indent=1))
     return DONE if report.ok else FAILED
 
 
@@ -74,12 +80,49 @@ def ask(
     # a down may have come meanwhile
     if workspace.record() is not None and (len(questions) == len(QUESTIONS) or not report.ok):
         workspace.note(verified=now() if report.ok else "")
-    good = len(report.findings) - len(report.failed)
-    aside = sum(bool(finding.by_design) for finding in report.findings)
-    told = f"verify: {good} of {text.counted(len(report.findings), 'check')} passed"
-    told += f", {aside} of them by design not so" if aside else ""
-    console.print(Text(told, "bold green" if report.ok else "bold red"))
+    console.print(Text(f"verify: {report.summary}", "bold green" if report.ok else "bold red"))
+    for command in report.next_commands:
+        console.print(Text(f"next: {command}"), soft_wrap=True)
     return report
+
+
+def _context(workspace: Workspace, remote: Remote) -> Context:
+    from halab.stack.remote import RemoteError
+    from halab.status import command as status
+    from halab.verify.context import Context, aside
+
+    limit, lag = _EMULATED if nodes.expected(workspace) == nodes.EMULATED else _NATIVE
+
+    async def run(node: str, script: str) -> str:
+        try:
+            return await asyncio.wait_for(remote.run(node, script), limit)
+        except TimeoutError:
+            raise RemoteError(node, f"no answer within {limit:.0f} s") from None
+
+    def domains() -> Mapping[str, str]:
+        embedded = cloud.running(workspace)
+        return cloud.domains(workspace, embedded.uri if embedded else (workspace.record() or Record()).hypervisor)
+
+    async def health() -> HealthReport:
+        return (await status.ask(workspace, remote, await aside(domains)))[1]
+
+    own = cloud.keys(workspace)
+    names: dict[str, set[str]] = {}
+    for step in workspace.plan.steps:
+        names.setdefault(step.node, set()).update(step.secrets)
+    return Context(
+        topology=workspace.topology,
+        run=run,
+        secrets=own.secrets,
+        ca=own.ca,
+        state=tuple(path for path in (workspace.engine_state, workspace.logs) if path.exists()),
+        limit=limit,
+        secret_names={node: frozenset(found) for node, found in names.items()},
+        containers=nodes.contained(workspace),
+        lag=lag,
+        login=account.login(workspace),
+        health=health,
+    )
 
 
 async def _ask(
@@ -91,22 +134,10 @@ async def _ask(
     def told(finding: Finding) -> None:
         console.print(line(finding))
 
-    own = cloud.keys(workspace)
-    names: dict[str, set[str]] = {}
-    for step in workspace.plan.steps:
-        names.setdefault(step.node, set()).update(step.secrets)
     async with cloud.remote(workspace) as remote:
-        context = verify.Context(
-            topology=workspace.topology,
-            run=remote.run,
-            secrets=own.secrets,
-            ca=own.ca,
-            state=tuple(path for path in (workspace.engine_state, workspace.logs) if path.exists()),
-            secret_names={node: frozenset(found) for node, found in names.items()},
-            containers=nodes.contained(workspace),
-        )
+        context = _context(workspace, remote)
         report = await verify.run(context, questions, told)
-        if tree is None:
+        if tree is None or not report.complete:
             return report
         log = workspace.new_log("tempest")
         console.print(Text(f"tempest's smoke tests: log {log}"))
@@ -125,7 +156,7 @@ async def _ask(
 
 def line(finding: Finding) -> Text:
     if finding.by_design:
-        design = (f"by design ({finding.by_design}): ", "yellow")
-        return Text.assemble(("design", "yellow"), f" {finding.check}: ", design, (finding.evidence, "dim"))
+        source = (f" ({finding.by_design})", "dim")
+        return Text.assemble(("limit ", "yellow"), f" {finding.check}: ", (finding.evidence, "dim"), source)
     mark = ("ok    ", "green") if finding.ok else ("FAILED", "bold red")
     return Text.assemble(mark, f" {finding.check}: ", (finding.evidence, "dim" if finding.ok else ""))

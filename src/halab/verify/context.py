@@ -17,8 +17,11 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from components.secrets import Secrets
+from components.services import keystone
 from components.topology import Topology
-from halab.verify.report import Finding
+from halab.stack.account import Login
+from halab.status.model import Report as HealthReport
+from halab.verify.report import Finding, reason
 
 #: run(node name, bash script) -> stdout; raises with the end of stderr where the script fails.
 Run = Callable[[str, str], Awaitable[str]]
@@ -39,6 +42,18 @@ class Response:
         return json.loads(self.body)
 
 
+@dataclass
+class Logins:
+    """What keystone has said to the account's password. Failed logins lock an account out, so none follows a 401.
+
+    `first` is held during each login until one is `accepted`. `rejection`: who answered 401.
+    """
+
+    first: asyncio.Lock = field(default_factory=asyncio.Lock)
+    accepted: bool = False
+    rejection: str = ""
+
+
 @dataclass(frozen=True)
 class Context:
     """`ca`: path of the stack's CA certificate; `state`: files on this host that must hold no secret in the clear.
@@ -46,6 +61,7 @@ class Context:
     `limit`: seconds for one answer. An API that an emulated guest started anew loads the rest of itself with its first
     question, a minute of that guest's time while all others are asked too; neutron took more than five for a router.
     `lag`: seconds by which a member's view of its cluster may be behind.
+    `login`: see `account`. `health`: observes the cloud as `halab status` does.
     """
 
     topology: Topology
@@ -57,6 +73,15 @@ class Context:
     secret_names: Mapping[str, frozenset[str]] = field(default_factory=dict)
     containers: bool = False
     lag: float = 20.0
+    login: Login | None = None
+    health: Callable[[], Awaitable[HealthReport]] | None = None
+    logins: Logins = field(default_factory=Logins)
+
+    @property
+    def account(self) -> Login:
+        """The keystone account of the checks: `login`, or else admin with its initial password."""
+        admin = keystone.ADMINISTRATOR
+        return self.login or Login(admin.name, self.secrets.value(admin.secret), keystone.PROJECT)
 
     async def everywhere(self, nodes: tuple[str, ...], script: str) -> dict[str, str]:
         """The script on all the nodes at once: node -> stdout."""
@@ -74,8 +99,15 @@ class Context:
         headers: Mapping[str, str] | None = None,
         tls_name: str | None = None,
     ) -> Response:
-        """One request to an address; `tls_name` turns TLS on, checked against the stack's CA and that name."""
-        return await aside(lambda: self._http(method, host, port, path, body, dict(headers or {}), tls_name))
+        """One request to an address; `tls_name` turns TLS on, checked against the stack's CA and that name.
+
+        Raises OSError, which names the request.
+        """
+        try:
+            return await aside(lambda: self._http(method, host, port, path, body, dict(headers or {}), tls_name))
+        except (OSError, http.client.HTTPException) as error:
+            why = f"no answer within {self.limit:.0f} s" if isinstance(error, TimeoutError) else reason(error)
+            raise OSError(f"{method} {host}:{port}{path.partition('?')[0]}: {why}") from error
 
     def _http(
         self, method: str, host: str, port: int, path: str, body: Any, headers: dict[str, str], tls_name: str | None
@@ -134,7 +166,7 @@ def converging(question: Question) -> Question:
         found = await question(context)
         first, deadline = {one.check: one.evidence for one in found if not one.ok}, time.monotonic() + context.lag
         while not all(one.ok for one in found) and time.monotonic() < deadline:
-            await asyncio.sleep(context.lag / 20)
+            await asyncio.sleep(min(context.lag / 20, 5.0))
             found = await question(context)
         return [
             replace(one, evidence=f"{one.evidence} (at first: {first[one.check]})")

@@ -8,12 +8,15 @@ from pathlib import Path
 
 from lxml import etree
 
+from halab.screen.text import counted
+
 
 @dataclass(frozen=True, slots=True)
 class Finding:
     """`check` is the question, `evidence` what was seen; `seconds` from asking to knowing.
 
     `by_design`: the seed's section by which this architecture does not do it; such a finding is told, not failed.
+    `advice`: the command that helps after a failure, with a short why.
     """
 
     check: str
@@ -21,14 +24,19 @@ class Finding:
     evidence: str
     seconds: float = 0.0
     by_design: str = ""
+    advice: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """All findings of one verification, in the order asked; one without findings is not ok."""
+    """All findings of one verification, in the order asked; one without findings is not ok.
+
+    `complete` is false where a failure made the remaining checks pointless.
+    """
 
     stack: str
     findings: tuple[Finding, ...]
+    complete: bool = True
 
     @property
     def ok(self) -> bool:
@@ -37,6 +45,23 @@ class Report:
     @property
     def failed(self) -> tuple[Finding, ...]:
         return tuple(finding for finding in self.findings if not finding.ok)
+
+    @property
+    def summary(self) -> str:
+        """For example "23 passed, 2 known limitations". A limitation is not a check that passed."""
+        limitations = sum(bool(finding.by_design) for finding in self.findings)
+        parts = [f"{len(self.findings) - len(self.failed) - limitations} passed"]
+        parts += [f"{len(self.failed)} failed"] if self.failed else []
+        parts += [counted(limitations, "known limitation")] if limitations else []
+        return ", ".join(parts) + ("" if self.complete else "; the other checks did not run")
+
+    @property
+    def next_commands(self) -> tuple[str, ...]:
+        """The commands that help, each with a short why; none where nothing failed."""
+        known = tuple(dict.fromkeys(finding.advice for finding in self.failed if finding.advice))
+        if known or not self.failed:
+            return known
+        return (f"./halab logs --stack {self.stack} --bundle logs.tar.gz (collects the logs of every node)",)
 
     def junit(self) -> bytes:
         """JUnit XML: a testsuite with a testcase per finding, the evidence in system-out or failure.
@@ -70,7 +95,12 @@ def _printable(text: str) -> str:
     return "".join(char for char in text if char in "\t\n" or ord(char) >= 32)
 
 
-def all_of(check: str, problems: Iterable[str], evidence: str) -> Finding:
-    """Passed with the evidence where there are no problems, else failed with them."""
+def all_of(check: str, problems: Iterable[str], evidence: str, advice: str = "") -> Finding:
+    """Passed with the evidence where there are no problems, else failed with them and the advice."""
     found = tuple(problems)
-    return Finding(check, not found, "; ".join(found) if found else evidence)
+    return Finding(check, False, "; ".join(found), advice=advice) if found else Finding(check, True, evidence)
+
+
+def reason(error: BaseException) -> str:
+    """The error's text. Timeouts and some others have none."""
+    return str(error) or ("timed out" if isinstance(error, TimeoutError) else type(error).__name__)

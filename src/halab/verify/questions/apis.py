@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-import hashlib
+import asyncio
 import secrets as random
 
 from components import services
 from components.parts import Listener
+from components.topology import Node
 from components.variant import Service
 from halab.verify.client import get_token
 from halab.verify.context import Context
 from halab.verify.report import Finding, all_of
+
+_IMAGE = "glance: an image goes in here and comes out there"
 
 
 def _listener(context: Context, service: Service) -> Listener:
@@ -20,22 +23,28 @@ def _listener(context: Context, service: Service) -> Listener:
     return make(context.topology)
 
 
-async def tokens(context: Context) -> list[Finding]:
-    """A token through every backend, each valid at another."""
-    nodes = context.topology.running(Service.KEYSTONE)
+async def _exchange(context: Context, issuer: Node, validator: Node) -> str:
+    """What goes wrong with a token of one keystone at another, or ""."""
+    try:
+        token = await get_token(context, issuer)
+    except (OSError, ValueError) as error:
+        return f"{issuer.name}: no token: {error}"
+    # Keystone caches a token under its text when it issues it. With base64 padding it is the same token under another
+    # text, so the validator has to decrypt it with its own keys.
+    headers = {"X-Auth-Token": token, "X-Subject-Token": f"{token}="}
     port = _listener(context, Service.KEYSTONE).backend_port
-    problems: list[str] = []
-    for index, node in enumerate(nodes):
-        try:
-            token = await get_token(context, node)
-        except (OSError, ValueError) as error:
-            problems.append(f"{node.name}: no token: {error}")
-            continue
-        other = nodes[(index + 1) % len(nodes)]
-        headers = {"X-Auth-Token": token, "X-Subject-Token": token}
-        answer = await context.http("GET", str(other.ip), port, "/v3/auth/tokens?nocatalog", headers=headers)
-        if answer.status != 200:
-            problems.append(f"a token of {node.name} is answered {answer.status} by {other.name}")
+    try:
+        answer = await context.http("GET", str(validator.ip), port, "/v3/auth/tokens?nocatalog", headers=headers)
+    except OSError as error:
+        return f"{validator.name}: {error}"
+    return "" if answer.status == 200 else f"{validator.name} answered {answer.status} to a token of {issuer.name}"
+
+
+async def tokens(context: Context) -> list[Finding]:
+    """Every keystone issues a token that the next one can decrypt."""
+    nodes = context.topology.running(Service.KEYSTONE)
+    pairs = zip(nodes, (*nodes[1:], nodes[0]), strict=True)
+    problems = filter(None, await asyncio.gather(*(_exchange(context, *pair) for pair in pairs)))
     names = ", ".join(node.name for node in nodes)
     return [all_of("keystone: a token through every backend, valid at another", problems, f"through {names}")]
 
@@ -67,42 +76,35 @@ async def vips(context: Context) -> list[Finding]:
 
 
 async def image(context: Context) -> list[Finding]:
-    """An image uploaded through one glance is read through another."""
+    """An image uploaded through one glance is read through every other."""
     nodes = context.topology.running(Service.GLANCE)
     if not nodes:
         return []
-    writer, reader = nodes[0], nodes[-1]
+    writer, readers = nodes[0], nodes[1:] or nodes
     port = _listener(context, Service.GLANCE).backend_port
     headers = {"X-Auth-Token": await get_token(context, None)}
     content = random.token_bytes(262_144)
-    want = hashlib.sha256(content).hexdigest()
     description = {"name": "halab-verify", "container_format": "bare", "disk_format": "raw", "visibility": "private"}
     made = await context.http("POST", str(writer.ip), port, "/v2/images", body=description, headers=headers)
     if made.status != 201:
-        return [
-            Finding("glance: an image goes in here and comes out there", False, f"{writer.name} answered {made.status}")
-        ]
+        return [Finding(_IMAGE, False, f"{writer.name} answered {made.status}")]
     path = f"/v2/images/{made.json()['id']}"
     try:
         sent = await context.http("PUT", str(writer.ip), port, path + "/file", body=content, headers=headers)
-        got = await context.http("GET", str(reader.ip), port, path + "/file", headers=headers)
+        got = await asyncio.gather(
+            *(context.http("GET", str(node.ip), port, path + "/file", headers=headers) for node in readers)
+        )
     finally:
-        await context.http("DELETE", str(reader.ip), port, path, headers=headers)
-    same = sent.status == 204 and got.status == 200 and hashlib.sha256(got.body).hexdigest() == want
-    evidence = (
-        f"{len(content)} bytes in through {writer.name} ({sent.status}), out through {reader.name} ({got.status})"
-    )
-    return [Finding("glance: an image goes in here and comes out there", same, f"{evidence}, SHA-256 {want[:12]}")]
-
-
-async def units(context: Context) -> list[Finding]:
-    """No unit of any node has failed."""
-    nodes = tuple(node.name for node in context.topology.nodes)
-    answers = await context.everywhere(nodes, "systemctl --failed --plain --no-legend --no-pager\n")
-    problems = [
-        f"{node}: {line.split()[0]}" for node, text in answers.items() for line in text.splitlines() if line.strip()
+        await context.http("DELETE", str(writer.ip), port, path, headers=headers)
+    problems = [] if sent.status == 204 else [f"{writer.name} answered {sent.status} to the upload"]
+    problems += [
+        f"{node.name} answered {answer.status} with {len(answer.body)} bytes that are not the image"
+        for node, answer in zip(readers, got, strict=True)
+        if answer.body != content
     ]
-    return [all_of("systemd: no failed unit on any node", problems, f"asked {len(nodes)} nodes")]
+    names = ", ".join(node.name for node in readers)
+    evidence = f"{len(content)} bytes in through {writer.name}, out through {names}"
+    return [all_of(_IMAGE, problems, evidence)]
 
 
-QUESTIONS = (tokens, vips, image, units)
+QUESTIONS = (tokens, vips, image)

@@ -15,9 +15,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from components.services import horizon
-from components.services.keystone import ADMIN
 from components.variant import Service
 from halab.verify.browser import PROGRAM, Browser, BrowserError
+from halab.verify.client import get_token
 from halab.verify.context import Context, Response, aside
 from halab.verify.report import Finding, all_of
 
@@ -32,7 +32,9 @@ def _cookie(cookies: Mapping[str, str]) -> dict[str, str]:
 
 
 async def _log_in(context: Context, vip: str, name: str) -> Response:
-    """The answer to the form, filled in for admin. Raises ValueError where there is no form."""
+    """The answer to the form, filled in. Raises ValueError where there is no form."""
+    # The form hides keystone's 401, so keystone has to accept the password first.
+    await get_token(context, None)
     form = await context.http("GET", vip, horizon.PORT, horizon.LOGIN, tls_name=name)
     token = _TOKEN.search(form.body)
     if token is None:
@@ -40,8 +42,8 @@ async def _log_in(context: Context, vip: str, name: str) -> Response:
     fields = {
         "csrfmiddlewaretoken": token[1].decode(),
         "region": "default",
-        "username": "admin",
-        "password": context.secrets.value(ADMIN),
+        "username": context.account.user,
+        "password": context.account.password,
     }
     headers = {
         "Host": name,
@@ -65,7 +67,7 @@ async def login(context: Context) -> list[Finding]:
     answer = await _log_in(context, vip, name)
     size = len(_SESSION) + len(answer.cookies.get(_SESSION, ""))
     if answer.status != 302 or size == len(_SESSION):
-        return [Finding(check, False, f"the login form answered {answer.status} to admin")]
+        return [Finding(check, False, f"the login form answered {answer.status} to {context.account.user}")]
     headers = {"Host": name, "X-Forwarded-Proto": "https", **_cookie(answer.cookies)}
     page = await context.http("GET", vip, horizon.PORT, home, headers=headers, tls_name=name)
     problems = [] if page.status == 200 else [f"{home} is answered {page.status}"]
@@ -77,7 +79,7 @@ async def login(context: Context) -> list[Finding]:
     if size > _COOKIE_LIMIT:
         problems.append(f"the session's cookie has {size} bytes, and browsers take {_COOKIE_LIMIT}")
     known = ", ".join(node.name for node in nodes)
-    evidence = f"admin sees {home}, and is known to {known} by a cookie of {size} bytes"
+    evidence = f"{context.account.user} sees {home}, and is known to {known} by a cookie of {size} bytes"
     return [all_of(check, problems, evidence)]
 
 
@@ -91,10 +93,10 @@ def _key(context: Context) -> str:
 
 
 def _browse(context: Context, browser: Browser, name: str) -> str:
-    """The title of the page that admin comes to. Raises BrowserError."""
+    """The title of the page that follows the login. Raises BrowserError."""
     browser.call("Page.navigate", url=f"https://{name}:{horizon.PORT}{horizon.LOGIN}")
     browser.until("document.querySelector('input[name=password]') !== null", context.limit)
-    for field, value in {"username": "admin", "password": context.secrets.value(ADMIN)}.items():
+    for field, value in {"username": context.account.user, "password": context.account.password}.items():
         browser.run(f"document.querySelector('input[name={field}]').value = {json.dumps(value)}")
     browser.run("document.querySelector('input[name=password]').form.requestSubmit()")
     home = json.dumps(horizon.home(context.topology))
@@ -108,6 +110,7 @@ async def seen(context: Context) -> list[Finding]:
     if PROGRAM is None or not topology.running(Service.HORIZON):
         return []
     check = "horizon: a browser logs in"
+    await get_token(context, None)
     vip, name = topology.vip(Service.HORIZON).ip, topology.endpoint_host(Service.HORIZON)
     trusting = (f"--host-resolver-rules=MAP {name} {vip}", f"--ignore-certificate-errors-spki-list={_key(context)}")
     try:
@@ -116,7 +119,7 @@ async def seen(context: Context) -> list[Finding]:
             title = await aside(lambda: _browse(context, one, name))
     except BrowserError as error:
         return [Finding(check, False, str(error))]
-    return [Finding(check, True, f"admin sees {title!r} in {Path(PROGRAM).name}")]
+    return [Finding(check, True, f"{context.account.user} sees {title!r} in {Path(PROGRAM).name}")]
 
 
 QUESTIONS = (login, seen)

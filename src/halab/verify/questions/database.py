@@ -1,14 +1,17 @@
-"""Galera: one component, all in sync, and a row that everyone reads."""
+"""Galera: one component, all in sync, a row that every member reads, and one writer."""
 
 from __future__ import annotations
 
-import asyncio
 import secrets as random
+from collections import Counter
 
 import pymysql
 
+from components.services import galera
 from components.variant import Service
-from halab.verify.context import Context, converging, script
+from halab.screen.text import counted
+from halab.verify.context import Context, aside, converging, script
+from halab.verify.copies import ssh
 from halab.verify.report import Finding, all_of
 
 _STATUS = (
@@ -24,6 +27,7 @@ SQL
 """
 _READ = 'mysql -N -B -e "SET SESSION wsrep_sync_wait=1; SELECT value FROM $user.probe"\n'
 _DROP = "mysql -e \"DROP USER IF EXISTS '$user'@'%'; DROP DATABASE IF EXISTS $user\"\n"
+_SESSIONS = "mysql -N -B -e 'SELECT USER FROM information_schema.PROCESSLIST'\n"
 
 
 @converging
@@ -66,9 +70,9 @@ async def row(context: Context) -> list[Finding]:
     nodes = tuple(node.name for node in context.topology.running(Service.GALERA))
     vip = context.topology.vip(Service.GALERA)
     user, password, value = f"verify_{random.token_hex(4)}", random.token_hex(16), random.token_hex(16)
-    await context.run(nodes[0], script(_MAKE, user=user, password=password))
     try:
-        writer = await asyncio.to_thread(_write, str(vip.ip), user, password, value)
+        await context.run(nodes[0], script(_MAKE, user=user, password=password))
+        writer = await aside(lambda: _write(str(vip.ip), user, password, value))
         answers = await context.everywhere(nodes, script(_READ, user=user))
     finally:
         await context.run(nodes[0], script(_DROP, user=user))
@@ -77,26 +81,49 @@ async def row(context: Context) -> list[Finding]:
     return [all_of("galera: a row written through the VIP is on every node", problems, evidence)]
 
 
+def _writer(context: Context) -> str:
+    """The member on which a new session through the VIP arrives; "" where none answers."""
+    user, secret = next(iter(galera.databases(context.topology).items()))
+    try:
+        with (
+            pymysql.connect(
+                host=str(context.topology.vip(Service.GALERA).ip),
+                user=user,
+                password=context.secrets.value(secret),
+                ssl_ca=str(context.ca),
+                ssl_verify_cert=True,
+                connect_timeout=context.limit,
+                read_timeout=context.limit,
+            ) as connection,
+            connection.cursor() as cursor,
+        ):
+            cursor.execute("SELECT @@wsrep_node_name")
+            return str(cursor.fetchall()[0][0])
+    except pymysql.Error:
+        return ""
+
+
 @converging
 async def one_writer(context: Context) -> list[Finding]:
-    """HAProxy sends every client to one database backend."""
-    script = "echo 'show stat' | socat -t 30 - /run/haproxy/admin.sock\n"
-    proxies = tuple(node.name for node in context.topology.running(Service.HAPROXY))
-    answers = await context.everywhere(proxies, script)
-    problems, active = [], set[str]()
-    for node, text in answers.items():
-        lines = [line.split(",") for line in text.splitlines() if line and not line.startswith("#")]
-        header = next((line[2:].split(",") for line in text.splitlines() if line.startswith("# ")), [])
-        servers = [dict(zip(header, line, strict=False)) for line in lines]
-        up = [s for s in servers if s.get("pxname") == "galera" and s.get("svname") not in ("FRONTEND", "BACKEND")]
-        down = [s["svname"] for s in up if not s["status"].startswith("UP")]
-        writers = [s["svname"] for s in up if s.get("act") == "1" and s["status"].startswith("UP")]
-        active.update(writers)
-        if down:
-            problems.append(f"{node}: backend {', '.join(down)} is not UP")
-        if len(writers) != 1:
-            problems.append(f"{node}: {len(writers)} active backends")
-    return [all_of("galera: one active backend behind HAProxy", problems, f"active: {', '.join(sorted(active))}")]
+    """The services have their database sessions on one member."""
+    check, services = "galera: the services use one writer", galera.databases(context.topology)
+    answers = await context.everywhere(tuple(node.name for node in context.topology.running(Service.GALERA)), _SESSIONS)
+    sessions = {node: Counter(user for user in text.split() if user in services) for node, text in answers.items()}
+    used = {node: users for node, users in sessions.items() if users}
+    evidence = "; ".join(
+        f"{node} has {counted(users.total(), 'session')} of {', '.join(sorted(users))}" for node, users in used.items()
+    )
+    if len(used) <= 1:
+        return [Finding(check, True, evidence or "no service has a session at the moment")]
+    if not (writer := await aside(lambda: _writer(context))):
+        return [Finding(check, False, f"{evidence}; no member answers through the VIP")]
+    kills = (
+        f"{ssh(context, node)} \"mariadb -e '{'; '.join(f'KILL USER {user}' for user in sorted(users))}'\""
+        for node, users in used.items()
+        if node != writer
+    )
+    advice = f"{' && '.join(kills)} (the services reconnect through the VIP)"
+    return [Finding(check, False, f"{evidence}; the VIP leads to {writer}", advice=advice)]
 
 
 QUESTIONS = (component, row, one_writer)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import secrets as random
 from contextlib import suppress
 
@@ -12,7 +11,7 @@ from components.services import cloud, messaging
 from components.services.openstack import GLANCE, TROVE
 from components.variant import Service
 from halab.verify.client import Refused, User, admin, until
-from halab.verify.context import Context
+from halab.verify.context import Context, aside
 from halab.verify.questions.messaging import connect
 from halab.verify.report import Finding, all_of
 
@@ -47,7 +46,7 @@ async def workers(context: Context) -> list[Finding]:
     problems = list[str]()
 
     async def listening() -> bool:
-        problems[:] = await asyncio.to_thread(_deaf, context)
+        problems[:] = await aside(lambda: _deaf(context))
         return not problems
 
     with suppress(Refused):

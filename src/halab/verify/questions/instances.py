@@ -10,7 +10,7 @@ from components.variant import Service
 from halab.verify.client import Refused, User, until
 from halab.verify.context import Context, script
 from halab.verify.questions.screens import screen
-from halab.verify.report import Finding
+from halab.verify.report import Finding, all_of
 
 #: Seconds. An instance on an emulated compute is emulated twice: it takes minutes to boot.
 _BOOT, _TASK = 1800.0, 600.0
@@ -98,7 +98,9 @@ async def _stored(user: User, server: str, address: str, boot_id: str) -> Findin
     await user.get(_NOVA, "DELETE", f"{attachments}/{made}")
     await user.status(_CINDER, "volume", made, "available", _TASK)
     evidence = f"volume {made}: attached, written, read on {storage}, detached"
-    return Finding("cinder: an instance writes to its volume", stored == boot_id, evidence)
+    found = stored.strip("\0")
+    problems = [] if found == boot_id else [f"volume {made}: {storage} has {found!r}, not the boot id {boot_id}"]
+    return all_of("cinder: an instance writes to its volume", problems, evidence)
 
 
 async def _shown(user: User, server: str) -> Finding:

@@ -1,8 +1,7 @@
-"""RabbitMQ: every member runs, and a quorum queue works through each of them."""
+"""RabbitMQ: a quorum queue works through each member, and every queue has all its replicas."""
 
 from __future__ import annotations
 
-import asyncio
 import re
 import secrets as random
 
@@ -11,12 +10,16 @@ import amqp  # type: ignore[import-untyped]
 from components.services.messaging import PORT
 from components.topology import Node
 from components.variant import Service
-from halab.verify.context import Context, converging
+from halab.verify.context import Context, aside, converging
 from halab.verify.report import Finding, all_of
 
 #: The RabbitMQ user that only the operator and this verification use.
 USER = "halab"
 SECRET = "RABBITMQ_HALAB"
+#: Seconds for a confirmation.
+_CONFIRM = 30
+#: A queue that a blocked connection could not delete expires (milliseconds).
+_QUEUE = {"x-queue-type": "quorum", "x-expires": 600_000}
 
 
 def connect(node: Node, user: str, password: str, host: str = "/", limit: float = 30) -> amqp.Connection:
@@ -40,14 +43,19 @@ def _round(nodes: tuple[Node, ...], password: str) -> list[str]:
     connections = [connect(node, USER, password) for node in nodes]
     try:
         channels = [connection.channel() for connection in connections]
-        channels[0].queue_declare(queue, durable=True, auto_delete=False, arguments={"x-queue-type": "quorum"})
+        channels[0].queue_declare(queue, durable=True, auto_delete=False, arguments=_QUEUE)
         for channel in channels:
             channel.confirm_select()
         for index, node in enumerate(nodes):
             body = random.token_hex(8)
-            channels[index].basic_publish_confirm(
-                amqp.Message(body, delivery_mode=2), exchange="", routing_key=queue, timeout=30
-            )
+            try:
+                channels[index].basic_publish_confirm(
+                    amqp.Message(body, delivery_mode=2), exchange="", routing_key=queue, timeout=_CONFIRM
+                )
+            except TimeoutError:
+                # A member with an alarm reads nothing more from a publisher, not even a request to close.
+                connections.pop(index).collect()
+                return [*problems, f"{node.name} did not confirm a message within {_CONFIRM} s"]
             reader = (index + 1) % len(nodes)
             message = channels[reader].basic_get(queue, no_ack=True)
             if message is None or message.body != body:
@@ -62,7 +70,7 @@ def _round(nodes: tuple[Node, ...], password: str) -> list[str]:
 async def quorum_queue(context: Context) -> list[Finding]:
     """A quorum queue is published and consumed through each member."""
     nodes = context.topology.voters(Service.RABBITMQ)
-    problems = await asyncio.to_thread(_round, nodes, context.secrets.value(SECRET))
+    problems = await aside(lambda: _round(nodes, context.secrets.value(SECRET)))
     names = ", ".join(node.name for node in nodes)
     return [
         all_of(
@@ -72,33 +80,14 @@ async def quorum_queue(context: Context) -> list[Finding]:
 
 
 @converging
-async def members(context: Context) -> list[Finding]:
-    """All RabbitMQ members run in one cluster without alarms."""
-    nodes = context.topology.voters(Service.RABBITMQ)
-    expression = "{rabbit_nodes:list_members(), rabbit_nodes:list_running(), rabbit_alarm:get_alarms()}."
-    text = await context.run(nodes[0].name, f"rabbitmqctl --quiet eval '{expression}'\n")
-    flat = "".join(text.split())
-    wanted = {f"rabbit@{node.name}" for node in nodes}
-    parts = flat.strip("{}").split("],[")
-    problems = [
-        f"{name} is not among the {kind}"
-        for kind, part in zip(("members", "running members"), parts, strict=False)
-        for name in sorted(wanted)
-        if name not in part
-    ]
-    if len(parts) != 3 or parts[2].strip("[]}"):
-        problems.append(f"alarms or an unknown answer: {flat}")
-    return [all_of("rabbitmq: every member runs in one cluster", problems, ", ".join(sorted(wanted)))]
-
-
-@converging
 async def replicas(context: Context) -> list[Finding]:
-    """Every quorum queue has a replica on every member."""
+    """Every quorum queue has a replica on every member, unless its owner chose their number."""
     nodes = context.topology.voters(Service.RABBITMQ)
     # Those that run, of Raft's own members: RabbitMQ's list of them may lag by a minute.
     running = "[N || {ok, All, _} <- [ra:members(amqqueue:get_pid(Q), 60000)], {Name, N} <- All, "
     running += "is_pid(rpc:call(N, erlang, whereis, [Name]))]"
-    expression = f"[length({running}) || Q <- rabbit_amqqueue:list_by_type(quorum)]"
+    chosen = 'lists:keymember(<<"x-quorum-initial-group-size">>, 1, amqqueue:get_arguments(Q))'
+    expression = f"[length({running}) || Q <- rabbit_amqqueue:list_by_type(quorum), not {chosen}]"
     text = await context.run(nodes[0].name, f"""rabbitmqctl --quiet eval 'io:format("~w", [{expression}]).'\n""")
     counts = [int(count) for count in re.findall(r"\d+", text)]
     short = sum(count < len(nodes) for count in counts)
@@ -106,4 +95,4 @@ async def replicas(context: Context) -> list[Finding]:
     return [all_of("rabbitmq: every queue has a replica on every member", problems, f"{len(counts)} queues")]
 
 
-QUESTIONS = (quorum_queue, members, replicas)
+QUESTIONS = (quorum_queue, replicas)

@@ -12,7 +12,7 @@ from websockets.typing import Origin, Subprotocol
 
 from components.services import nova_novncproxy
 from halab.verify.context import Context, aside
-from halab.verify.report import Finding
+from halab.verify.report import Finding, reason
 
 _VERSION = b"RFB 003.008\n"
 _NO_PASSWORD = b"\x01"
@@ -72,5 +72,5 @@ async def screen(context: Context, url: str) -> Finding:
     try:
         seen = await aside(lambda: _look(context, url))
     except (OSError, ValueError, WebSocketException) as error:
-        return Finding(check, False, f"through {page.netloc}: {error or type(error).__name__}")
+        return Finding(check, False, f"through {page.netloc}: {reason(error)}")
     return Finding(check, True, f"{seen}, through {page.netloc}")

@@ -47,8 +47,12 @@ async def _alarmed(user: User, image: str) -> Finding:
     async def gone_off() -> bool:
         return bool(await user.get(AODH, "GET", f"/alarms/{made}/state") == "alarm")
 
-    await until(gone_off, "the alarm to go off", _TASK)
-    return Finding("aodh: an alarm about it goes off", True, f"alarm {made}")
+    check = "aodh: an alarm about it goes off"
+    try:
+        await until(gone_off, "the alarm to go off", _TASK)
+    except Refused as error:
+        return Finding(check, False, f"alarm {made}: {error}")
+    return Finding(check, True, f"alarm {made}")
 
 
 async def metric(context: Context) -> list[Finding]:

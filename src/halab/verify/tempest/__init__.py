@@ -14,12 +14,13 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from components.services import cloud, keystone, openstack
+from components.services import cloud, openstack
 from components.topology import Topology
 from components.variant import Service
 from halab import children
 from halab.image import SOURCES, namespaces
-from halab.verify.client import User
+from halab.stack.account import Login
+from halab.verify.client import User, get_token
 from halab.verify.context import Context, Question
 from halab.verify.report import Finding
 
@@ -46,7 +47,6 @@ _AVAILABLE = {
     "swift": Service.SWIFT_PROXY,
 }
 _AREA = re.compile(r"tempest\.api\.(\w+)|tempest\.(scenario)")
-_SECRET = re.compile(r"@\{([A-Z0-9_]+)\}")
 
 
 #: Tests that cannot pass.
@@ -87,8 +87,8 @@ class Result:
         return next(filter(None, found.groups()), "") if found else "others"
 
 
-def config(topology: Topology, guest: Guest | None, extensions: Iterable[str]) -> str:
-    """tempest.conf for the services that the stack has; `@{NAME}` stands for the secret NAME.
+def config(topology: Topology, account: Login, guest: Guest | None, extensions: Iterable[str]) -> str:
+    """tempest.conf for the services that the stack has. It holds the account's password.
 
     `extensions`: neutron's, by alias; OVN has fewer than tempest awaits.
     """
@@ -98,9 +98,9 @@ def config(topology: Topology, guest: Guest | None, extensions: Iterable[str]) -
         {
             "DEFAULT": {"debug": "true", "log_file": "/run/tempest.log"},
             "auth": {
-                "admin_username": "admin",
-                "admin_project_name": "admin",
-                "admin_password": f"@{{{keystone.ADMIN}}}",
+                "admin_username": account.user,
+                "admin_project_name": account.project,
+                "admin_password": account.password,
                 "create_isolated_networks": "false",
             },
             "compute": {
@@ -180,8 +180,7 @@ async def _run(
 ) -> tuple[list[Result], int]:
     """What each test came to, and the exit code."""
     context, guest = user.context, await _guest(user)
-    text = config(context.topology, guest, await _extensions(user))
-    text = _SECRET.sub(lambda found: context.secrets.value(found[1]), text)
+    text = config(context.topology, context.account, guest, await _extensions(user))
     results: list[Result] = []
     with tempfile.TemporaryDirectory(prefix="halab-tempest-") as root, log.open("a") as said:
         environment = {
@@ -228,7 +227,8 @@ def smoke(tree: Path, log: Path, tests: str, on_result: Callable[[Result], None]
 
     async def ask(context: Context) -> list[Finding]:
         """Tempest's smoke tests."""
-        user = User(context)
+        # Each of tempest's classes logs in, so keystone has to accept the password first.
+        user = User(context, await get_token(context, None))
         try:
             results, code = await _run(user, tree, log, tests, on_result)
         finally:

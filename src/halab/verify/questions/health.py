@@ -1,0 +1,53 @@
+"""The health model of `halab status`, which sends a request to every member and backend."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+
+from halab.status.advice import next_command
+from halab.status.model import Reason
+from halab.verify.client import Rejected
+from halab.verify.context import Context, converging
+from halab.verify.report import Finding, all_of
+
+SERVES = "health: clients can use every service"
+HEALTHY = "health: every node, member and backend is healthy"
+
+
+async def _first_login(context: Context) -> None:
+    """Wait briefly for the login of another check: the health model logs in too, and must not repeat a rejected one."""
+    await asyncio.sleep(0)
+    with suppress(TimeoutError):
+        async with asyncio.timeout(context.lag / 10), context.logins.first:
+            pass
+
+
+@converging
+async def backends(context: Context) -> list[Finding]:
+    """Every node, member and backend is healthy."""
+    assert context.health is not None, "the caller of this check gives the context a health model"
+    await _first_login(context)
+    logins = context.logins
+    if logins.rejection:
+        raise Rejected(logins.rejection)
+    report = await context.health()
+    if any(cause.reason is Reason.LOGIN_REFUSED for cause in report.causes):
+        logins.rejection = f"keystone answered 401 to the login of {context.account.user}"
+        raise Rejected(logins.rejection)
+    down = [f"{line.service}: {line.health}" for line in report.services if not line.health.serves]
+    down += [f"VIP {vip.name}: {vip.health}" for vip in report.vips if not vip.health.serves]
+    members = sum(len(line.members) for line in report.services)
+    owners = ", ".join(f"VIP {vip.name} on {vip.owner}" for vip in report.vips)
+    return [
+        all_of(SERVES, down, f"{len(report.services)} services; {owners}"),
+        all_of(
+            HEALTHY,
+            report.troubles,
+            f"{members} members of services on {len(report.nodes)} nodes",
+            next_command(context.topology, report),
+        ),
+    ]
+
+
+QUESTIONS = (backends,)

@@ -1,0 +1,398 @@
+"""Every check of verify passes on a healthy stand-in cloud, and has a case here in which it fails."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from components.secrets import Secrets
+from components.services.keystone import ADMIN
+from components.topology import Topology, derive
+from components.variant import load
+from halab.status.model import Health, Member, Reason
+from halab.status.model import Report as HealthReport
+from halab.verify import LOGIN, Context, Finding, Report, tempest
+from halab.verify.context import Question
+from halab.verify.questions import (
+    QUESTIONS,
+    apis,
+    backups,
+    barbican,
+    cluster,
+    coordination,
+    dashboard,
+    database,
+    datastores,
+    gateway,
+    guide,
+    health,
+    instances,
+    keys,
+    messaging,
+    objects,
+    orchestration,
+    replication,
+    secrecy,
+    telemetry,
+)
+from tests.pure.standins import nodes
+from tests.pure.standins.cloud import RFB, Answers, Cloud, Prints, check, context
+from tests.pure.standins.openstack import FORM
+from tests.pure.test_scale import PROJECT, example
+
+STACKS = sorted(path.name.split(".")[1] for path in (PROJECT / "stacks").rglob("Pulumi.*.yaml"))
+SMOKE = tempest.smoke(Path("tree"), Path("tempest.log"), ".", lambda result: None)
+FIRST, SECOND, THIRD = (f"controller-{number}" for number in (1, 2, 3))
+ALL, ACCOUNTS, SCHEMAS = r"(?s)\A.*\Z", "\naccounts\n", "\nschemas\n"
+Connect = Callable[[Cloud], Context]
+
+
+@cache
+def stack(name: str) -> Topology:
+    return derive(load(PROJECT, name)) if (PROJECT / "stacks" / f"Pulumi.{name}.yaml").exists() else example(name)
+
+
+@pytest.fixture
+def connect(secrets: Secrets, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Connect:
+    return lambda cloud: context(cloud, secrets, tmp_path, monkeypatch)
+
+
+def member(service: str, state: str, reason: Reason, overall: Health) -> Callable[[HealthReport], HealthReport]:
+    """The service's second member is in that state."""
+
+    def seen(report: HealthReport) -> HealthReport:
+        (line,) = (line for line in report.services if line.service == service)
+        members = (line.members[0], Member(SECOND, state, Health.FAILED, reason), *line.members[2:])
+        changed = replace(line, members=members, health=overall, reason=reason)
+        return replace(report, services=tuple(changed if one is line else one for one in report.services))
+
+    return seen
+
+
+HUNG_CACHE = member("memcached", "no answer within 2 s", Reason.TIMEOUT, Health.DEGRADED)
+ALARM = member("rabbitmq", "memory alarm", Reason.ALARM, Health.FAILED)
+
+
+@dataclass(frozen=True)
+class Case:
+    """`check`: its name, with * for a cluster or a node. `cloud`: how the stand-in differs from a healthy one."""
+
+    question: Question
+    check: str
+    evidence: str
+    cloud: dict[str, Any] = field(default_factory=dict)
+
+    def covers(self, name: str) -> bool:
+        return bool(re.fullmatch(re.escape(self.check).replace(r"\*", r"[\w-]+"), name))
+
+
+def case(question: Question, name: str, evidence: str, *wrong: Prints | Answers, **cloud: Any) -> Case:
+    return Case(question, name, evidence, {"wrong": wrong, **cloud})
+
+
+_SAME_ACCOUNTS = "galera: the same accounts and grants on every member"
+_COMPONENT = "galera: one UUID, full size, Synced on every node"
+_QUEUE, _RING = "rabbitmq: a quorum queue works through each member", "*: the ring is encrypted and whole"
+_TOKEN, _IMAGE = "keystone: a token through every backend, valid at another", apis._IMAGE
+_FENCING, _BOOTS = (
+    "*: fencing reaches this cluster's VMs only",
+    "nova: an instance boots and answers through its floating IP",
+)
+_INVALID = "error: CIB did not pass schema validation\nConfiguration invalid (with errors)\nexit code 78\n"
+_LISTS = {
+    "keystone": "/v3/projects",
+    "glance": "/v2/images",
+    "placement": "/resource_providers",
+    "nova": "/v2.1/servers",
+    "neutron": "/v2.0/networks",
+    "cinder": "/v3/volumes",
+}
+_NO_HOST = {"server": {"status": "ERROR", "fault": {"message": "No valid host was found."}}}
+_STUCK = {"stack": {"stack_status": "CREATE_FAILED", "stack_status_reason": "Quota exceeded"}}
+
+# fmt: off
+CASES = (
+    case(health.backends, health.HEALTHY, "memcached on controller-2: no answer within 2 s", health=HUNG_CACHE),
+    case(health.backends, health.SERVES, "rabbitmq: failed", health=ALARM),
+    case(cluster.configuration, "*: crm_verify finds no error", "did not pass schema validation",
+         Prints("crm_verify", r"\A", _INVALID)),
+    case(cluster.configuration, _RING, "crypto_cipher (str) = none", Prints("crm_verify", "aes256", "none")),
+    case(cluster.configuration, _RING, "0 of 2 peers connected", Prints("crm_verify", " connected", " disconnected")),
+    case(cluster.fencing, _FENCING, "controller-2 does not see halab-full-compute-1",
+         Prints("fence_xvm", ".*compute-1 .*\n", "", (SECOND,))),
+    case(cluster.fencing, _FENCING, "not its cluster's: theirs", Prints("fence_xvm", r"\A", "theirs 1 on\n")),
+    case(database.component, _COMPONENT, "2 cluster UUIDs", Prints("state_uuid", nodes.UUID, "0e9d", (SECOND,))),
+    case(database.component, _COMPONENT, "controller-2: size, state, component are ('3', 'Joined', 'Primary')",
+         Prints("state_uuid", "Synced", "Joined", (SECOND,))),
+    case(database.row, "galera: a row written through the VIP is on every node", "controller-2 reads ''",
+         Prints(".probe", ALL, "", (SECOND,))),
+    case(database.one_writer, "galera: the services use one writer",
+         "controller-1 has 2 sessions of glance; controller-3 has",
+         Prints("PROCESSLIST", r"\A", "glance\nglance\n", (FIRST,))),
+    case(replication.accounts, _SAME_ACCOUNTS, "controller-1: a restart loses keystone@%, root@localhost",
+         Prints(ACCOUNTS, "account\t.*\n", "")),
+    case(replication.accounts, _SAME_ACCOUNTS,
+         "controller-2, compared with controller-1: different account keystone@% in memory",
+         Prints(ACCOUNTS, "B69027D44F6E", "0A4EADCF73B7", (SECOND,))),
+    case(replication.accounts, _SAME_ACCOUNTS,
+         "controller-1, compared with controller-2: missing grants of keystone@% on disk",
+         Prints(ACCOUNTS, "grants\t.*\n", "", (FIRST,))),
+    case(replication.schemas, "galera: the same schemas on every member",
+         "controller-1, compared with controller-2: different table keystone.user",
+         Prints(SCHEMAS, "5604573714", "7012345678", (FIRST,))),
+    case(messaging.quorum_queue, _QUEUE, "through controller-2, not read through controller-3", loses=SECOND),
+    case(messaging.quorum_queue, _QUEUE, "controller-2 did not confirm a message within 30 s", blocks=SECOND),
+    case(messaging.replicas, "rabbitmq: every queue has a replica on every member", "1 of 2 queues have fewer than 3",
+         Prints("rabbitmqctl", ",3", ",2")),
+    case(coordination.sentinels, "redis: one master for all sentinels", "2 masters: 10.0.0.11:6379, 10.0.0.12:6379",
+         Prints("sentinel", r"\.11:", ".12:", (SECOND,))),
+    case(apis.tokens, _TOKEN, "controller-3 answered 404 to a token of controller-2",
+         Answers("GET /v3/auth/tokens.*", 404, node=THIRD)),
+    case(apis.tokens, _TOKEN, "controller-2: no token: controller-2 answered 500",
+         Answers("POST /v3/auth/tokens", 500, node=SECOND)),
+    case(apis.tokens, LOGIN, "controller-1 answered 401 to the login of halab", Answers("POST /v3/auth/tokens", 401)),
+    *(
+        case(apis.vips, f"{service}: answers on its VIP over TLS", f"{status} with a token, {status} without",
+             Answers(f"GET {path}", status))
+        for service, path in _LISTS.items() for status in (503, 200)
+    ),
+    case(apis.image, _IMAGE, "controller-2 answered 204 with 0 bytes that are not the image",
+         Answers("GET .*/file", 204, b"", SECOND)),
+    case(apis.image, _IMAGE, "controller-1 answered 413 to the upload", Answers("PUT .*/file", 413),
+         Answers("GET .*/file", 204, b"")),
+    *(
+        case(keys.repositories, f"keystone: the same {kind} keys on every node", evidence, wrong)
+        for kind in ("fernet", "credential")
+        for evidence, wrong in (
+            ("controller-3, compared with controller-1: different key 0, key 1",
+             Prints(f"={kind}-keys", "(?m)^.{8}", "00000000", (THIRD,))),
+            (f"no keystone has a key in /etc/keystone/{kind}-keys", Prints(f"={kind}-keys", ALL, "")),
+        )
+    ),
+    case(objects.stored, "swift: an object goes in and comes out the same", "out 503", Answers("GET .*/object", 503)),
+    case(objects.stored, "swift: three nodes have a copy of it", "another one on",
+         Prints("$device/objects", "^.{8}", "00000000")),
+    case(objects.stored, "swift: it is gone once it is removed", "answered 204 and 204, and then 200",
+         Answers("DELETE .*/object", 204)),
+    case(dashboard.login, "horizon: a login through the VIP holds at every node", "controller-2 wants another login",
+         Answers("GET /auth/login/", 200, FORM, SECOND)),
+    case(dashboard.seen, "horizon: a browser logs in", "says: Something went wrong!", page="Something went wrong!"),
+    case(gateway.ports, "*: exactly the declared ports are open", "port 3306 answers and is not declared", leaks=3306),
+    case(gateway.names, "*: names of the VIPs resolve", "NXDOMAIN",
+         Prints("nslookup", ALL, "** server can't find it: NXDOMAIN")),
+    case(backups.backup, "cinder: a volume comes back from its backup", "read nothing", Prints("tail -c", ALL, "")),
+    case(backups.backup, "cinder: nothing of the backup is left", "/backups/id2 stays",
+         Answers("DELETE /v3/backups/.*", 400)),
+    case(barbican.keys, "barbican: a secret is stored and read through its VIP", "0 of 3 reads had what was stored",
+         Answers("GET .*/payload", 500)),
+    case(barbican.keys, "barbican: cinder encrypts a volume with its key", "is not LUKS", Prints("od -An", "2", "0")),
+    case(barbican.keys, "barbican: nothing of the checks is left", "/v1/secrets/id1 stays",
+         Answers("DELETE /v1/secrets/.*", 403)),
+    case(datastores.workers, "trove: a task manager and a conductor on every node",
+         "controller-1: its task manager does not listen", consumers=0),
+    case(datastores.datastore, "trove: a datastore is registered, offered, and removed", "is not among none",
+         Answers("GET .*/datastores", 200, {"datastores": []})),
+    case(instances.instance, _BOOTS, "100% packet loss", Prints("ping -q", "3 received, 0%", "0 received, 100%")),
+    case(instances.instance, _BOOTS, "named localhost", Answers("GET /name", 200, b"localhost")),
+    case(instances.instance, "nova: a browser outside sees an instance's screen",
+         "it asks who is there, in the ways 13", screen=RFB.replace(b"\n\x01\x01", b"\n\x01\x13")),
+    case(instances.instance, "cinder: an instance writes to its volume", "storage-1 has '', not the boot id",
+         Prints("head -c", ALL, "\0" * 36)),
+    case(instances.instance, "octavia: an instance answers through a load balancer", "10.0.0.5: boot id other",
+         other_after="POST /v2.0/lbaas/loadbalancers"),
+    case(instances.instance, "nova: an instance moves while it runs", "from a to b: boot id other",
+         other_after="GET /v2.1/os-migrations"),
+    case(instances.instance, "nova and cinder: an instance with a volume", "the server failed: No valid host was found",
+         Answers(r"GET /v2.1/servers/\w+", 200, _NO_HOST)),
+    case(instances.instance, "nova and cinder: nothing of the instance is left", "/routers/id6 stays",
+         Answers("DELETE /v2.0/routers/.*", 409)),
+    case(orchestration.engines, "heat: an engine on every node", "controller-2: no engine is up",
+         Answers("GET .*/services", 200, {"services": [{"host": SECOND, "status": "down"}]})),
+    case(orchestration.stack, "heat: a stack is made and hears a signal", "the stack failed: Quota exceeded",
+         Answers("GET .*/stacks/.*", 200, _STUCK)),
+    case(orchestration.stack, "heat: a stack is deleted", "for the stack to be deleted", Answers("DELETE .*", 409)),
+    case(telemetry.metric, "ceilometer and gnocchi: a metric of a new image", "of 65536 bytes: 0 at",
+         Answers("GET .*/measures.*", 200, [["2026-01-01T00:00:00", 300.0, 0.0]])),
+    case(telemetry.metric, "aodh: an alarm about it goes off", "waited 0 s for the alarm to go off",
+         Answers("GET .*/state", 200, "insufficient data")),
+    case(telemetry.metric, "telemetry: a metric of a new image, and an alarm", "for gnocchi to have the image's size",
+         Answers("GET .*/measures.*", 404)),
+    case(telemetry.metric, "telemetry: nothing of it is left", "/alarms/id2 stays",
+         Answers("DELETE .*/alarms/.*", 500)),
+    case(secrecy.nodes, "secrets: none in the clear on the nodes", "controller-2: argv of mysql",
+         Prints("sweep <<", ALL, "argv of mysql\n", (SECOND,))),
+    case(secrecy.state, "secrets: none in the clear in state and logs", "up.log",
+         log=lambda secrets: f"+ OS_PASSWORD={secrets.value(ADMIN)}\n"),
+    case(guide.checklists, "services: configured as the OpenStack Security Guide asks",
+         "controller-2: /etc/keystone/keystone.conf: insecure_debug of [DEFAULT] is true",
+         Prints("$USERS", "false", "true", (SECOND,))),
+    *(
+        case(SMOKE, f"tempest: {area}", "0 passed, 0 skipped; tempest.", smoke={area: "fail"})
+        for area in (*tempest._AREAS, "scenario")
+    ),
+    case(SMOKE, "tempest: all of it runs", "it ended with 137", smoke_code=137),
+    case(SMOKE, "tempest: its network is gone", "/networks/id1 stays", Answers("DELETE /v2.0/networks/.*", 409)),
+)
+# fmt: on
+
+
+@pytest.mark.parametrize("one", CASES, ids=lambda one: one.check)
+def test_a_check_fails_on_a_wrong_answer_and_shows_it(one: Case, connect: Connect) -> None:
+    report = check(connect(Cloud(stack("full"), **one.cloud)), one.question)
+    found = [finding for finding in report.failed if one.covers(finding.check)]
+    assert found, report
+    assert one.evidence in found[0].evidence
+    assert report.next_commands
+
+
+def without_a_case(report: Report) -> set[str]:
+    """A known limitation is a statement about the architecture, and cannot fail."""
+    names = {finding.check for finding in report.findings if not finding.by_design}
+    return {name for name in names if not any(one.covers(name) for one in CASES)}
+
+
+@pytest.mark.parametrize("name", STACKS)
+def test_every_check_of_a_stack_passes_on_a_healthy_cloud_and_has_a_failing_case(name: str, connect: Connect) -> None:
+    cloud = Cloud(stack(name))
+    connected = connect(cloud)
+    for report in (check(connected), check(connected, SMOKE)):
+        assert (report.failed, report.complete) == ((), True)
+        assert without_a_case(report) == set()
+    assert {user for user, _ in cloud.openstack.logins} == {"halab"}
+
+
+def test_every_question_has_a_failing_case_even_if_no_stack_asks_it() -> None:
+    assert {one.__name__ for one in set(QUESTIONS) - {one.question for one in CASES}} == {"design"}
+
+
+def test_a_new_check_without_a_failing_case_is_noticed() -> None:
+    assert without_a_case(Report("full", (Finding("galera: new", True, ""),))) == {"galera: new"}
+
+
+def test_after_one_401_no_check_logs_in_again_and_one_finding_names_the_cause(connect: Connect) -> None:
+    cloud = Cloud(stack("full"))
+    cloud.openstack.password = "changed by the user"
+    report = check(replace(connect(cloud), lag=20))
+    assert (len(cloud.openstack.logins), cloud.looks) == (1, 0)
+    (failed,) = report.failed
+    assert "answered 401 to the login of halab: its password was changed" in failed.evidence
+    assert report.summary.endswith("the other checks did not run")
+
+
+@pytest.mark.parametrize("question", [dashboard.login, dashboard.seen, SMOKE], ids=["form", "browser", "tempest"])
+def test_horizon_and_tempest_get_no_password_that_keystone_has_rejected(question: Question, connect: Connect) -> None:
+    cloud = Cloud(stack("full"))
+    cloud.openstack.password = "changed by the user"
+    assert [finding.check for finding in check(connect(cloud), question).findings] == [LOGIN]
+    assert [request.path for request in cloud.requests] == ["/v3/auth/tokens"]
+
+
+def test_a_401_that_the_health_model_gets_is_not_repeated(connect: Connect) -> None:
+    cloud = Cloud(stack("collapsed"), health=member("keystone", "401", Reason.LOGIN_REFUSED, Health.UNKNOWN))
+    assert [finding.check for finding in check(connect(cloud), health.backends).failed] == [LOGIN]
+    assert cloud.looks == 1
+
+
+def test_a_token_is_validated_under_a_text_that_no_cache_has(connect: Connect) -> None:
+    cloud = Cloud(stack("collapsed"))
+    check(connect(cloud), apis.tokens)
+    validations = [request for request in cloud.requests if request.method == "GET"]
+    assert len({request.host for request in validations}) == 3
+    assert {request.headers["X-Subject-Token"] for request in validations} == {"gAAAAAtoken="}
+
+
+def test_a_check_that_hangs_on_an_unhealthy_cloud_is_ended_and_removes_what_it_made(connect: Connect) -> None:
+    events = []
+
+    async def hangs(_: Context) -> list[Finding]:
+        """The proxy answers."""
+        try:
+            return await asyncio.sleep(3600, [])
+        finally:
+            events.append("removed")
+
+    report = check(connect(Cloud(stack("collapsed"), health=HUNG_CACHE)), health.backends, hangs)
+    assert [finding.check for finding in report.failed] == [health.HEALTHY, "The proxy answers"]
+    assert report.failed[1].evidence.startswith("no answer within")
+    assert events == ["removed"]
+
+
+@pytest.mark.parametrize(("seen", "boots"), [(HUNG_CACHE, True), (ALARM, False)], ids=["degraded", "failed"])
+def test_an_instance_is_booted_only_on_a_cloud_that_serves(seen: Any, boots: bool, connect: Connect) -> None:
+    report = check(connect(Cloud(stack("full"), health=seen)), health.backends, instances.instance)
+    assert (_BOOTS in [finding.check for finding in report.findings], report.complete) == (boots, boots)
+
+
+def test_a_backend_that_has_just_started_gets_a_moment_to_become_healthy(connect: Connect) -> None:
+    cloud = Cloud(stack("collapsed"), health=lambda report: HUNG_CACHE(report) if cloud.looks == 1 else report)
+    report = check(replace(connect(cloud), lag=2), health.backends)
+    assert report.ok
+    assert "(at first: memcached on controller-2" in report.findings[1].evidence
+
+
+def failure(connect: Connect, question: Question, *wrong: Prints, name: str = "collapsed") -> Finding:
+    (found,) = check(connect(Cloud(stack(name), wrong)), question).failed
+    return found
+
+
+def test_the_accounts_are_copied_from_the_intact_member_even_if_the_majority_has_none(connect: Connect) -> None:
+    found = failure(connect, replication.accounts, Prints(ACCOUNTS, "account\t.*\n", "", (FIRST, SECOND)))
+    assert "controller-1 and controller-2, compared with controller-3: missing account keystone@%" in found.evidence
+    assert re.findall(r"controller-\d", found.advice) == [THIRD, FIRST, THIRD, SECOND, THIRD]
+    assert "B69027D44F6E" not in repr(found)
+
+
+def test_the_member_with_another_schema_is_replaced_only_if_a_majority_agrees(connect: Connect) -> None:
+    wrong = Prints(SCHEMAS, r"\A", "schema\tmine\tutf8mb4_bin\n", (SECOND,))
+    assert failure(connect, replication.schemas, wrong).advice.startswith(f"./halab replace --stack collapsed {SECOND}")
+    assert "no majority agrees" in failure(connect, replication.schemas, wrong, name="endpoint").advice
+
+
+def test_the_newest_keys_are_copied_and_no_digest_is_shown(connect: Connect) -> None:
+    found = failure(connect, keys.repositories, Prints("=fernet", ALL, nodes.keys("fernet-keys", 0, 2, 3), (THIRD,)))
+    assert found.evidence == f"{FIRST} and {SECOND}, compared with {THIRD}: missing key 2, key 3, extra key 1"
+    assert re.findall(r"controller-\d", found.advice) == [THIRD, FIRST, THIRD, SECOND, THIRD]
+
+
+def test_the_writer_is_the_member_with_the_sessions_and_only_other_members_lose_theirs(connect: Connect) -> None:
+    (found,) = check(connect(Cloud(stack("collapsed"))), database.one_writer).findings
+    assert found.evidence == "controller-3 has 3 sessions of glance, keystone, placement"
+    found = failure(connect, database.one_writer, Prints("PROCESSLIST", r"\A", "glance\n" * 9, (FIRST,)))
+    assert found.evidence.endswith("the VIP leads to controller-3")
+    assert found.advice.startswith(f"./halab ssh --stack collapsed {FIRST} -- \"mariadb -e 'KILL USER glance'\" (")
+
+
+@pytest.mark.parametrize(("question", "kind"), [(replication.schemas, "table"), (replication.accounts, "loaded")])
+def test_ddl_that_is_under_way_during_every_reading_is_no_difference(
+    question: Question, kind: str, connect: Connect
+) -> None:
+    cloud, readings = Cloud(stack("collapsed")), iter(range(100))
+
+    async def run(node: str, script: str) -> str:
+        return await cloud.run(node, script) + (f"{kind}\tnew{next(readings)}\t1\n" if node == SECOND else "")
+
+    assert check(replace(connect(cloud), run=run), question).ok
+
+
+@pytest.mark.parametrize(
+    "own",
+    [
+        Prints("=fernet", ALL, nodes.keys("fernet-keys", 0, 2, 3)),
+        Prints(SCHEMAS, r"\A", "schema\tmine\tutf8mb4_bin\ntable\tmine.t\tBASE TABLE MyISAM\n"),
+        Prints(ACCOUNTS, r"\A", "account\tme@%\t94150e4f\nloaded\tme@%\tGRANT USAGE ON *.* TO `me`@`%`\n"),
+        Prints("PROCESSLIST", r"\A", "me\nhalab\n"),
+        Prints(
+            "crm_verify", r"\A", "warning: mine is deprecated\nConfiguration invalid (with warnings)\nexit code 78\n"
+        ),
+    ],
+    ids=["rotated keys", "a database", "an account", "sessions on every member", "a resource with a warning"],
+)
+def test_a_user_s_own_things_fail_no_check(own: Prints, connect: Connect) -> None:
+    assert check(connect(Cloud(stack("collapsed"), [own]))).failed == ()
