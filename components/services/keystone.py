@@ -10,6 +10,7 @@ from components.parts import Resource, ServicePart
 from components.recipe import File, Recipe
 from components.secrets import FERNET, KEYSTONE_HOSTS, KEYSTONE_SSH
 from components.services import memcached, openstack
+from components.services.files import keystone_catalog
 from components.services.openstack import KEYSTONE
 from components.services.swift import SWIFT
 from components.steps import Step, on
@@ -180,6 +181,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         env={
             **schema.env,
             "NAMES": " ".join(sorted(passwords)),
+            "QUERY": keystone_catalog.QUERY,
             "LOCKS": " ".join(memcached.places(topology.running(Service.MEMCACHED))),
         },
         files=(

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Keystone on one node, beyond what files/api.sh has. configure: PEERS (name=address of the other keystone nodes);
-# bootstrap: DATABASE_HOST, NAMES (of passwords); ready: LOGIN (user, project and secret).
+# bootstrap: DATABASE_HOST, NAMES (of passwords), QUERY (for the catalog); ready: LOGIN (user, project and secret).
 
 KEYS=/etc/keystone
 IDENTITY=/etc/halab/keystone_ssh
@@ -93,13 +93,7 @@ forget() {
     done
 }
 
-# Sets `entries` to the services and endpoints, each a line of JSON as the API would return it.
-read_catalog() {
-    local select="SELECT JSON_MERGE_PATCH(COALESCE(extra, '{}'), JSON_OBJECT('id', id, 'enabled', enabled" query
-    query="$select, 'type', type, 'service_id', NULL)) FROM service; $select, 'service_id', service_id, "
-    query+="'interface', interface, 'region_id', region_id, 'url', url)) FROM endpoint"
-    entries=$(database "$OWNER" "${OWNER^^}_DB" --raw --default-character-set=utf8mb4 -e "$query")
-}
+read_catalog() { entries=$(database "$OWNER" "${OWNER^^}_DB" --raw --default-character-set=utf8mb4 -e "$QUERY"); }
 
 set_accounts() {
     local changed

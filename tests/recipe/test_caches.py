@@ -11,6 +11,7 @@ import pytest
 
 from components.cluster import constraints
 from components.plan import managed, plan
+from components.services import openstack
 from components.topology import Topology, derive
 from components.variant import CacheScope, Service, load
 
@@ -101,3 +102,9 @@ def test_every_cached_entry_expires_before_a_client_returns_to_a_silent_member(e
     for service in ("glance", "placement"):
         section = "keystone_authtoken"
         assert seconds(service, section, "token_cache_time") <= seconds(service, section, "memcache_pool_dead_retry")
+
+
+def test_the_database_pool_has_a_connection_for_every_request_and_transfer_of_an_api() -> None:
+    pool = openstack.database(derive(load(PROJECT, "collapsed")), "glance")
+    most = max(openstack.REQUESTS + api.transfers for api in openstack.apis())
+    assert most <= int(pool["max_pool_size"]) + int(pool["max_overflow"])

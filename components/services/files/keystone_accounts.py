@@ -1,6 +1,6 @@
 """The SQL that makes the accounts and endpoints, which the image has put into keystone's database, those of this cloud.
 
-In: argv[1] what is wanted (JSON); argv[2] the present services and endpoints, a JSON object a line; stdin one
+In: argv[1] what is wanted (JSON); argv[2] the answer to keystone_catalog.py's QUERY; stdin one
 `NAME=password` line per secret of the stack's accounts. Out: statements whose last one tells how many rows they have
 changed: none when all is as wanted. Without keystone, whose own commands take an emulated guest two minutes.
 """
@@ -18,7 +18,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 import bcrypt
-from keystone_catalog import Change, changes
+from keystone_catalog import Change, changes, parse
 
 _STANDARD = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 _OF_BCRYPT = b"./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
@@ -105,9 +105,7 @@ def main() -> None:
     with open(sys.argv[1], encoding="utf-8") as file:
         wanted = json.load(file)
     with open(sys.argv[2], encoding="utf-8") as file:
-        entries = [json.loads(line) for line in file if line.strip()]
-    endpoints = [entry for entry in entries if "service_id" in entry]
-    services = [entry for entry in entries if "service_id" not in entry]
+        services, endpoints = parse(file.read())
     passwords = dict(line.rstrip("\n").split("=", 1) for line in sys.stdin)
     statements = (*accounts(wanted, passwords), *map(statement, changes(wanted, services, endpoints)))
     print("SET @changed = 0; BEGIN;")

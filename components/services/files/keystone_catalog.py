@@ -6,6 +6,7 @@ and those of older releases lack it, and are adopted once. This module runs on a
 
 from __future__ import annotations
 
+import json
 import uuid
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -15,6 +16,12 @@ MARK = "halab"
 #: The URL of every endpoint in the image (images/controller/fill_keystone.py).
 _NOWHERE = "http://localhost"
 _INTERFACES = ("public", "internal", "admin")
+_SELECT = "SELECT JSON_MERGE_PATCH(COALESCE(extra, '{}'), JSON_OBJECT('id', id, 'enabled', enabled"
+#: Returns each service and endpoint as a line of JSON.
+QUERY = (
+    f"{_SELECT}, 'type', type, 'service_id', NULL)) FROM service; "
+    f"{_SELECT}, 'service_id', service_id, 'interface', interface, 'region_id', region_id, 'url', url)) FROM endpoint"
+)
 #: A service or an endpoint, as keystone's API returns it.
 Entry = Mapping[str, Any]
 
@@ -27,6 +34,13 @@ class Change:
     kind: str
     old: Entry | None
     new: Entry | None
+
+
+def parse(answer: str) -> tuple[list[Entry], list[Entry]]:
+    """The services and the endpoints in the answer to `QUERY`."""
+    rows = (json.loads(line) for line in answer.split("\n") if line)
+    entries = [{**row, "enabled": bool(row["enabled"])} for row in rows]
+    return [one for one in entries if "service_id" not in one], [one for one in entries if "service_id" in one]
 
 
 def changes(wanted: Mapping[str, Any], services: Sequence[Entry], endpoints: Sequence[Entry]) -> list[Change]:
