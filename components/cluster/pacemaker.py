@@ -1,4 +1,4 @@
-"""Pacemaker: the cluster formed, its whole configuration pushed as one document."""
+"""Pacemaker: the cluster formed, and halab's configuration merged into its CIB."""
 
 from __future__ import annotations
 
@@ -14,8 +14,10 @@ from components.topology import Cluster, Topology
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: Where the document lies on the node that pushes it.
-CIB_FILE = "/etc/halab/cib.xml"
-_MERGE = Path(__file__).parent / "files" / "cib_merge.py"
+CIB_FILE = "/etc/halab/cib-wanted.xml"
+#: Where older releases left the document that they pushed last.
+FORMER_FILE = "/etc/halab/cib.xml"
+MERGE = File("/usr/local/lib/halab/cib_merge.py", (Path(__file__).parent / "files" / "cib_merge.py").read_text())
 
 
 def steps(topology: Topology, managed: Iterable[Resource]) -> tuple[Step, ...]:
@@ -68,12 +70,13 @@ def _push(topology: Topology, cluster: Cluster, resources: tuple[Resource, ...])
         action="push",
         env={
             "CIB_FILE": CIB_FILE,
+            "FORMER_FILE": FORMER_FILE,
             "MEMBERS": " ".join(node.name for node in cluster.members),
             "REMOTES": " ".join(node.name for node in cluster.remotes),
         },
         files=(
             File(CIB_FILE, cib.document(topology, cluster, resources), "root", "haclient", 0o640),
-            File("/usr/local/lib/halab/cib_merge.py", _MERGE.read_text()),
+            MERGE,
         ),
         after=frozenset(waits),
         members=frozenset(node.name for node in (*others, *cluster.remotes)),

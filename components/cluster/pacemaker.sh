@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The cluster as a whole, from its first member. push: MEMBERS, REMOTES, CIB_FILE; admit: MEMBER.
+# The cluster as a whole, from its first member. push: MEMBERS, REMOTES, CIB_FILE, FORMER_FILE; admit: MEMBER.
 
 configured() { cibadmin --query --xpath /cib/configuration/resources/primitive >/dev/null 2>&1; }
 
@@ -22,19 +22,31 @@ formed() {
     done
 }
 
-# The difference between what is live and what is wanted, as one patch: nothing else of the CIB is touched.
+cluster_property() { crm_attribute --type crm_config --name "$1" --query --quiet --default ''; }
+
+# valid OPTION...: crm_verify finds no error. It also fails for warnings, which an operator's own resource may cause.
+valid() {
+    local said
+    said=$(crm_verify --verbose "$@" 2>&1) && return
+    printf '%s\n' "$said"
+    [[ $said == *'(with warnings)'* ]]
+}
+
+# push_difference ACTION [FILE...]: what cib_merge.py makes of the live CIB, as one patch: nothing else is touched.
 push_difference() {
-    local folder
+    local folder reset
     folder=$(mktemp -d)
     cibadmin --query >"$folder/live.xml"
-    python3 -IS /usr/local/lib/halab/cib_merge.py "$folder/live.xml" "$CIB_FILE" >"$folder/wanted.xml"
-    crm_verify --xml-file "$folder/wanted.xml" --verbose || fail "crm_verify refuses $CIB_FILE; see $HALAB_LOG/$HALAB_STEP.log"
+    reset=$(python3 -IS /usr/local/lib/halab/cib_merge.py "$1" "$folder/live.xml" "${@:2}" 2>&1 >"$folder/wanted.xml") ||
+        fail "the CIB cannot be merged: ${reset##*$'\n'}"
+    valid --xml-file "$folder/wanted.xml" ||
+        fail "crm_verify refuses the merged CIB, $folder/wanted.xml; see $HALAB_LOG/$HALAB_STEP.log"
     if crm_diff --no-version --original "$folder/live.xml" --new "$folder/wanted.xml" >"$folder/patch.xml"; then
         say "pacemaker: the configuration is as wanted"
     else
         cat "$folder/patch.xml"
         cibadmin --patch --xml-file "$folder/patch.xml" || fail "the CIB took no patch; see $HALAB_LOG/$HALAB_STEP.log"
-        say "pacemaker: configuration pushed"
+        say "pacemaker: configuration pushed${reset:+; reset: ${reset//$'\n'/; }}"
     fi
     rm -rf "$folder"
 }
@@ -63,12 +75,30 @@ whole() {
     done
 }
 
+paused() { configured && [ "$(cluster_property stonith-enabled)" = false ]; }
+
+# A standby outside a pause of fencing is the operator's, and `admit` leaves it alone.
+note_standby() {
+    local member
+    for member in $MEMBERS; do
+        if [ "$(crm_attribute --node "$member" --name standby --query --quiet --default off)" = on ]; then
+            crm_attribute --node "$member" --name halab-rebuilt --update true
+        fi
+    done
+}
+
+refuse_maintenance() {
+    local mode
+    mode=$(cluster_property maintenance-mode)
+    if [[ ${mode,,} =~ ^(true|on|yes|y|1)$ ]]; then
+        fail "the cluster is in maintenance mode; to end it: ./halab ssh $HOSTNAME -- pcs property set maintenance-mode=false"
+    fi
+}
+
 # A push ends a pause of fencing: whoever was rebuilt meanwhile and has not joined yet, or has a failure on record from
 # when it went, would be fenced at once. One that does not come in time is fenced with good reason.
 await_rebuilt() {
-    if ! configured || [ "$(crm_attribute --type crm_config --name stonith-enabled --query --quiet)" != false ]; then
-        return 0
-    fi
+    paused || return 0
     (retry_until 300 "$MEMBERS $REMOTES to be online" whole) || return 0
     crm_resource --cleanup || printf 'the records of failures stay\n'
 }
@@ -149,11 +179,14 @@ push() {
     configured || take_in
     retry_until 600 "a cluster of $MEMBERS" formed
     if configured; then
+        refuse_maintenance
         retire
         take_in
+        await_rebuilt
+        if paused; then note_standby; fi
     fi
-    await_rebuilt
-    with_lock cib push_difference
+    with_lock cib push_difference push "$CIB_FILE" "$FORMER_FILE"
+    rm -f "$FORMER_FILE"
     forget_remotes
 }
 
@@ -170,7 +203,7 @@ synced() { retry_until 300 "the cluster's CIB on this member" configured; }
 
 checked() {
     synced
-    crm_verify --live-check --verbose || fail "crm_verify refuses the live CIB"
+    valid --live-check || fail "crm_verify refuses the live CIB"
     say "pacemaker: the live configuration is valid"
 }
 
@@ -179,8 +212,12 @@ checked_down() { pause_fencing; }
 # What was rebuilt came back in standby; by now it is configured.
 admit() {
     synced
-    retry_until 300 "the cluster to know $MEMBER" crm_attribute --node "$MEMBER" --name standby --delete
-    say "pacemaker: $MEMBER takes part"
+    retry_until 300 "the cluster to know $MEMBER" crm_attribute --node "$MEMBER" --name standby --query --default off
+    if [ "$(crm_attribute --node "$MEMBER" --name halab-rebuilt --query --quiet --default false)" = true ]; then
+        crm_attribute --node "$MEMBER" --name standby --delete
+        crm_attribute --node "$MEMBER" --name halab-rebuilt --delete
+    fi
+    say "pacemaker: $MEMBER is admitted"
 }
 
 empty() {

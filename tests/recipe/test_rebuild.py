@@ -27,7 +27,7 @@ cat "$FAKE/$name.out" 2>/dev/null
 #: The cluster's programs that recipes run on a node.
 TOOLS = (
     *("cibadmin", "corosync-cfgtool", "corosync-cmapctl", "crm_attribute", "crm_mon", "crm_node", "crm_resource"),
-    *("crmadmin", "rabbitmqctl", "systemctl"),
+    *("crm_verify", "crmadmin", "rabbitmqctl", "systemctl"),
 )
 #: Folders of a node, and the test's in their place.
 FOLDERS = {
@@ -138,9 +138,32 @@ def test_a_cluster_that_does_not_answer_keeps_no_vm_from_being_rebuilt(witness: 
 
 
 def test_a_member_that_is_back_takes_part_again(witness: Witness, topology: Topology) -> None:
+    witness.answers("crm_attribute", "true\n")
     done = witness.run(topology, "pacemaker.admit@controller-3", "admit")
-    assert (done.returncode, done.stdout) == (0, "pacemaker: controller-2 takes part\n")
-    assert witness.asked[-1] == "crm_attribute --node controller-2 --name standby --delete"
+    assert (done.returncode, done.stdout) == (0, "pacemaker: controller-2 is admitted\n")
+    assert "crm_attribute --node controller-2 --name standby --delete" in witness.asked
+
+
+def test_a_member_that_the_operator_put_in_standby_stays_there(witness: Witness, topology: Topology) -> None:
+    witness.answers("crm_attribute", "false\n")
+    assert witness.run(topology, "pacemaker.admit@controller-3", "admit").returncode == 0
+    assert not [line for line in witness.asked if "--delete" in line]
+
+
+@pytest.mark.parametrize(("found", "code"), [("warnings", 0), ("errors", 1)])
+def test_only_errors_make_a_cib_invalid(witness: Witness, topology: Topology, found: str, code: int) -> None:
+    witness.answers("crm_verify", f"Configuration invalid (with {found})\n")
+    witness.fails("crm_verify")
+    assert witness.run(topology, "pacemaker.admit@controller-3", "checked").returncode == code
+
+
+def test_a_push_fails_in_maintenance_mode_before_it_changes_anything(witness: Witness, topology: Topology) -> None:
+    witness.answers("crm_mon", '<current_dc present="true" with_quorum="true"/>\n')
+    witness.answers("crm_attribute", "true\n")
+    done = witness.run(topology, "pacemaker.admit@controller-3", "push", MEMBERS="controller-1")
+    assert done.returncode == 1
+    assert "pcs property set maintenance-mode=false" in done.stderr
+    assert all("--query" in line or line.startswith("crm_mon") for line in witness.asked)
 
 
 def test_rabbitmq_forgets_a_member_that_has_stopped(witness: Witness, topology: Topology, silent_port: str) -> None:
