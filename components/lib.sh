@@ -4,6 +4,10 @@
 HALAB_DIR=/var/lib/halab
 HALAB_LOG=/var/log/halab
 SECRETS=/etc/halab/secrets.env
+# What `status --drift` compares the node with, in format 1: a copy of each placed file in files/, and in steps/ the
+# lines that each step wrote with `_record`.
+PLACED=$HALAB_DIR/placed-1
+IMAGE_PACKAGES=/usr/local/share/halab/packages
 # There while systemd has not read a unit's file that was placed.
 UNITS_CHANGED=/run/halab/units-changed
 # An emulated systemd that loads its units anew hears nobody for half a minute; systemctl gives up after 25 s of its own.
@@ -63,6 +67,13 @@ secret() {
     fail "no secret $1 on this node (see $SECRETS)"
 }
 
+_record() { printf '%s\n' "$*" >>"$PLACED/steps/$HALAB_STEP"; }
+
+_holds() { # PATH CONTENT
+    local found=''
+    [ -f "$1" ] && { IFS= read -r -d '' found <"$1" || :; } && [ "$found" = "$2" ]
+}
+
 # Under emulation a program costs a guest what a thousand lines of bash do, and a node has dozens of files: so no
 # program is run here that bash can do without.
 _place() { # PATH OWNER GROUP MODE TEMPORARY: move into place
@@ -88,7 +99,7 @@ _settle() { # PATH OWNER GROUP MODE: a file whose content is right
 # put_file PATH OWNER GROUP MODE [CONTENT]: the file, with each @{NAME} replaced by the node's secret NAME. Text, from
 # stdin where it is no argument.
 put_file() {
-    local path=$1 content old='' name temporary
+    local path=$1 copy=$PLACED/files/${1//\//%} content name temporary
     if (($# > 4)); then
         content=$5
     else
@@ -99,20 +110,23 @@ put_file() {
         name=${BASH_REMATCH[1]}
         content=${content//"@{$name}"/"$(secret "$name")"}
     done
-    if [ -f "$path" ] && { IFS= read -r -d '' old <"$path" || :; } && [ "$old" = "$content" ]; then
+    _record file "$path" "$2" "$3" "$4"
+    if _holds "$path" "$content"; then
+        _holds "$copy" "$content" || (umask 077 && printf '%s' "$content" >"$copy")
         _settle "$path" "$2" "$3" "$4"
         return
     fi
     _temporary "$path"
-    (umask 077 && printf '%s' "$content" >"$temporary")
+    (umask 077 && printf '%s' "$content" >"$temporary" && printf '%s' "$content" >"$copy")
     _place "$path" "$2" "$3" "$4" "$temporary"
 }
 
 # secret_file NAME PATH OWNER GROUP MODE: a secret that is a whole file (base64 in secrets.env), decoded.
 secret_file() {
     local path=$2 temporary
+    _record file "$path" "$3" "$4" "$5"
     _temporary "$path"
-    (umask 077 && secret "$1" | base64 -d >"$temporary")
+    (umask 077 && secret "$1" | base64 -d | tee "$PLACED/files/${path//\//%}" >"$temporary")
     if cmp -s "$temporary" "$path" 2>/dev/null; then
         rm -f "$temporary"
         _settle "$path" "$3" "$4" "$5"
@@ -125,6 +139,8 @@ secret_file() {
 converge_unit() {
     local unit=$1 stamp sum
     shift
+    _record unit "$unit"
+    _record reader "$unit" restart "$@"
     stamp=$HALAB_DIR/applied/$unit
     sum=$(cat "$@" /dev/null | sha256sum)
     mkdir -p "$HALAB_DIR/applied"
@@ -140,6 +156,7 @@ converge_unit() {
 refresh_unit() {
     local unit=$1 how=$2 stamp=$HALAB_DIR/applied/$1 sum
     shift 2
+    _record reader "$unit" "$how" "$@"
     sum=$(cat "$@" | sha256sum)
     mkdir -p "${stamp%/*}"
     if [ -e "$stamp" ] && [ "$(<"$stamp")" != "$sum" ]; then
@@ -164,7 +181,7 @@ _reload_changed() {
 
 run_action() {
     local action=$1 log=$HALAB_LOG/$HALAB_STEP.log status=0
-    mkdir -p "$HALAB_LOG" "$HALAB_DIR"
+    mkdir -p "$HALAB_LOG" "$PLACED"/{files,steps}
     chmod 0750 "$HALAB_LOG"
     exec 3>&1 4>&2 >>"$log" 2>&1 </dev/null
     printf -- '--- %s %s\n' "$(date -u +%FT%TZ)" "$HALAB_STEP $action"
@@ -174,8 +191,12 @@ run_action() {
     set +e
     (
         set -e
+        # Images of older releases have no list of their packages.
+        [ -e "$IMAGE_PACKAGES" ] || [ -e "$PLACED/packages" ] || dpkg-query --show >"$PLACED/packages" || :
+        [[ $action == *_down ]] || : >"$PLACED/steps/$HALAB_STEP"
         case $action in *_down) ;; *) put_files ;; esac
         "$action"
+        _record finished "$HALAB_STEP"
     )
     status=$?
     if ((status)); then

@@ -43,7 +43,7 @@ nova_ssh() {
 # In a container libvirt can make no device, control group or trusted attribute. It does not take the shared folder for
 # shared, and would give cinder's files to root, which NFS forbids: so QEMU is the node's root, and no owner changes.
 contained_qemu() {
-    grep -q ^namespaces /etc/libvirt/qemu.conf || cat >>/etc/libvirt/qemu.conf <<'END'
+    cat /etc/libvirt/qemu.conf - <<'END' | put_file /etc/libvirt/qemu.conf root root 0644
 user = "root"
 dynamic_ownership = 0
 remember_owner = 0

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Annotated
+
 import typer
 
 from halab.cli import options
@@ -9,7 +11,10 @@ from halab.cli import options
 HELP = options.prose(
     """One screen: how the cloud is now. Nodes, VIP owners, services, fence devices, gateway.
 
-Asks every node at once, one cheap script each. For a proof rather than a look: ./halab verify."""
+Asks every node at once, one cheap script each. For a proof rather than a look: ./halab verify.
+
+With --drift it lists instead what differs on the nodes from the stack file of the last up: generated files, units, the
+CIB and package versions. ./halab up --repair undoes that."""
 )
 
 EPILOG = """Examples:
@@ -20,15 +25,24 @@ watch --color -n 5 ./halab status
 
 ./halab status --json | jq '.nodes[] | select(.state != "running")'
 
-Exit code 1 when a node is off, unreachable or not online in its cluster, or a service lacks a member."""
+./halab status --drift
+
+Exit code 1 when the cloud is not healthy; with --drift, when something differs or a node cannot be compared."""
 
 
 def register(app: typer.Typer) -> None:
     app.command("status", help=HELP, epilog=EPILOG)(status)
 
 
-def status(stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = False) -> int:
+def status(
+    stack: options.Stack = options.DEFAULT_STACK,
+    drift: Annotated[bool, typer.Option("--drift", help="List what was changed on the nodes since up.")] = False,
+    as_json: options.Json = False,
+) -> int:
     found = options.standing(stack)
-    from halab.status.command import run
+    if drift:
+        from halab.status.drift.command import run
+    else:
+        from halab.status.command import run
 
     return run(found, as_json=as_json)
