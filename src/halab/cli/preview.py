@@ -11,7 +11,8 @@ from halab.cli import options
 HELP = options.prose(
     """Show what a stack is and what `up` would do: its VMs, its steps as waves, and the changes property by property.
 
-Needs no hypervisor and touches nothing; works for all five variants."""
+Needs no hypervisor and changes nothing; works for all five variants. On a running cloud it also names the edits by hand
+that up would reset."""
 )
 
 EPILOG = """Examples:

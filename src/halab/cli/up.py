@@ -7,14 +7,19 @@ from typing import Annotated, Literal
 import typer
 
 from halab.cli import options
+from halab.errors import RefusedError
 
 HELP = options.prose(
     """Bring a stack up, or bring it to what its file says now, and verify it.
 
 Checks the host (as root it installs what is missing), builds the images if they are missing (once per host), starts
 the hypervisor, runs the program, asks the cloud itself whether it works, keeps it for later ups, and, the first time,
-has each VM fenced once. Interrupted or failed: run it again, it goes on where it stopped. Run again when all is well,
-it changes nothing.
+has each VM fenced once. Interrupted or failed: run it again, it goes on where it stopped. Run again on a healthy
+cloud, it changes nothing.
+
+A step that runs again resets what halab put there, and up names such edits of the CIB first. Your own resources,
+constraints and properties stay. It refuses to push the CIB during maintenance mode. --repair undoes all edits that
+./halab status --drift lists, except changed packages.
 
 Where an edit of the stack file would rebuild or remove more members at once than a quorum survives, or a node that
 alone holds data, it refuses and names the ways on (./halab replace, --at-once)."""
@@ -27,6 +32,8 @@ EPILOG = """Examples:
 ./halab up --no-verify --no-fence-proof       only build
 
 ./halab up --until pacemaker.ready            no further than a step (see ./halab graph --kind steps)
+
+./halab up --repair                           also put edited files, units and the CIB back
 
 ./halab up --json > up.json                   the result and every step's time, for a program
 
@@ -60,6 +67,9 @@ def up(
     refresh: Annotated[
         bool, typer.Option("--refresh", help="Compare the state with libvirt first, and repair what differs.")
     ] = False,
+    repair: Annotated[
+        bool, typer.Option("--repair", help="Put edited files, units and the CIB back, and restart what read them.")
+    ] = False,
     every_step: Annotated[
         bool, typer.Option("--all-times", help="Show the time of every step, not only the slowest.")
     ] = False,
@@ -80,6 +90,8 @@ def up(
     verbose: options.Verbose = False,
     as_json: options.Json = False,
 ) -> int:
+    if repair and until:
+        raise RefusedError("--repair: not with --until: a repair needs every step of the stack")
     found = options.workspace(stack)
     from halab.up.options import UpOptions
     from halab.up.up import run
@@ -94,6 +106,7 @@ def up(
             doctor=checks,
             install=install,
             refresh=refresh,
+            repair=repair,
             every_step=every_step,
             verbose=verbose,
             json=as_json,

@@ -14,6 +14,7 @@ class UpOptions:
     doctor: bool = True
     install: bool = True
     refresh: bool = False
+    repair: bool = False
     every_step: bool = False
     verbose: bool = False
     json: bool = False

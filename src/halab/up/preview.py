@@ -22,7 +22,8 @@ from halab.stack.engines import config
 from halab.stack.engines.embedded import Embedded
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
-from halab.up import diff
+from halab.up import diff, resets
+from halab.up.resets import Resets
 
 
 def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> int:
@@ -30,13 +31,18 @@ def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> int:
     if not as_json:
         _show_model(workspace, console)
     summary = None if model_only else changes(workspace, console)
-    warnings = [*config.notes(workspace.file), *obstacles(workspace)]
+    undone = Resets() if summary is None else resets.foresee(workspace, summary)
+    warnings = [*config.notes(workspace.file), *obstacles(workspace), *undone.unknown]
     for line in warnings:
         console.print(Text.assemble(("warning: ", "yellow"), line))
     if as_json:
-        print(json.dumps({**document(workspace, summary), "warnings": warnings}, indent=1))
+        told = {"warnings": warnings, "resets": undone.edits, "refusals": undone.refusals}
+        print(json.dumps({**document(workspace, summary), **told}, indent=1))
     elif summary is not None:
         show_changes(workspace, summary, console)
+        resets.show(undone, console)
+        for line in undone.refusals:
+            console.print(Text.assemble(("up refuses: ", "yellow"), line), soft_wrap=True)
     return DONE if summary is None or summary.ok else FAILED
 
 

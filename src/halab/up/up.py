@@ -27,6 +27,7 @@ from halab.up import leaving
 from halab.up.acceptance import accept
 from halab.up.boots import Boots, turns
 from halab.up.display import RunDisplay
+from halab.up.edits import Edits
 from halab.up.interrupt import interruptible
 from halab.up.options import UpOptions
 from halab.up.progress import Progress, work
@@ -97,20 +98,26 @@ def _bring_up(
     if not (workspace.checkpoint.exists() or options.fresh or options.until):
         with parts.timed("golden cloud"):
             source = golden.bring_back(workspace, hypervisor, domain_type, console)
+    edits = Edits(workspace, before, hypervisor.uri, console, repairs=options.repair)
     with parts.timed("build"):
         runner = engines.runner(workspace, engine, hypervisor, domain_type, options.parallel)
         refresh = _refresh_needed(workspace, hypervisor, options)
-        built = _build(workspace, before, runner, hypervisor.uri, domain_type, options, targets, refresh, console)
+        uri = hypervisor.uri
+        built = _build(workspace, before, runner, uri, domain_type, options, targets, refresh, edits, console)
     ok = built.summary.ok
     if ok and not options.until:
         workspace.note(built=now())
     tell(workspace, built, console)
-    found = Accepted(ok)
+    found, repaired = Accepted(ok), True
+    if ok and options.repair:
+        with parts.timed("repair"):
+            repaired = edits.after(changed=built.times is not None)
     if ok and not options.until:
         found = accept(workspace, options, hypervisor, built, source, parts, console)
         if found.ok:
             workspace.hand_over()
-    ok = found.ok
+    verdict = "is not healthy" if not found.ok else "is up" if repaired else "is not fully repaired"
+    ok = found.ok and repaired
     if built.times is not None:
         if not options.only:
             note_times(workspace, built.times, domain_type, parts, ok=ok)
@@ -120,13 +127,14 @@ def _bring_up(
     console.print()
     console.print(
         Text.assemble(
-            (f"{workspace.stack} is {'up' if ok else 'not well'}", "bold green" if ok else "bold red"),
+            (f"{workspace.stack} {verdict}", "bold green" if ok else "bold red"),
             f" after {text.duration(parts.total)}",
         )
     )
     if options.json:
         told = {"from": source and source.name, "kept": found.kept and found.kept.name}
-        print(json.dumps({**document(workspace, runner, built, found, parts), "golden": told}, indent=1))
+        result = {**document(workspace, runner, built, found, parts), **edits.document(), "ok": ok, "golden": told}
+        print(json.dumps(result, indent=1))
     elif ok and built.times is not None:
         what_next(workspace, runner, console)
     return DONE if ok else FAILED
@@ -169,6 +177,7 @@ def _build(
     options: UpOptions,
     targets: tuple[str, ...],
     refresh: bool,
+    edits: Edits,
     console: Console,
 ) -> Built:
     """Refresh where asked, preview, and run what the preview found to do."""
@@ -192,6 +201,8 @@ def _build(
         override = f"./halab up --at-once --stack {workspace.stack}"
         if not options.replace and (refusal := impact.refusal(standing, workspace.topology, touched, override)):
             raise RefusedError(refusal)
+    edits.before(planned)
+    if not options.at_once:
         leaving.ahead(workspace, touched, console)
     domains = [node.domain for node in workspace.topology.nodes]
     cores = len(os.sched_getaffinity(0))

@@ -1,0 +1,206 @@
+"""halab up --repair: undo the drift of files, units and the CIB, over SSH and so with either engine."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from rich.console import Console
+from rich.text import Text
+
+from components.cluster import pacemaker
+from components.recipe import File, Recipe
+from components.topology import Cluster, Node
+from components.variant import Service
+from halab.errors import HalabError, RefusedError
+from halab.stack import cloud
+from halab.stack.remote import Remote, RemoteError
+from halab.stack.workspace import Workspace, now
+from halab.status import command as status
+from halab.status.drift import Difference, Drift, Fix, Kind, compare, facts
+from halab.status.drift import command as drift
+from halab.status.drift.facts import Facts
+from halab.status.model import Report
+from halab.up import repair_plan
+
+RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (pacemaker.RECIPE.path,))
+#: Where a node keeps the edited files that a repair replaced, in a folder for each run.
+KEPT = "/var/lib/halab/edited"
+#: Seconds for one action on a node, for a restarted service to be healthy, and for a started node to answer.
+_ACTION, _RECOVERY, _BOOT = 2700.0, 600.0, 600.0
+#: A repair can uncover the next: Pacemaker's unit counts as stopped once corosync runs, and then there is a CIB.
+_ROUNDS = 4
+
+
+@dataclass(frozen=True, slots=True)
+class Repaired:
+    """`undone`: the differences that are gone; `left`: what the last comparison found."""
+
+    undone: tuple[Difference, ...] = ()
+    left: Drift = field(default_factory=Drift)
+
+    @property
+    def ok(self) -> bool:
+        """Changed packages do not count: only a new node has the image's."""
+        return not self.left.unknown and all(one.kind is Kind.PACKAGE for one in self.left.differences)
+
+
+def run(workspace: Workspace, console: Console, *, booting: bool = False) -> Repaired:
+    """Called from the network where the nodes are, all of which run. `booting`: some may not answer yet.
+
+    Raises RefusedError during maintenance mode, before anything is changed, and HalabError where an action fails.
+    """
+
+    async def repair() -> Repaired:
+        async with cloud.remote(workspace) as remote:
+            return await Repair(workspace, remote, console).run(_BOOT if booting else 0.0)
+
+    return asyncio.run(repair())
+
+
+def tell(workspace: Workspace, repaired: Repaired, console: Console) -> None:
+    """What is left, and the commands for it."""
+    if not repaired.undone and repaired.left.clean:
+        console.print("nothing to repair: files, units, the CIB and packages have no drift")
+    for line in (*repaired.left.differences, *repaired.left.unknown):
+        console.print(Text.assemble(("not repaired: ", "yellow"), str(line)), soft_wrap=True)
+    for command in drift.commands(workspace.topology, repaired.left):
+        console.print(Text(f"next: {command}"), soft_wrap=True)
+
+
+class Repair:
+    """First everything that stops nothing, on all nodes at once; then the restarts, one node at a time."""
+
+    def __init__(self, workspace: Workspace, remote: Remote, console: Console) -> None:
+        self._workspace, self._topology, self._remote, self._console = workspace, workspace.topology, remote, console
+        self._running = {node.name: "running" for node in self._topology.nodes}
+        self._kept = f"{KEPT}/{now()}"
+
+    async def run(self, patience: float) -> Repaired:
+        answers, found = await self._look(patience)
+        if paused := [one for one in found.differences if Fix.END_MAINTENANCE in one.fixes]:
+            ways = (f"{one}; to end it: {drift.command_for(self._topology, one)}" for one in paused)
+            raise RefusedError("\n".join(("up --repair: nothing was repaired:", *ways)))
+        tried: list[Difference] = []
+        for _ in range(_ROUNDS):
+            due = [one for one in found.differences if one.by_repair and Fix.RESTART not in one.fixes]
+            if not (due := [one for one in due if one not in tried]):
+                break
+            self._workspace.note(verified="")
+            tried += due
+            await self._put_back(answers, due)
+            answers, found = await self._look(_RECOVERY if repair_plan.subjects(due, Fix.START) and _cib(due) else 0.0)
+            for one in (one for one in due if one not in found.differences):
+                self._say(Text.assemble(("repaired: ", "green"), str(one)))
+        stale = {name: said.stale for name, said in answers.items() if isinstance(said, Facts) and said.stale}
+        if tried or stale:
+            await self._restart(stale, await self._settle())
+        if stale:
+            _, found = await self._look(0.0)
+        if any({Fix.CONTENT, Fix.OVERRIDE} & {*one.fixes} for one in tried):
+            self._say(Text(f"the edited files are kept on their nodes in {self._kept}"))
+        return Repaired(tuple(one for one in tried if one not in found.differences), found)
+
+    def _say(self, line: Text) -> None:
+        self._console.print(line, soft_wrap=True)
+
+    async def _look(self, patience: float) -> tuple[Mapping[str, Facts | str], Drift]:
+        """Waits up to `patience` seconds for nodes and clusters that do not answer, unless there is work to do."""
+        deadline = time.monotonic() + patience
+        while True:
+            answers = await drift.ask(self._workspace, self._remote, self._running)
+            found = compare.drift(self._topology, self._workspace.plan, answers)
+            waits = any(one.silent for one in found.unknown) and not repair_plan.subjects(found.differences, Fix.START)
+            if not waits or time.monotonic() > deadline:
+                return answers, found
+            await asyncio.sleep(2)
+
+    async def _act(self, node: str, action: str, values: Mapping[str, str], *files: File) -> str:
+        script = f"set -- {action}\n{RECIPE.script('repair', values, files)}"
+        again = (
+            f"log: /var/log/halab/repair.log on {node}; to go on: ./halab up --repair --stack {self._workspace.stack}"
+        )
+        try:
+            done = await self._remote.execute(node, script, limit=_ACTION)
+        except RemoteError as error:
+            raise HalabError(f"repair: {error}; {again}") from None
+        if done.status:
+            said = done.stderr.strip().splitlines() or [f"exit {done.status}"]
+            reason = next((line for line in said if line.startswith("repair: ")), said[-1]).removeprefix("repair: ")
+            raise HalabError(f"repair: {node}: {reason}; {again}")
+        return done.stdout.strip()
+
+    async def _put_back(self, answers: Mapping[str, Facts | str], due: list[Difference]) -> None:
+        async def on(node: Node) -> None:
+            said, own = answers[node.name], [one for one in due if one.where == node.name and one.kind is not Kind.CIB]
+            if own and isinstance(said, Facts):
+                values = repair_plan.put_back(said, own, facts.resources(self._topology, node))
+                await self._act(node.name, "put_back", {**values, "KEPT": self._kept})
+                if stopped := repair_plan.subjects(own, Fix.START):
+                    await self._act(node.name, "start_units", {"START": " ".join(stopped)})
+
+        # At once: a broker that starts waits for its peers.
+        await asyncio.gather(*map(on, self._topology.nodes))
+        for cluster in self._topology.clusters:
+            member = compare.answering(cluster, answers)
+            if member and any(one.where == cluster.name and one.kind is Kind.CIB for one in due):
+                await self._act(member[0], "cib", _nodes(cluster), pacemaker.MERGE)
+
+    async def _health(self) -> Report:
+        return (await status.ask(self._workspace, self._remote, self._running))[1]
+
+    async def _settle(self) -> Report:
+        """Has Pacemaker start what it could not start before the repair."""
+        report = await self._health()
+        if report.healthy:
+            return report
+        for cluster in self._topology.clusters:
+            online = [line.name for line in report.nodes if line.cluster == "online"]
+            if member := next((node.name for node in cluster.members if node.name in online), None):
+                await self._act(member, "settle", {})
+        return await self._health()
+
+    async def _restart(self, stale: Mapping[str, Mapping[str, str]], report: Report) -> None:
+        """Nodes that are not healthy go first: restarting them takes nothing from the cloud."""
+        for name in sorted(stale, key=lambda name: name not in {cause.node for cause in report.causes}):
+            resources = facts.resources(self._topology, self._topology.node(name))
+            for unit, how in stale[name].items():
+                own = resources.get(unit)
+                resource = own.clone if own and own.service in (Service.GALERA, Service.RABBITMQ) else ""
+                if said := await self._act(name, "renew", {"UNIT": unit, "HOW": how, "RESOURCE": resource}):
+                    self._say(Text(f"{name}: {said}"))
+            report = await self._recovered(name, report)
+
+    async def _recovered(self, node: str, before: Report) -> Report:
+        """Waits until everything is healthy that was before. Raises HalabError, so that no other node is restarted."""
+        known = {(cause.node, cause.subject) for cause in before.causes}
+        first, timeout = time.monotonic(), _RECOVERY
+        while True:
+            began = time.monotonic()
+            answers, report = await status.ask(self._workspace, self._remote, self._running)
+            if not (new := [cause.text for cause in report.causes if (cause.node, cause.subject) not in known]):
+                return report
+            took = time.monotonic() - began
+            timeout = status.patience(timeout, took, answers.values())
+            if began - first > timeout:
+                stack = f"--stack {self._workspace.stack}"
+                raise HalabError(
+                    f"repair: waited {timeout:.0f} s for the services of {node} after their restart, saw: "
+                    f"{'; '.join(new[:4])}; no other node was restarted; see ./halab logs {node} {stack}"
+                )
+            await asyncio.sleep(status.pause(took, answers.values()))
+
+
+def _cib(due: list[Difference]) -> bool:
+    """Whether a cluster's own units were started, whose CIB answers a moment later."""
+    return any(one.subject in ("corosync.service", "pacemaker.service") for one in due)
+
+
+def _nodes(cluster: Cluster) -> dict[str, str]:
+    return {
+        "MEMBERS": " ".join(node.name for node in cluster.members),
+        "REMOTES": " ".join(node.name for node in cluster.remotes),
+    }

@@ -1,0 +1,104 @@
+"""The edits by hand that the steps of an `up` would undo, read from the running cloud before anything is changed."""
+
+from __future__ import annotations
+
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from xml.etree import ElementTree as ET
+
+from rich.console import Console
+from rich.text import Text
+
+from components.cluster import cib, pacemaker
+from components.cluster.files import cib_merge
+from components.plan import managed
+from components.steps import on
+from components.topology import Cluster, Topology
+from halab.embedded.engine.events import Summary
+from halab.errors import HalabError
+from halab.labels import name_of
+from halab.stack import cloud
+from halab.stack.remote import Remote, RemoteError
+from halab.stack.workspace import Workspace
+from halab.status.drift.command import end_maintenance
+
+#: Seconds for a login, and for the answer.
+_LOGIN, _ANSWER = 20.0, 60.0
+_BETWEEN = "== former\n"
+_QUERY = f"cibadmin --query --scope configuration || exit\necho {_BETWEEN}cat {pacemaker.FORMER_FILE} || true\n"
+
+
+@dataclass(frozen=True, slots=True)
+class Resets:
+    """A line each. `edits`: what would be undone; `refusals`: why `up` must not run; `unknown`: what did not answer."""
+
+    edits: tuple[str, ...] = ()
+    refusals: tuple[str, ...] = ()
+    unknown: tuple[str, ...] = ()
+
+    def __add__(self, other: Resets) -> Resets:
+        return Resets(self.edits + other.edits, self.refusals + other.refusals, self.unknown + other.unknown)
+
+
+def foresee(workspace: Workspace, planned: Summary) -> Resets:
+    """For the steps that `planned` runs again. It asks in a thread of its own, so the caller stays in its network."""
+    again = {name_of(urn) for op, urn, _ in planned.steps if op in ("update", "replace")}
+    clusters = [
+        one for one in workspace.topology.clusters if on(pacemaker.RECIPE, "push", one.members[0].name) in again
+    ]
+    if not clusters:
+        return Resets()
+
+    async def ask() -> Resets:
+        async with cloud.remote(workspace) as remote:
+            return sum(await asyncio.gather(*(_cluster(workspace.topology, remote, one) for one in clusters)), Resets())
+
+    def inside() -> Resets:
+        if hypervisor := cloud.running(workspace):
+            hypervisor.enter_thread()
+        return asyncio.run(ask())
+
+    try:
+        with ThreadPoolExecutor(1) as pool:
+            return pool.submit(inside).result()
+    except HalabError as error:
+        return Resets(unknown=(f"the edits by hand that up resets are unknown: {error}",))
+
+
+def show(found: Resets, console: Console) -> None:
+    if found.edits:
+        console.print(Text("up resets these edits:", style="yellow"))
+        console.print(Text("\n".join(f"  {line}" for line in found.edits)), soft_wrap=True)
+
+
+async def _cluster(topology: Topology, remote: Remote, cluster: Cluster) -> Resets:
+    async def query(member: str) -> str:
+        try:
+            await remote.dial(member, limit=_LOGIN)
+            done = await remote.execute(member, _QUERY, limit=_ANSWER)
+        except RemoteError:
+            return ""
+        return "" if done.status else done.stdout
+
+    for member in cluster.members:
+        if answer := await query(member.name):
+            return of_cib(topology, cluster, *answer.split(_BETWEEN))
+    return Resets(
+        unknown=(f"cluster {cluster.name}: no member returned its CIB, so the edits that up resets are unknown",)
+    )
+
+
+def of_cib(topology: Topology, cluster: Cluster, configuration: str, former: str) -> Resets:
+    """What a push does to the live `configuration`. `former`: the document that an older release pushed, or ""."""
+    live = ET.fromstring(configuration)
+    refusals = tuple(
+        f"{node or f'cluster {cluster.name}'} is in maintenance mode; to end it: "
+        + end_maintenance(topology, cluster.name, node)
+        for node in cib_merge.maintenance(live)
+    )
+    base = cib_merge.pushed(live)
+    if base is None and former:
+        base = cib_merge.configuration(ET.fromstring(former))
+    edits = cib_merge.push(live, base, cib.configuration(topology, cluster, managed(topology)))
+    return Resets(tuple(f"cluster {cluster.name}: {subject} {problem}" for subject, problem in edits), refusals)
