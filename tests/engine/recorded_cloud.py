@@ -22,7 +22,7 @@ from halab import status
 from halab.dashboard import feed
 from halab.stack.workspace import write_json
 from halab.status import NodeAnswer
-from tests.pure.test_status import healthy
+from tests.pure.status_answers import healthy
 
 ROOT = Path(__file__).parents[2]
 _HALAB = """#!/bin/sh
@@ -57,11 +57,11 @@ def make(folder: Path, variant: str = "collapsed") -> tuple[Path, Path]:
 
 
 def record(project: Path, variant: str = "collapsed", off: str = "", clients: Mapping[str, Any] | None = None) -> None:
-    """What the feed says: a cloud that is well, but for the node `off`; and samples by client."""
+    """What the feed says: a cloud that is healthy, but for the node `off`; and samples by client."""
     topology = derive(load(ROOT, variant))
     answers = healthy(topology)
     if off:
-        answers[off] = NodeAnswer("shut off", problem="VM is shut off")
+        answers[off] = NodeAnswer("shut off", problem="shut off")
     proofs = {node.name: 13.4 for node in topology.nodes}
 
     async def run(node: str, script: str) -> str:

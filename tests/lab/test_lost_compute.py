@@ -6,8 +6,10 @@ from collections.abc import Iterator
 import pytest
 
 from components.services.cloud import GUEST
+from components.variant import Service
 from halab.host.waiting import wait_for
 from tests.lab.cloud import LIMIT, Cloud, described, shipped
+from tests.lab.incidents.health import becomes_healthy, members, status
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
 
@@ -20,8 +22,31 @@ def cloud() -> Iterator[Cloud]:
         made.down()
 
 
-def test_neutron_s_periodic_workers_run(cloud: Cloud) -> None:
-    assert cloud.ssh("controller-1", "systemctl is-active neutron-periodic-workers") == "active"
+def test_status_finds_stopped_workers(cloud: Cloud) -> None:
+    becomes_healthy(cloud)
+    workers = "heat-engine neutron-periodic-workers neutron-ovn-maintenance-worker"
+    nodes = [node.name for node in cloud.workspace.topology.running(Service.HEAT)]
+    try:
+        for node in nodes:
+            cloud.ssh(node, f"systemctl stop {workers}")
+        report = status(cloud)
+    finally:
+        for node in nodes:
+            cloud.ssh(node, f"systemctl start {workers}")
+    becomes_healthy(cloud)
+    assert (report["health"], report["reason"]) == ("failed", "unit_stopped")
+    assert members(report, "heat") == members(report, "neutron") == dict.fromkeys(nodes, "unit_stopped")
+
+
+def test_status_finds_a_worker_that_runs_but_is_down_in_its_service_list(cloud: Cloud) -> None:
+    change = "--os-compute-api-version 2.53 compute service set compute-2 nova-compute"
+    cloud.openstack(f"{change} --down")
+    try:
+        report = status(cloud)
+    finally:
+        cloud.openstack(f"{change} --up")
+    becomes_healthy(cloud)
+    assert members(report, "nova-compute") == {"compute-1": None, "compute-2": "not_reporting"}
 
 
 def test_the_api_refuses_a_volume_snapshot_which_could_only_fail(cloud: Cloud) -> None:

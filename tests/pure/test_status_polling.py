@@ -1,9 +1,21 @@
 """How often halab polls a cloud whose services are starting."""
 
+import asyncio
+from collections.abc import Iterator
+from itertools import repeat
+from pathlib import Path
+from types import SimpleNamespace
+
 import pytest
 
-from halab.status import NodeAnswer
+from components.topology import derive
+from components.variant import load
+from halab.errors import HalabError
+from halab.stack.keys import Keys
+from halab.stack.workspace import Workspace
+from halab.status import NodeAnswer, Reason, Report, Trouble, command
 from halab.status.command import patience, pause
+from tests.pure.status_answers import ROOT
 
 ANSWERED, SILENT = NodeAnswer("running", {"up": "7"}), NodeAnswer("running", problem="no answer in time")
 
@@ -24,3 +36,30 @@ def test_slow_nodes_are_awaited_longer_but_no_longer_than_a_unit_may_take_to_sta
 
 def test_a_node_that_does_not_answer_does_not_extend_the_wait() -> None:
     assert patience(600, 25.0, [ANSWERED, SILENT]) == 600
+
+
+def _wait(reasons: Iterator[Reason | None], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """`until_healthy` on a cloud whose polls take ten seconds each, and find these reasons."""
+    workspace, clock = Workspace(ROOT, derive(load(ROOT, "collapsed")), tmp_path), [0.0]
+    Keys.create("collapsed", tmp_path)
+
+    async def ask(*_: object) -> tuple[dict[str, NodeAnswer], Report]:
+        clock[0] += 10
+        problems = (Trouble("the cause", reason),) if (reason := next(reasons)) else ()
+        return {"controller-1": SILENT}, Report("collapsed", (), (), (), (), (), problems)
+
+    monkeypatch.setattr(command, "ask", ask)
+    monkeypatch.setattr(command, "pause", lambda *_: 0)
+    monkeypatch.setattr(command, "time", SimpleNamespace(monotonic=lambda: clock[0]))
+    asyncio.run(command.until_healthy(workspace, 600))
+
+
+def test_services_that_start_are_awaited_until_the_timeout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    _wait(iter([*[Reason.STARTING] * 50, Reason.FENCING_OFF, None]), tmp_path, monkeypatch)
+    with pytest.raises(HalabError, match=r"waited 610 s for a healthy cloud, saw: the cause; next: \./halab logs"):
+        _wait(repeat(Reason.STARTING), tmp_path, monkeypatch)
+
+
+def test_a_setting_that_only_a_person_changes_is_not_awaited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with pytest.raises(HalabError, match=r"waited 40 s .* next: \./halab up --repair"):
+        _wait(repeat(Reason.FENCING_OFF), tmp_path, monkeypatch)

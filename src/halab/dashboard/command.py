@@ -26,7 +26,7 @@ from halab.dashboard.watched import Watched
 from halab.embedded.hypervisor.paths import HypervisorError
 from halab.errors import DONE, REFUSED, HalabError, RefusedError
 from halab.fault import command as fault
-from halab.stack import cloud
+from halab.stack import cloud, nodes
 from halab.stack.workspace import Workspace
 from halab.up import graph
 
@@ -202,6 +202,7 @@ class Board:
             "stack": workspace.stack,
             "variant": workspace.topology.stack.variant,
             "nodes": len(workspace.topology.nodes),
+            "containers": nodes.contained(workspace),
             "drawing": str(hash(self._feed.drawing)),
             "faults": fault.catalogue(workspace),
             "blow": blow.document() if blow else None,
@@ -214,7 +215,7 @@ class Board:
                 raise RefusedError(f"{self._blow.name} is still under way")
             now = self._watched.hit(name)
             if not now:
-                raise RefusedError(f"{name}: not on a cloud that is not well")
+                raise RefusedError(f"{name}: faults are injected only into a healthy cloud")
             if now != does:
                 raise RefusedError(f"the cloud has changed, and {name} would now do something else: {now}")
             self._blow = Blow(self._feed.workspace, name, does)

@@ -1,7 +1,8 @@
 """What a dashboard shows of a cloud, seen from its network: JSON on stdout, a line each, until it is ended.
 
-`{"report": …, "troubles": […], "hits": {fault: blow}}` after every look at the nodes; `{"samples": {probe: [[at,
-seconds, problem], …]}}` every second, `at` on the clock of time.monotonic(), which all processes share.
+`{"report": …, "troubles": […], "next": command, "hits": {fault: effect}}` after every poll of the cloud;
+`{"samples": {probe: [[at, seconds, problem], …]}}` every second, `at` on the clock of time.monotonic(), which all
+processes share.
 """
 
 from __future__ import annotations
@@ -31,6 +32,7 @@ from halab.stack.remote import Remote
 from halab.stack.workspace import Workspace
 from halab.status import NodeAnswer
 from halab.status import command as status_action
+from halab.status.advice import next_command
 from halab.status.document import document
 
 #: Seconds from one look at the nodes, which costs each of them a little, to the next; and between a client's questions.
@@ -104,14 +106,15 @@ async def seen(
 ) -> dict[str, Any]:
     """The line for one look: `report` as `./halab status --json` has it. `run`: a script on a node."""
     hits = await _hits(topology, run, answers, report) if report.healthy else {}
-    return {"report": document(report), "troubles": report.troubles, "hits": hits}
+    advice = next_command(topology, report)
+    return {"report": document(report), "troubles": report.troubles, "next": advice, "hits": hits}
 
 
 async def _hits(
     topology: Topology, run: Run, answers: Mapping[str, NodeAnswer], report: status.Report
 ) -> dict[str, str]:
     """By fault, what it would do now; none where HAProxy names no active database backend."""
-    owners = {vip.name: vip.owner for vip in report.vips}
+    owners = {vip.name: vip.holders[0] for vip in report.vips}
     holder = answers[owners[topology.vip(Service.GALERA).name]]
     writer = active_backend(holder.said.get("haproxy", ""), Service.GALERA)
     if not writer:

@@ -101,26 +101,27 @@ function clients(state) {
 
 // --- how the cloud is
 
+const TONES = { healthy: "", degraded: "warn", failed: "bad", unknown: "warn" };
+
 /** A line of a list: a name, what there is to say, and a word or a button at its end. */
-function row(name, well, text, side) {
-  const dot = well === null ? null : make("span", { class: well ? "dot" : "dot bad", role: "img", "aria-label": well ? "well" : "not well" });
+function row(name, health, text, side) {
+  const dot = health === null ? null : make("span", { class: `dot ${TONES[health]}`, role: "img", "aria-label": health });
   return make("li", {}, make("h3", {}, dot, name), make("p", { class: "text" }, ...text), make("div", { class: "side" }, side));
 }
 
 function nodes(report) {
   return report.nodes.map((node) => {
-    const vips = report.vips.filter((vip) => vip.owner.split(", ").includes(node.name)).map((vip) => vip.name);
+    const vips = report.vips.filter((vip) => vip.holders.includes(node.name)).map((vip) => vip.name);
     const fence = report.fencing.find((one) => one.target === node.name);
-    const units = node.failed_units.length ? `failed units: ${node.failed_units.join(", ")}` : "";
-    const proof = fence && (!fence.started ? "fence devices not started"
+    const proof = fence && (fence.health !== "healthy" ? `fencing ${fence.state}`
       : fence.proof === null ? "fencing never proven" : `fencing proven in ${duration(fence.proof)}`);
     const facts = [
       node.up === null ? "" : `up ${duration(node.up)}`,
       vips.length ? `holds ${vips.join(", ")}` : "",
       proof ?? "",
     ].filter(Boolean);
-    const trouble = node.well ? null : make("span", { class: "bad" }, node.problem || units || node.cluster || node.vm);
-    return row(node.name, node.well, [facts.join(" · ")], trouble ?? (node.cluster || node.vm));
+    const trouble = node.health === "healthy" ? null : make("span", { class: TONES[node.health] }, node.state);
+    return row(node.name, node.health, [facts.join(" · ")], trouble ?? (node.cluster || node.vm));
   });
 }
 
@@ -129,14 +130,14 @@ function services(report) {
   return report.services.map((service) => {
     const states = new Map();
     for (const member of service.members) {
-      const key = JSON.stringify([member.state, member.well]);
+      const key = JSON.stringify([member.state, member.health]);
       states.set(key, [...(states.get(key) ?? []), member.node]);
     }
     const told = [...states].map(([key, members]) => {
-      const [state, well] = JSON.parse(key);
-      return make("span", { class: well ? "line" : "line bad" }, `${members.join(", ")}: ${state}`);
+      const [state, health] = JSON.parse(key);
+      return make("span", { class: `line ${TONES[health]}` }, `${members.join(", ")}: ${state}`);
     });
-    return row(service.service, service.well, told, service.note || service.how);
+    return row(service.service, service.health, told, service.note || service.how);
   });
 }
 
@@ -151,13 +152,13 @@ async function topology(state) {
     const svg = text && new DOMParser().parseFromString(text, "image/svg+xml").documentElement;
     at("topology").replaceChildren(...(svg ? [document.importNode(svg, true)] : ["dot (Graphviz) did not draw it: ./halab doctor"]));
   }
-  const wells = new Map(state.report.nodes.map((node) => [node.name, node.well]));
-  const held = new Set(state.report.vips.flatMap((vip) => vip.owner.split(", ").map((node) => `vip ${vip.name}->${node}`)));
-  const lost = new Set(state.report.vips.filter((vip) => !vip.well).map((vip) => `vip ${vip.name}`));
+  const healthy = new Map(state.report.nodes.map((node) => [node.name, node.health === "healthy"]));
+  const held = new Set(state.report.vips.flatMap((vip) => vip.holders.map((node) => `vip ${vip.name}->${node}`)));
+  const lost = new Set(state.report.vips.filter((vip) => vip.health !== "healthy").map((vip) => `vip ${vip.name}`));
   for (const group of at("topology").querySelectorAll("g.node, g.edge")) {
     const title = group.querySelector("title").textContent;
-    group.classList.toggle("good", wells.get(title) === true);
-    group.classList.toggle("ill", wells.get(title) === false || lost.has(title));
+    group.classList.toggle("good", healthy.get(title) === true);
+    group.classList.toggle("ill", healthy.get(title) === false || lost.has(title));
     group.classList.toggle("held", held.has(title));
   }
 }
@@ -212,7 +213,7 @@ function outcome(result) {
   const head = ["client", "longest outage", "goal"].map((word) => make("th", { scope: "col" }, word));
   return [
     make("table", {}, make("thead", {}, make("tr", {}, ...head)), make("tbody", {}, ...rows)),
-    make("p", {}, result.well === null ? "" : `Well again after ${duration(result.well)}. `,
+    make("p", {}, result.well === null ? "" : `Healthy again after ${duration(result.well)}. `,
       `${result.acknowledged} writes confirmed, ${result.lost} lost.`),
     ...(result.limitation ? [make("p", {}, `Limitation: ${result.limitation}.`)] : []),
     ...result.hands.map((one) => make("p", {}, `By hand: ${one}`)),
@@ -234,12 +235,15 @@ function course(blow) {
 
 // --- the whole page
 
-const WORDS = { looking: "Looking", well: "Well", ill: "Not well", down: "Not up", gone: "Dashboard ended" };
+const WORDS = {
+  looking: "Looking", healthy: "Healthy", degraded: "Degraded", failed: "Failed", unknown: "Unknown",
+  down: "Not up", gone: "Dashboard ended",
+};
 
 function condition(state) {
   if (!state.up) return "down";
   if (!state.report) return "looking";
-  return state.report.well ? "well" : "ill";
+  return state.report.health;
 }
 
 function notice(state) {
@@ -254,7 +258,8 @@ function notice(state) {
   if (!state.report) return [make("p", {}, state.why || "Asking every node; the first answers take some seconds.")];
   const told = state.troubles.slice(0, TOLD);
   if (state.troubles.length > TOLD) told.push(`and ${state.troubles.length - TOLD} more, below`);
-  return told.length ? [make("ul", {}, ...told.map((one) => make("li", {}, one)))] : [];
+  if (!told.length) return [];
+  return [make("ul", {}, ...told.map((one) => make("li", {}, one))), make("p", {}, "Next: ", make("code", {}, state.next))];
 }
 
 function verdict(name) {
@@ -267,10 +272,10 @@ async function render(state) {
   verdict(name);
   document.title = `${state.stack}: ${WORDS[name].toLowerCase()}`;
   at("stack").textContent = state.stack;
-  at("about").textContent = `${state.variant === state.stack ? "" : `${state.variant}, `}OpenStack in ${state.nodes} VMs`;
+  at("about").textContent = `${state.variant === state.stack ? "" : `${state.variant}, `}OpenStack in ${state.nodes} ${state.containers ? "containers" : "VMs"}`;
   at("age").textContent = state.age === null ? "" : `seen ${ago(state.age)}`;
   const told = notice(state);
-  show("notice", [refusal, state.up, state.why, state.troubles, !state.report], () => told);
+  show("notice", [refusal, state.up, state.why, state.troubles, state.next, !state.report], () => told);
   at("notice").hidden = !told.length;
   at("live").hidden = !state.report;
   show("blow", state.blow, course);
@@ -283,9 +288,9 @@ async function render(state) {
   show("limits", state.report, limits);
   at("limits-section").hidden = !state.report.limits.length;
   const busy = Boolean(state.blow?.running);
-  at("faults-note").textContent = busy ? "One at a time." : name === "well"
-    ? "Each is measured from a cloud that is well to a cloud that is well again. You are asked before anything happens."
-    : "A cloud that is not well is not broken further.";
+  at("faults-note").textContent = busy ? "One at a time." : name === "healthy"
+    ? "Each is measured until the cloud is healthy again. You are asked before anything happens."
+    : "Faults are injected only into a healthy cloud.";
   show("faults", { faults: state.faults, hits: state.hits, busy }, faults);
   await topology(state);
 }

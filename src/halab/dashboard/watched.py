@@ -63,6 +63,7 @@ class Watched:
             "age": round(now - looked, 1) if seen else None,
             "report": seen.get("report"),
             "troubles": seen.get("troubles", []),
+            "next": seen.get("next", ""),
             "hits": seen.get("hits", {}),
             "window": WINDOW,
             "clients": [_client(name, found, now) for name, found in samples.items()],

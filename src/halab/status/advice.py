@@ -3,16 +3,68 @@
 from __future__ import annotations
 
 from components.topology import Topology
-from halab.status.model import Reason, Report
+from components.variant import Service
+from halab.status.model import Reason, Report, Trouble
+
+_DEFAULT_STACK = "collapsed"
 
 
 def next_command(topology: Topology, report: Report) -> str:
     """The command for the report's first cause, and a short why; "" for a healthy cloud."""
     if not report.causes:
         return ""
-    cause = report.causes[0]
-    if cause.reason is Reason.NODE_OFF:
-        return "./halab up (starts the nodes that are off)"
-    if cause.reason is Reason.NO_PRIMARY:
-        return "./halab recover (gives the database a primary component)"
-    return f"./halab logs {cause.node or topology.nodes[0].name} (shows what its services say)"
+    command, why = _advice(topology, report, report.causes[0])
+    if report.stack != _DEFAULT_STACK:
+        head, dashes, tail = command.partition(" -- ")
+        command = f"{head} --stack {report.stack}{dashes}{tail}"
+    return f"./halab {command} ({why})"
+
+
+def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, str]:
+    node, subject = cause.node or topology.nodes[0].name, cause.subject
+    on_node = f"ssh {node} --"
+    # The node itself may be unable to change its cluster's configuration.
+    peers = {one.name for one in cluster.members} if (cluster := topology.cluster_of(topology.node(node))) else set()
+    member = next((line.name for line in report.nodes if line.name in peers and not line.problem), node)
+    in_cluster = f"ssh {member} --"
+    match cause.reason:
+        case Reason.NODE_OFF:
+            return "up", "starts the nodes that are off"
+        case Reason.NODE_PAUSED:
+            return "up", "resumes the nodes that are paused"
+        case Reason.NODE_UNREACHABLE:
+            return f"console {node} --log", "shows the console of the node, which needs no network"
+        case Reason.PROCESS_FROZEN:
+            return f"{on_node} systemctl kill --signal=CONT {subject}", "continues the stopped process"
+        case Reason.MAINTENANCE:
+            setting = "--name maintenance-mode" if subject else f"--node {node} --name maintenance"
+            return f"{in_cluster} crm_attribute {setting} --delete", "ends the maintenance, when your work is done"
+        case Reason.STANDBY:
+            return f"{in_cluster} crm_attribute --node {node} --name standby --delete", "ends the standby"
+        case Reason.BANNED:
+            return f"{in_cluster} crm_resource --clear --resource {subject}-clone", "lifts the ban"
+        case Reason.RESOURCE_FAILED:
+            return f"{in_cluster} crm_resource --cleanup --resource {subject}", "makes Pacemaker start it again"
+        case Reason.FENCING_OFF | Reason.UNMANAGED | Reason.DISABLED | Reason.RESOURCE_MISSING:
+            return "up --repair", "restores the cluster's settings"
+        case Reason.CLUSTER_STOPPED | Reason.UNIT_STOPPED | Reason.NOT_MOUNTED:
+            return "up --repair", "starts the units that are stopped"
+        case Reason.LOGIN_REFUSED:
+            return "up --repair", "restores halab's account in keystone"
+        case Reason.NO_PRIMARY:
+            return "recover", "gives the database a primary component"
+        case Reason.RESOURCE_STOPPED:
+            return f"{in_cluster} crm_mon -1 --inactive --pending --failcounts", "shows what Pacemaker is doing"
+        case Reason.NOT_WRITABLE:
+            return f"{on_node} mysqladmin processlist", "shows the client that holds a lock"
+        case Reason.ALARM:
+            return f"{on_node} rabbitmq-diagnostics alarms", "names the alarm and its node"
+        case Reason.NOT_REPORTING:
+            return f"{on_node} systemctl restart {subject}", "makes the worker connect and report again"
+        case Reason.QUEUE:
+            return "status", "the queue empties when the slow requests end"
+        case Reason.INSTANCE_STRANDED:
+            return f"env -- openstack server event list {subject}", "shows the step that failed; a hard reboot may help"
+        case Reason.VIP_UNHELD | Reason.VIP_DUPLICATED:
+            node = cause.node or topology.running(Service.HAPROXY)[0].name
+    return f"logs {node}", "shows the node's journal"

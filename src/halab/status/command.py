@@ -1,102 +1,136 @@
-"""Look at the cloud: libvirt's word for each VM, and each node's own, all at once."""
+"""`halab status`, and the polls of a cloud's health that other commands make."""
 
 from __future__ import annotations
 
 import asyncio
 import json
+import shlex
 import time
+from collections import defaultdict
 from collections.abc import Iterable, Mapping
+from pathlib import Path
 
 from components.services.openstack import START_LIMIT
-from halab import status
 from halab.errors import DONE, FAILED, HalabError
 from halab.screen import text
-from halab.stack import cloud, nodes
+from halab.stack import account, cloud, nodes
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
-from halab.status import NodeAnswer
+from halab.status import assess, clusters, crm
+from halab.status.advice import next_command
+from halab.status.answers import NodeAnswer
+from halab.status.apis import Apis
 from halab.status.display import screen
 from halab.status.document import document
+from halab.status.model import Reason, Report
+from halab.status.poll import Poll, request_timeout
+from halab.status.session import Session
 
-#: Seconds within which a node that runs answers, also under emulation on a busy host, and those for each that is asked
-#: at the same time.
-_LIMIT, _EACH = 15.0, 5.0
 #: Starting a node's services takes no longer than this many polls of the node.
 _POLLS = 150
+#: Causes that only a person removes, and the seconds for which one must last before waiting is given up.
+_LASTING = (
+    *(Reason.MAINTENANCE, Reason.STANDBY, Reason.FENCING_OFF, Reason.UNMANAGED, Reason.DISABLED, Reason.BANNED),
+    *(Reason.RESOURCE_MISSING, Reason.LOGIN_REFUSED, Reason.INSTANCE_STRANDED),
+)
+_GRACE = 30.0
+#: By the folder of the stack.
+_SESSIONS: defaultdict[Path, Session] = defaultdict(Session)
 
 
 def run(workspace: Workspace, *, as_json: bool) -> int:
     report, kind = look(workspace), nodes.foreseen(workspace)
+    advice = next_command(workspace.topology, report)
     if as_json:
-        print(json.dumps({**document(report), "domain_type": kind.domain_type}, indent=1))
+        print(json.dumps({**document(report), "domain_type": kind.domain_type, "next": advice}, indent=1))
     else:
         text.console().print(f"{kind}\n")
         text.console().print(screen(report))
+        if advice:
+            text.console().print(f"next: {advice}", markup=False, soft_wrap=True)
     return DONE if report.healthy else FAILED
 
 
-def look(workspace: Workspace) -> status.Report:
+def look(workspace: Workspace) -> Report:
     """Enters the stack's network. Raises RefusedError for a stack that is not up."""
     return asyncio.run(_look(workspace, cloud.domains(workspace, cloud.enter(workspace))))
 
 
-async def _look(workspace: Workspace, vms: Mapping[str, str]) -> status.Report:
+async def _look(workspace: Workspace, vms: Mapping[str, str]) -> Report:
     async with cloud.remote(workspace) as remote:
         _, report = await ask(workspace, remote, vms)
         return report
 
 
 async def ask(
-    workspace: Workspace, remote: Remote, vms: Mapping[str, str]
-) -> tuple[Mapping[str, NodeAnswer], status.Report]:
-    """Every node at once; what they said, and what it means. `vms`: node to libvirt's word for its VM."""
-    limit = _LIMIT + _EACH * len(vms)
-    asked = [_one(workspace, remote, name, vm, limit) for name, vm in vms.items()]
-    answers = dict(zip(vms, await asyncio.gather(*asked), strict=True))
+    workspace: Workspace, remote: Remote, vms: Mapping[str, str], timeout: float = 0.0
+) -> tuple[Mapping[str, NodeAnswer], Report]:
+    """One poll: what each node answered, and what it means. `vms`: libvirt's state of each node; `timeout`: seconds
+    for each request, if they are to get more than usual."""
+    topology, timeout = workspace.topology, max(timeout, _timeout(workspace))
+    running = tuple(node for node in topology.nodes if vms.get(node.name) == "running")
+    apis = Apis(topology, running, _SESSIONS[workspace.paths.root], lambda: account.login(workspace), timeout)
+    answers, shared = await Poll(topology, remote, cloud.keys(workspace), vms, timeout).collect(apis)
     record = workspace.record()
     proofs = record.fenced if record else {}
-    return answers, status.report(workspace.topology, answers, proofs, containers=nodes.contained(workspace))
+    return answers, assess.report(topology, answers, proofs, shared, containers=nodes.contained(workspace))
 
 
-async def _one(workspace: Workspace, remote: Remote, name: str, vm: str, limit: float) -> NodeAnswer:
-    if vm != "running":
-        return NodeAnswer(vm, problem=f"VM is {vm}")
-    try:
-        script = status.script(workspace.topology, workspace.topology.node(name))
-        done = await remote.execute(name, script, limit=limit)
-    except RemoteError as error:
-        return NodeAnswer(vm, problem=str(error).partition(": ")[2])
-    return NodeAnswer(vm, status.sections(done.stdout))
+def _timeout(workspace: Workspace) -> float:
+    return request_timeout(workspace.topology, emulated=nodes.expected(workspace) == nodes.EMULATED)
 
 
 async def until_healthy(workspace: Workspace, timeout: float = 600.0) -> None:
     """Until `status` would say so, `timeout` seconds at most, or longer on a slow host (see `patience`).
 
-    Raises HalabError with what was seen last.
+    Raises HalabError with what was seen last; early if waiting cannot help.
     """
-    first = time.monotonic()
+    first = changing = time.monotonic()
     running = {node.name: "running" for node in workspace.topology.nodes}
+    _SESSIONS[workspace.paths.root].forget_refusal()
     async with cloud.remote(workspace) as remote:
         while True:
             began = time.monotonic()
-            answers, report = await ask(workspace, remote, running)
+            # On an overloaded host the usual timeout of a request might never be enough.
+            answers, report = await ask(workspace, remote, running, (began - first) / 5)
             if report.healthy:
                 return
             took = time.monotonic() - began
+            if any(cause.reason is Reason.TIMEOUT for cause in report.causes):
+                took = max(answer.seconds for answer in answers.values())
             timeout = patience(timeout, took, answers.values())
-            if began - first > timeout:
+            if report.reason not in _LASTING:
+                changing = time.monotonic()
+            if began - first > timeout or began - changing > _GRACE:
                 raise HalabError(
-                    f"waited {timeout:.0f} s for a healthy cloud, saw: {'; '.join(report.troubles[:4])}; "
-                    "what a node says: ./halab logs NODE"
+                    f"waited {began - first:.0f} s for a healthy cloud, saw: {'; '.join(report.troubles[:4])}; "
+                    f"next: {next_command(workspace.topology, report)}"
                 )
             await asyncio.sleep(pause(took, answers.values()))
 
 
 async def clear_history(workspace: Workspace) -> None:
-    """Clears Pacemaker's failure records of resources that run again."""
+    """Clears Pacemaker's failure records of halab's resources that run again. Skips members that do not answer."""
+    timeout = 12 * _timeout(workspace)
     async with cloud.remote(workspace) as remote:
         for cluster in workspace.topology.clusters:
-            await remote.run(cluster.members[0].name, "crm_resource --cleanup >/dev/null\n")
+            for member in cluster.members:
+                try:
+                    state = crm.parse((await remote.execute(member.name, crm.COMMAND, limit=timeout)).stdout)
+                    if not state.quorum:
+                        continue
+                    if records := clusters.outdated(workspace.topology, cluster, state):
+                        await remote.execute(member.name, _cleanup(records, timeout), limit=2 * timeout)
+                except (RemoteError, ValueError):
+                    continue
+                break
+
+
+def _cleanup(records: Iterable[tuple[str, str]], timeout: float) -> str:
+    """Pacemaker probes the resources again, and shows them as stopped until it has."""
+    commands = [["crm_resource", "--cleanup", "--resource", resource, "--node", node] for resource, node in records]
+    commands.append(["crm_resource", "--wait", f"--timeout={timeout:.0f}s"])
+    return "".join(f"{shlex.join(command)}\n" for command in commands)
 
 
 def patience(limit: float, took: float, answers: Iterable[NodeAnswer]) -> float:

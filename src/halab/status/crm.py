@@ -30,6 +30,8 @@ class ResourceState:
     nodes: tuple[str, ...]
     failed: bool
     managed: bool
+    disabled: bool = False
+    maintenance: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,11 +41,16 @@ class Failure:
     node: str
     operation: str
     reason: str
+    resource: str = ""
+    time: str = ""
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterState:
-    """What crm_mon says of a cluster; `dc` is the node that decides, "" without one."""
+    """What crm_mon says of a cluster; `dc` is the node that decides, "" without one.
+
+    `fencing` is stonith-enabled, `stopped` is stop-all-resources; `bans` are pairs of resource and node.
+    """
 
     quorum: bool
     dc: str
@@ -51,6 +58,9 @@ class ClusterState:
     resources: tuple[ResourceState, ...]
     failures: tuple[Failure, ...]
     maintenance: bool
+    fencing: bool = True
+    stopped: bool = False
+    bans: frozenset[tuple[str, str]] = frozenset()
 
     def where(self, id_: str, role: str | None = None) -> tuple[str, ...]:
         """Sorted names of nodes on which the primitive or clone `id_` is active (in `role`, if given)."""
@@ -76,17 +86,31 @@ def _health(node: etree._Element) -> str:
     return "online" if node.get("online") == "true" else "OFFLINE"
 
 
-def _resource(element: etree._Element, clone: str | None) -> ResourceState:
+def _resource(element: etree._Element, clone: etree._Element | None) -> ResourceState:
     active = element.get("active") == "true"
     nodes = tuple(name for node in element.iterfind("node") if (name := node.get("name"))) if active else ()
     return ResourceState(
         id=(element.get("id") or "").partition(":")[0],
-        clone=clone,
+        clone=None if clone is None else clone.get("id"),
         agent=element.get("resource_agent") or "",
         role=element.get("role") or "",
         nodes=nodes,
         failed=element.get("failed") == "true" or element.get("blocked") == "true",
         managed=element.get("managed") == "true",
+        disabled=(element.get("target_role") or "").lower() == "stopped"
+        or (clone is not None and clone.get("disabled") == "true"),
+        maintenance=element.get("maintenance") == "true",
+    )
+
+
+def _failure(element: etree._Element) -> Failure:
+    key = element.get("op_key") or element.get("id") or ""
+    return Failure(
+        node=element.get("node") or "",
+        operation=key,
+        reason=element.get("exitreason") or element.get("exitstatus") or "",
+        resource=key.rpartition(f"_{element.get('task')}_")[0].partition(":")[0],
+        time=element.get("last-rc-change") or "",
     )
 
 
@@ -100,7 +124,7 @@ def parse(xml: str) -> ClusterState:
     options = root.find("summary/cluster_options")
     resources = [_resource(element, None) for element in root.iterfind("resources/resource")]
     for clone in root.iterfind("resources/clone"):
-        resources += [_resource(element, clone.get("id")) for element in clone.iterfind("resource")]
+        resources += [_resource(element, clone) for element in clone.iterfind("resource")]
     return ClusterState(
         quorum=dc is not None and dc.get("with_quorum") == "true",
         dc=(dc.get("name") or "") if dc is not None else "",
@@ -109,13 +133,9 @@ def parse(xml: str) -> ClusterState:
             for node in root.iterfind("nodes/node")
         ),
         resources=tuple(resources),
-        failures=tuple(
-            Failure(
-                f.get("node") or "",
-                f.get("op_key") or f.get("id") or "",
-                f.get("exitreason") or f.get("exitstatus") or "",
-            )
-            for f in root.iterfind("failures/failure")
-        ),
+        failures=tuple(map(_failure, root.iterfind("failures/failure"))),
         maintenance=options is not None and options.get("maintenance-mode") == "true",
+        fencing=options is None or options.get("stonith-enabled") != "false",
+        stopped=options is not None and options.get("stop-all-resources") == "true",
+        bans=frozenset((ban.get("resource") or "", ban.get("node") or "") for ban in root.iterfind("bans/ban")),
     )

@@ -7,49 +7,56 @@ from rich.text import Text
 
 from halab.screen.model import table
 from halab.screen.text import duration
-from halab.status import NodeLine, Report
+from halab.status.model import Health, Member, Report
+
+_STYLES = {Health.HEALTHY: "green", Health.DEGRADED: "yellow", Health.FAILED: "bold red", Health.UNKNOWN: "magenta"}
+#: How many troubles are listed under the verdict; the tables have the others.
+_LISTED = 8
 
 
-def _word(word: str, well: bool) -> Text:
-    return Text(word, style="green" if well else "bold red")
+def _word(word: str, health: Health) -> Text:
+    return Text(word, style=_STYLES[health])
+
+
+def _members(members: tuple[Member, ...]) -> Text:
+    """Members in the same state share a line."""
+    groups: dict[tuple[str, Health], list[str]] = {}
+    for member in members:
+        groups.setdefault((member.state, member.health), []).append(member.node)
+    return Text("\n").join(Text.assemble(f"{', '.join(nodes)}: ", _word(*key)) for key, nodes in groups.items())
 
 
 def screen(report: Report) -> RenderableType:
-    """Words and colour: what is well is green, what is not red."""
-    nodes = table("node", "power", "cluster", "up", "")
+    nodes = table("node", "health", "power", "cluster", "up")
     for node in report.nodes:
-        nodes.add_row(
-            node.name,
-            _word(node.vm, node.vm == "running"),
-            _word(node.cluster, node.cluster == "online"),
-            "" if node.up is None else duration(node.up),
-            Text(_trouble(node), style="red"),
-        )
-    vips = table("VIP", "address", "held by")
+        up = "" if node.up is None else duration(node.up)
+        nodes.add_row(node.name, _word(node.health, node.health), node.vm, node.cluster, up)
+    vips = table("VIP", "health", "address", "held by")
     for vip in report.vips:
-        vips.add_row(vip.name, vip.address, _word(vip.owner, vip.reason is None))
-    services = table("service", "by", "members", "")
-    for service in report.services:
-        members = Text("  ").join(
-            Text.assemble(f"{member.node} ", _word(member.state, member.reason is None)) for member in service.members
-        )
-        services.add_row(service.service, service.how, members, service.note)
+        vips.add_row(vip.name, _word(vip.health, vip.health), vip.address, vip.owner)
+    services = table("service", "health", "by", "members", "")
+    for line in report.services:
+        services.add_row(line.service, _word(line.health, line.health), line.how, _members(line.members), line.note)
     parts: list[RenderableType] = [nodes, "", vips, "", services]
     if report.fencing:
         fencing = table("fences", "devices", "", "proven in")
         for one in report.fencing:
             proof = f"{one.proof:.1f} s" if one.proof is not None else Text("never", style="yellow")
-            fencing.add_row(
-                one.target, str(one.devices), _word("started" if one.started else "not started", one.started), proof
-            )
+            fencing.add_row(one.target, str(one.devices), _word(one.state, one.health), proof)
         parts += ["", fencing]
     parts += ["", *(Text(f"cluster {line}") for line in report.clusters)]
-    parts += [Text(problem.text, style="bold red") for problem in report.problems]
+    parts += [Text(f"history: {line}", style="dim") for line in report.history]
     parts += [Text(f"by design, {one.name}: {one.text}", style="dim") for one in report.limits]
-    parts.append(_word(f"{report.stack} is {report.health}", report.healthy))
+    parts.append(_word(verdict(report), report.health))
+    troubles = report.troubles
+    listed = [*troubles[:_LISTED], *(text for text in troubles[_LISTED:] if text in {p.text for p in report.problems})]
+    parts += [Text(f"  {text}") for text in listed]
+    if len(troubles) > len(listed):
+        parts.append(Text(f"  and {len(troubles) - len(listed)} more, which --json lists"))
     return Group(*parts)
 
 
-def _trouble(node: NodeLine) -> str:
-    units = f"failed units: {', '.join(node.failed_units)}" if node.failed_units else ""
-    return "; ".join(part for part in (node.problem, units) if part)
+def verdict(report: Report) -> str:
+    if report.health is Health.UNKNOWN:
+        return f"the health of {report.stack} is unknown"
+    return f"{report.stack} {'has' if report.health is Health.FAILED else 'is'} {report.health}"

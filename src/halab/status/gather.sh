@@ -1,47 +1,79 @@
-# shellcheck shell=bash
-# What `halab status` asks of a node: sections that begin with "== name". MEMBER, SERVICES and UNITS come as exports.
-# Every program here is cheap: no python, no rabbitmqctl, no pcs.
+# shellcheck shell=bash disable=SC2329
+# What `halab status` reads on a node: sections that begin with "== name". MEMBER, SERVICES, UNITS, MOUNTS and TIMEOUT
+# (seconds) come as exports. Every program here is cheap: no python, no rabbitmqctl, no pcs.
 set -u
 section() { printf '== %s\n' "$1"; }
 
+# limited NAME COMMAND...: a section, followed by the section "NAME timeout" if the command hung.
+limited() {
+    section "$1"
+    timeout -k 1 "$TIMEOUT" "${@:2}"
+    case $? in 124 | 137) printf '\n== %s timeout\n' "$1" ;; esac
+}
+
+# aside COMMAND...: runs beside the others, so that their timeouts do not add up. Its output is printed at the end.
+outputs=()
+aside() {
+    local output
+    exec {output}< <("$@" </dev/null)
+    outputs+=("$output")
+}
+
+units() {
+    # shellcheck disable=SC2086
+    [ -z "$UNITS" ] || limited units systemctl is-active $UNITS | {
+        read -r heading && printf '%s\n' "$heading"
+        for unit in $UNITS; do
+            read -r state && [ -n "$state" ] && printf '%s %s\n' "$unit" "$state"
+        done
+    }
+    limited failed systemctl --failed --plain --no-legend
+}
+
+haproxy_statistics() {
+    limited haproxy socat -t "$((TIMEOUT + 5))" stdio /run/haproxy/admin.sock <<<'show stat' 2>/dev/null
+}
+
+# Processes that a signal has stopped, by unit. A job that somebody suspended in a login shell belongs to no service.
+frozen() {
+    local pid program
+    section frozen
+    pgrep --runstates T --list-name | while read -r pid program; do
+        if [[ $(<"/proc/$pid/cgroup") =~ /system.slice/([^/]+)\.service && ${BASH_REMATCH[1]} != ssh ]]; then
+            printf '%s %s\n' "${BASH_REMATCH[1]}" "$program"
+        fi
+    done
+}
+
+if [ "$MEMBER" = yes ]; then aside limited crm crm_mon -1 --inactive --output-as=xml; fi
+aside units
+for folder in $MOUNTS; do
+    # shellcheck disable=SC2016
+    aside limited "mount $folder" sh -c 'mountpoint -q "$0" && stat -f -c mounted "$0"' "$folder"
+done
+for service in $SERVICES; do
+    case $service in
+        galera)
+            aside limited galera mysql -N -B -e "SHOW GLOBAL STATUS WHERE Variable_name IN \
+                ('wsrep_local_state_comment', 'wsrep_cluster_size', 'wsrep_cluster_status')"
+            ;;
+        haproxy) aside haproxy_statistics ;;
+        rabbitmq | rabbitmq-tiebreaker)
+            section rabbitmq
+            # 25672 is the port on which RabbitMQ's nodes speak to one another
+            ss -Htn state established '( sport = :25672 or dport = :25672 )' |
+                awk '{sub(":[0-9]+$", "", $4); gsub(/[][]|::ffff:/, "", $4); print $4}'
+            ;;
+        nfs)
+            if [ /srv/halab -ef /srv/halab-shared ]; then section shared; fi
+            ;;
+    esac
+done
 section up
 # A container's /proc/uptime is the host's.
 ps -o etimes= -p 1
 section addresses
 ip -o -4 address show | awk '{sub("/.*", "", $4); print $4}'
-section units
-for unit in $UNITS; do
-    printf '%s %s\n' "$unit" "$(systemctl is-active "$unit")"
-done
-section failed
-systemctl --failed --plain --no-legend | awk '{print $1}'
-if [ "$MEMBER" = yes ]; then
-    section crm
-    timeout 60 crm_mon -1 --inactive --output-as=xml
-fi
-for service in $SERVICES; do
-    case $service in
-        galera)
-            section galera
-            timeout 60 mysql --connect-timeout=50 -N -B -e "SHOW GLOBAL STATUS WHERE Variable_name IN \
-                ('wsrep_local_state_comment', 'wsrep_cluster_size', 'wsrep_cluster_status', 'wsrep_ready')" 2>&1
-            ;;
-        rabbitmq | rabbitmq-tiebreaker)
-            section rabbitmq
-            # 25672 is the port on which RabbitMQ's nodes speak to one another
-            ss -Htn state listening '( sport = :5672 or sport = :5671 )' | awk 'NR == 1 {print "listens"}'
-            ss -Htn state established '( sport = :25672 or dport = :25672 )' |
-                awk '{sub(":[0-9]+$", "", $4); gsub(/[][]|::ffff:/, "", $4); print "peer", $4}' | sort -u
-            ;;
-        nfs)
-            if [ /srv/halab -ef /srv/halab-shared ]; then section shared; fi
-            ;;
-        haproxy)
-            section haproxy
-            if [ -S /run/haproxy/admin.sock ]; then
-                printf 'show stat\n' | timeout 5 socat -t 5 stdio /run/haproxy/admin.sock
-            fi
-            ;;
-    esac
-done
+frozen
+for output in "${outputs[@]}"; do cat <&"$output"; done
 exit 0

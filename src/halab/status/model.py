@@ -38,13 +38,13 @@ class Reason(StrEnum):
     FENCING_OFF = auto()
     UNMANAGED = auto()
     DISABLED = auto()
+    RESOURCE_MISSING = auto()
     BANNED = auto()
     NO_PRIMARY = auto()
     RESOURCE_FAILED = auto()
     RESOURCE_STOPPED = auto()
     NOT_MOUNTED = auto()
     UNIT_STOPPED = auto()
-    UNIT_FAILED = auto()
     STARTING = auto()
     NOT_SYNCED = auto()
     NOT_WRITABLE = auto()
@@ -57,10 +57,11 @@ class Reason(StrEnum):
     REQUEST_FAILED = auto()
     QUEUE = auto()
     TIMEOUT = auto()
-    NO_TOKEN = auto()
     NOT_IN_PROXY = auto()
     NOT_REPORTING = auto()
+    UNIT_FAILED = auto()
     INSTANCE_STRANDED = auto()
+    NOT_CHECKED = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,7 +91,7 @@ class NodeLine:
     def state(self) -> str:
         """What is wrong with it, or ""."""
         units = f"failed units: {', '.join(self.failed_units)}" if self.failed_units else ""
-        cluster = "" if self.cluster in ("", "online") else f"{self.cluster} in its cluster"
+        cluster = "" if self.cluster in ("", "online") else f"Pacemaker's state is {self.cluster}"
         return self.problem or "; ".join(part for part in (cluster, units) if part)
 
 
@@ -131,7 +132,7 @@ class VipLine:
 
     @property
     def owner(self) -> str:
-        return ", ".join(self.holders) or ("unknown" if self.health is Health.UNKNOWN else "nobody")
+        return ", ".join(self.holders) or ("nobody" if self.reason is Reason.VIP_UNHELD else "unknown")
 
 
 @dataclass(frozen=True, slots=True)
@@ -181,8 +182,9 @@ class Report:
 
     @property
     def causes(self) -> tuple[Trouble, ...]:
-        """Everything that is not healthy, causes before their effects."""
-        return tuple(sorted(self._causes(), key=lambda trouble: list(Reason).index(trouble.reason)))
+        """Everything that is not healthy, causes before their effects. A skipped check is only an effect."""
+        found = sorted(self._causes(), key=lambda trouble: list(Reason).index(trouble.reason))
+        return tuple([trouble for trouble in found if trouble.reason is not Reason.NOT_CHECKED] or found)
 
     @property
     def reason(self) -> Reason | None:
@@ -211,6 +213,8 @@ class Report:
             if line.reason and line.reason not in {one.reason for one in line.members}:
                 nodes = [one.node for one in line.members if one.node not in silent]
                 yield Trouble(f"{line.service}: {line.note}", line.reason, next(iter(nodes), ""), line.service)
+            elif line.queued:
+                yield Trouble(f"{line.service}: {line.note}", Reason.QUEUE, subject=line.service)
         for vip in self.vips:
             if vip.reason:
                 yield Trouble(f"VIP {vip.name}: {vip.state}", vip.reason, next(iter(vip.holders), ""))

@@ -1,0 +1,62 @@
+"""What one poll of a cloud collected, before it is assessed."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from halab.status.model import Health, Reason, Trouble
+
+_UNKNOWN = (Reason.TIMEOUT, Reason.NOT_CHECKED, Reason.LOGIN_REFUSED, Reason.NODE_UNREACHABLE)
+
+
+@dataclass(frozen=True, slots=True)
+class Reply:
+    """The outcome of a request; it succeeded if there is no `reason`."""
+
+    text: str
+    reason: Reason | None = None
+
+    @property
+    def health(self) -> Health:
+        if self.reason is None:
+            return Health.HEALTHY
+        return Health.UNKNOWN if self.reason in _UNKNOWN else Health.FAILED
+
+
+@dataclass(frozen=True, slots=True)
+class NodeAnswer:
+    """`vm`: libvirt's state; `said`: the output of gather.sh by section, or `problem`: why there is none; `seconds`:
+    how long the script took; `replies`: the host's requests to the node, by service."""
+
+    vm: str
+    said: Mapping[str, str] = field(default_factory=dict)
+    problem: str = ""
+    replies: Mapping[str, Reply] = field(default_factory=dict)
+    seconds: float = 0.0
+
+    @property
+    def silence(self) -> Reason | None:
+        """Why the script did not run, if it did not."""
+        if not self.problem:
+            return None
+        return {"running": Reason.NODE_UNREACHABLE, "paused": Reason.NODE_PAUSED}.get(self.vm, Reason.NODE_OFF)
+
+    def pairs(self, section: str) -> dict[str, str]:
+        """A section whose lines are a name and a value."""
+        lines = (line.split(None, 1) for line in self.said.get(section, "").splitlines())
+        return {words[0]: words[1] for words in lines if len(words) == 2}
+
+    def timed_out(self, section: str) -> bool:
+        return f"{section} timeout" in self.said
+
+
+@dataclass(frozen=True, slots=True)
+class CloudAnswer:
+    """`vips`: a request through its VIP, by service. `reporting`: whether a worker has reported in, by binary and host,
+    as the service lists have it; `listed`: the services whose list was read. `stranded`: instances that run nowhere."""
+
+    vips: Mapping[str, Reply] = field(default_factory=dict)
+    reporting: Mapping[tuple[str, str], bool] = field(default_factory=dict)
+    listed: frozenset[str] = frozenset()
+    stranded: tuple[Trouble, ...] = ()

@@ -1,0 +1,53 @@
+"""From the answers of one poll to a report."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from components.topology import Topology
+from components.variant import Service
+from halab.status import clusters, proxies, services
+from halab.status.answers import CloudAnswer, NodeAnswer
+from halab.status.limits import limits
+from halab.status.members import frozen_units
+from halab.status.model import Reason, Report, Trouble
+
+
+def report(
+    topology: Topology,
+    answers: Mapping[str, NodeAnswer],
+    proofs: Mapping[str, float],
+    cloud: CloudAnswer | None = None,
+    *,
+    containers: bool = False,
+) -> Report:
+    """`proofs`: node to the seconds of the last proof of its fencing."""
+    states, cloud = clusters.states(topology, answers), cloud or CloudAnswer()
+    known = [(cluster, states.get(cluster.name)) for cluster in topology.clusters]
+    settings = (trouble for cluster, state in known for trouble in clusters.problems(topology, cluster, state))
+    return Report(
+        stack=topology.stack.name,
+        nodes=tuple(
+            clusters.node_line(one, answers[one.name], states.get(one.cluster or "")) for one in topology.nodes
+        ),
+        vips=tuple(proxies.vip_line(vip, answers, cloud) for vip in topology.vips),
+        services=tuple(
+            services.service_line(topology, service, answers, states, cloud)
+            for service in Service
+            if topology.running(service)
+        ),
+        fencing=tuple(line for one, state in known for line in clusters.fence_lines(topology, one, state, proofs)),
+        clusters=tuple(f"{name}: quorum, coordinator {state.dc}" for name, state in states.items() if state.quorum),
+        problems=(*settings, *_frozen(topology, answers), *cloud.stranded),
+        limits=limits(topology, containers=containers),
+        history=tuple(line for state in states.values() for line in clusters.history(state)),
+    )
+
+
+def _frozen(topology: Topology, answers: Mapping[str, NodeAnswer]) -> Iterator[Trouble]:
+    """Hung processes that belong to no service of the stack, such as corosync or libvirtd."""
+    for node in topology.nodes:
+        answer = answers[node.name]
+        named = {unit for service in node.services for unit in frozen_units(service, answer)}
+        for unit in sorted(answer.pairs("frozen").keys() - named):
+            yield Trouble(f"{node.name}: {unit} hangs: a signal stopped it", Reason.PROCESS_FROZEN, node.name, unit)

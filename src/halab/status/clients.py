@@ -1,0 +1,209 @@
+"""One cheap request for each protocol, from the host. Each returns a Reply, and leaves no data behind."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import json
+import os
+import socket
+import ssl
+import struct
+from collections.abc import Awaitable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from halab.status.answers import Reply
+from halab.status.model import Reason
+
+
+@dataclass(frozen=True, slots=True)
+class Response:
+    """An HTTP response; the names of `headers` are in lower case."""
+
+    status: int
+    headers: Mapping[str, str]
+    body: bytes
+
+
+class RequestError(Exception):
+    """A request that did not succeed."""
+
+    def __init__(self, reply: Reply) -> None:
+        super().__init__(reply.text)
+        self.reply = reply
+
+
+def failure(error: BaseException, timeout: float) -> Reply:
+    """No answer is unknown; a refusal or an error is a failure."""
+    if isinstance(error, RequestError):
+        return error.reply
+    for cause in (error, error.__context__):
+        if isinstance(cause, TimeoutError):
+            return Reply(f"no answer within {timeout:.0f} s", Reason.TIMEOUT)
+        if isinstance(cause, OSError) and cause.errno and not isinstance(cause, ssl.SSLError):
+            reason = Reason.TIMEOUT if cause.errno == errno.EHOSTUNREACH else Reason.REQUEST_FAILED
+            return Reply(os.strerror(cause.errno).lower(), reason)
+    return Reply(" ".join((str(error) or type(error).__name__).split())[:120], Reason.REQUEST_FAILED)
+
+
+async def within(timeout: float, request: Awaitable[Reply]) -> Reply:
+    """The request's reply, or why there is none."""
+    try:
+        return await asyncio.wait_for(request, timeout)
+    except (OSError, RequestError, ValueError, KeyError, TypeError) as error:
+        return failure(error, timeout)
+
+
+async def _exchange(host: str, port: int, request: bytes, tls: ssl.SSLContext | None = None) -> bytes:
+    """Everything that the server sends until it closes the connection."""
+    reader, writer = await asyncio.open_connection(host, port, ssl=tls)
+    try:
+        writer.write(request)
+        return await reader.read()
+    finally:
+        writer.transport.abort()
+
+
+async def http(
+    host: str,
+    port: int,
+    path: str,
+    headers: Mapping[str, str] | None = None,
+    body: Any = None,
+    tls: ssl.SSLContext | None = None,
+) -> Response:
+    """A GET, or a POST of `body` as JSON. HTTP/1.0 has no chunks, and unlike a thread this can be cancelled."""
+    data = b"" if body is None else json.dumps(body).encode()
+    sent = {"Host": f"{host}:{port}", "Accept": "application/json, */*", "Connection": "close", **(headers or {})}
+    if data:
+        sent |= {"Content-Type": "application/json", "Content-Length": str(len(data))}
+    lines = [f"{'POST' if data else 'GET'} {path} HTTP/1.0", *(f"{name}: {value}" for name, value in sent.items())]
+    answer = await _exchange(host, port, "\r\n".join((*lines, "", "")).encode() + data, tls)
+    head, _, content = answer.partition(b"\r\n\r\n")
+    first, *fields = head.decode("latin-1").split("\r\n")
+    if not first.startswith("HTTP/"):
+        raise ValueError("closes the connection without an HTTP response")
+    pairs = (field.partition(":") for field in fields)
+    return Response(int(first[9:12]), {name.lower(): value.strip() for name, _, value in pairs}, content)
+
+
+def accepted(response: Response) -> Response:
+    """Raises RequestError unless the status is 2xx."""
+    if response.status // 100 != 2:
+        raise RequestError(Reply(f"answers HTTP {response.status}", Reason.REQUEST_FAILED))
+    return response
+
+
+async def page(host: str, port: int, path: str, headers: Mapping[str, str] | None = None) -> Reply:
+    accepted(await http(host, port, path, headers))
+    return Reply("answers")
+
+
+async def proxied(host: str, port: int, path: str, tls: ssl.SSLContext | None) -> Reply:
+    """Any response of a backend shows that HAProxy passes requests on; HAProxy's own errors are 5xx."""
+    response = await http(host, port, path, tls=tls)
+    if response.status >= 500:
+        accepted(response)
+    return Reply("answers")
+
+
+async def galera_check(host: str, port: int) -> Reply:
+    """The check that HAProxy uses, which tries a write."""
+    response = await http(host, port, "/")
+    if response.status == 200:
+        return Reply("writable")
+    return Reply(response.body.decode(errors="replace").partition(";")[0][:80], Reason.NOT_WRITABLE)
+
+
+async def memcached(host: str, port: int) -> Reply:
+    """Stores a key that expires after a second."""
+    answer = await _exchange(host, port, b"set halab-status 0 1 1\r\n1\r\nquit\r\n")
+    if answer.strip() != b"STORED":
+        raise ValueError(f"does not store a key: {answer[:60].decode(errors='replace')}")
+    return Reply("answers")
+
+
+async def redis(host: str, port: int, sentinel_port: int, password: str, master: str) -> Reply:
+    """The server is the master or follows it, and the sentinel reaches enough others for a failover."""
+
+    async def command(port: int, line: str) -> list[str]:
+        reader, writer = await asyncio.open_connection(host, port)
+        try:
+            writer.write(f"AUTH {password}\r\n{line}\r\n".encode())
+            for _ in range(2):
+                if not (first := (await reader.readline()).decode().strip()) or first.startswith("-"):
+                    raise ValueError(first.lstrip("-") or "closes the connection")
+            return (await reader.readuntil(b"\r\n\r\n")).decode().split() if first.startswith("$") else [first]
+        except asyncio.IncompleteReadError:
+            raise ValueError("closes the connection") from None
+        finally:
+            writer.transport.abort()
+
+    replication = await command(port, "INFO replication")
+    await command(sentinel_port, f"SENTINEL CKQUORUM {master}")
+    if "role:master" in replication:
+        return Reply("master")
+    return Reply("replica") if "master_link_status:up" in replication else Reply("has no master", Reason.NOT_SYNCED)
+
+
+async def dns(host: str, port: int, name: str) -> Reply:
+    """A query for the name's address (RFC 1035, 4.1)."""
+    labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
+    loop = asyncio.get_running_loop()
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as wire:
+        wire.connect((host, port))
+        wire.send(struct.pack("!6H", 1, 0, 1, 0, 0, 0) + labels + struct.pack("!BHH", 0, 1, 1))
+        answer = await loop.sock_recv(wire, 512)
+    if not int.from_bytes(answer[6:8]):
+        raise ValueError(f"does not resolve {name}")
+    return Reply("answers")
+
+
+def publish(host: str, port: int, user: str, password: str, timeout: float) -> Reply:
+    """Publishes a confirmed message that no queue receives. Blocks."""
+    import amqp  # type: ignore[import-untyped]
+
+    def blocked(_: str) -> None:
+        raise RequestError(Reply("a memory or disk alarm blocks publishers", Reason.ALARM))
+
+    # RabbitMQ does not read from a blocked connection: only a heartbeat that fails tells it that the client has gone.
+    connection = amqp.Connection(f"{host}:{port}", user, password, connect_timeout=timeout, heartbeat=60)
+    connection.on_blocked = blocked
+    try:
+        connection.connect()
+        connection.transport.sock.settimeout(timeout)
+        channel = connection.channel()
+        channel.basic_publish_confirm(amqp.Message("1"), routing_key="halab-status", timeout=timeout)
+        connection.close()
+    except (OSError, RequestError, amqp.AMQPError, amqp.exceptions.MessageNacked) as error:
+        return failure(error, timeout)
+    finally:
+        with suppress(OSError):
+            connection.collect()
+    return Reply("publishes")
+
+
+def query(host: str, port: int, user: str, password: str, ca: Path, timeout: float) -> Reply:
+    """Logs in to the database over TLS, and runs a statement. Blocks."""
+    import pymysql
+
+    try:
+        with pymysql.connect(
+            host=host,
+            port=port,
+            user=user,
+            password=password,
+            connect_timeout=timeout,
+            read_timeout=timeout,
+            write_timeout=timeout,
+            ssl_ca=str(ca),
+            ssl_verify_cert=True,
+        ) as connection:
+            connection.query("SELECT 1")
+    except (OSError, pymysql.MySQLError) as error:
+        reply = failure(error, timeout)
+        return reply if error.__context__ or len(error.args) < 2 else Reply(str(error.args[1])[:120], reply.reason)
+    return Reply("answers")

@@ -1,0 +1,143 @@
+"""One poll of a cloud: a script on each node and the host's requests, all at once."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+import time
+from collections.abc import Awaitable, Mapping
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+from components.services import PARTS, galera, horizon, memcached, nova_novncproxy, rabbitmq, redis, swift_storage
+from components.services.openstack import CHECK_PATH, HEAT, KEYSTONE, Api
+from components.topology import Node, Topology
+from components.variant import Service
+from halab.stack.keys import Keys
+from halab.stack.remote import Remote, RemoteError
+from halab.status import clients
+from halab.status.answers import CloudAnswer, NodeAnswer, Reply
+from halab.status.apis import AUTHENTICATED, Apis
+from halab.status.script import script, sections
+
+#: Seconds for a request, and those added for each API backend: they share the host's processors.
+_REQUEST, _EACH_BACKEND = 3.0, 0.25
+#: How many times longer emulated nodes get.
+_EMULATED = 15
+#: Seconds that a node's script gets beyond a request, and those added for each node.
+_SCRIPT, _EACH_NODE = 5.0, 1.0
+
+
+def request_timeout(topology: Topology, *, emulated: bool) -> float:
+    """Seconds after which a request counts as unanswered."""
+    backends = sum(len(topology.running(api.service)) for api in AUTHENTICATED)
+    return (_REQUEST + _EACH_BACKEND * backends) * (_EMULATED if emulated else 1)
+
+
+@dataclass(frozen=True)
+class Poll:
+    """`vms`: libvirt's state of each node."""
+
+    topology: Topology
+    remote: Remote
+    keys: Keys
+    vms: Mapping[str, str]
+    timeout: float
+
+    async def collect(self, apis: Apis) -> tuple[dict[str, NodeAnswer], CloudAnswer]:
+        """Every request has ended when this returns."""
+        nodes = [node for node in self.topology.nodes if self.vms.get(node.name) == "running"]
+        async with asyncio.TaskGroup() as group:
+            scripts = {node.name: group.create_task(self._script(node)) for node in self.topology.nodes}
+            vips = {
+                service: group.create_task(self._through_vip(service))
+                for vip in self.topology.vips
+                for service in vip.services
+            }
+            members = {
+                (service, node.name): group.create_task(self._reply(request))
+                for node in nodes
+                for service in node.services
+                if (request := self._request(service, node))
+            }
+
+            async def obstacle(api: Api) -> str:
+                if (await vips[Service.GALERA]).reason:
+                    return "the database's VIP does not answer"
+                if api is not KEYSTONE and (await vips[Service.KEYSTONE]).reason:
+                    return "keystone's VIP does not answer"
+                if api is HEAT:
+                    engines = [await scripts[node.name] for node in self.topology.running(Service.HEAT)]
+                    if not any(_runs(answer, "heat-engine") for answer in engines):
+                        return "no heat-engine runs"
+                return ""
+
+            group.create_task(apis.poll(obstacle))
+        replies = {(str(service), name): task.result() for (service, name), task in members.items()} | apis.replies
+        answers = {
+            name: replace(task.result(), replies={key[0]: reply for key, reply in replies.items() if key[1] == name})
+            for name, task in scripts.items()
+        }
+        through = {str(service): task.result() for service, task in vips.items()}
+        return answers, CloudAnswer(through, apis.reporting, frozenset(apis.listed), tuple(apis.stranded))
+
+    async def _script(self, node: Node) -> NodeAnswer:
+        vm, began = self.vms.get(node.name, "absent"), time.monotonic()
+        if vm != "running":
+            return NodeAnswer(vm, problem=vm)
+        limit = self.timeout + _SCRIPT + _EACH_NODE * len(self.vms)
+        try:
+            done = await self.remote.execute(node.name, script(node, self.timeout), limit=limit)
+        except RemoteError as error:
+            return NodeAnswer(vm, problem=str(error).removeprefix(f"{node.name}: "))
+        said = sections(done.stdout)
+        if done.status or "addresses" not in said:
+            return NodeAnswer(vm, problem=f"its script ended with exit code {done.status}")
+        return NodeAnswer(vm, said, seconds=time.monotonic() - began)
+
+    async def _reply(self, request: Awaitable[Reply]) -> Reply:
+        return await clients.within(self.timeout, request)
+
+    def _request(self, service: Service, node: Node) -> Awaitable[Reply] | None:
+        """The request to a member that needs no token, if the service has one."""
+        host, secret = str(node.ip), self.keys.secrets.value
+        match service:
+            case Service.GALERA:
+                return clients.galera_check(host, galera.CHECK_PORT)
+            case Service.RABBITMQ | Service.TIEBREAKER:
+                account = (rabbitmq.USER, secret(rabbitmq.PASSWORD))
+                return asyncio.to_thread(clients.publish, host, rabbitmq.PORT, *account, self.timeout)
+            case Service.MEMCACHED:
+                return clients.memcached(host, memcached.PORT)
+            case Service.REDIS:
+                ports = (redis.PORT, redis.SENTINEL_PORT)
+                return clients.redis(host, *ports, secret(redis.PASSWORD), self.topology.stack.cloud)
+            case Service.GATEWAY:
+                return clients.dns(host, 53, f"{node.name}.{self.topology.domain}")
+            case Service.HORIZON:
+                headers = {"Host": self.topology.endpoint_host(service), "X-Forwarded-Proto": "https"}
+                return clients.page(host, horizon.HORIZON.port, horizon.LOGIN, headers)
+            case Service.CONSOLE:
+                return clients.page(host, nova_novncproxy.PORT, "/vnc_lite.html")
+            case Service.SWIFT_STORAGE:
+                return clients.page(host, swift_storage.PORTS["object"], CHECK_PATH)
+        return None
+
+    async def _through_vip(self, service: Service) -> Reply:
+        make = PARTS[service].listener
+        assert make is not None, "a service on a VIP has a listener"
+        host, listener = str(self.topology.vip(service).ip), make(self.topology)
+        if service is Service.GALERA:
+            ((user, secret),) = KEYSTONE.schemas.items()
+            account = (user, self.keys.secrets.value(secret), self.keys.ca)
+            return await self._reply(asyncio.to_thread(clients.query, host, listener.port, *account, self.timeout))
+        tls = self._tls if listener.tls else None
+        return await self._reply(clients.proxied(host, listener.port, listener.check, tls))
+
+    @cached_property
+    def _tls(self) -> ssl.SSLContext:
+        return ssl.create_default_context(cafile=str(self.keys.ca))
+
+
+def _runs(answer: NodeAnswer, unit: str) -> bool:
+    return answer.pairs("units").get(unit) == "active" and unit not in answer.pairs("frozen")

@@ -1,0 +1,170 @@
+"""What `status` says of changed cluster settings, alarms, hung processes, silent nodes and past failures."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import pytest
+
+from halab import children
+from halab.host.waiting import wait_for
+from tests.lab.cloud import LIMIT, ROOT, Cloud
+
+_CLEAR_HISTORY = """import asyncio, sys
+from pathlib import Path
+from halab.stack import cloud, workspace
+from halab.status import command
+found = workspace.Workspace.standing(Path(sys.argv[1]) / "p", sys.argv[2], Path(sys.argv[1]) / "s")
+cloud.enter(found)
+asyncio.run(command.clear_history(found))
+"""
+
+
+def status(cloud: Cloud) -> Any:
+    """The report; its exit code has to agree with it."""
+    began = time.monotonic()
+    done = children.ask([ROOT / "halab", "status", "--json"], env=cloud.environment, timeout=LIMIT)
+    assert done.stdout, done.stderr
+    report = json.loads(done.stdout)
+    print(f"[lab] status: {time.monotonic() - began:.1f} s: {report['health']} {report['troubles']} {report['next']}")
+    assert (done.returncode, report["well"]) == ((0, True) if report["health"] == "healthy" else (1, False))
+    return report
+
+
+def becomes_healthy(cloud: Cloud) -> None:
+    assert wait_for(lambda: status(cloud)["well"], 180, interval=0.5), status(cloud)["troubles"]
+
+
+def members(report: Any, service: str) -> dict[str, Any]:
+    """The reason of each member of the service."""
+    line = next(line for line in report["services"] if line["service"] == service)
+    return {member["node"]: member["reason"] for member in line["members"]}
+
+
+def follow(cloud: Cloud, report: Any) -> str:
+    """Runs the command that the report advises."""
+    return cloud.run(*shlex.split(report["next"].rpartition(" (")[0])[1:])
+
+
+@contextmanager
+def changed(cloud: Cloud, node: str, do: str, undo: str) -> Iterator[None]:
+    try:
+        cloud.ssh(node, do)
+        yield
+    finally:
+        cloud.ssh(node, undo)
+    becomes_healthy(cloud)
+
+
+def hung(resource: str, *units: str) -> tuple[str, str]:
+    """The commands that stop and continue units. Pacemaker would otherwise restart the resource meanwhile."""
+    meta, names = f"crm_resource --resource {resource} --meta", " ".join(units)
+    return (
+        f"{meta} --set-parameter maintenance -v true && crm_resource --wait && systemctl kill -s STOP {names}",
+        f"systemctl kill -s CONT {names}; {meta} --delete-parameter maintenance",
+    )
+
+
+class TestHealth:
+    @pytest.mark.thorough
+    def test_status_names_fencing_that_is_off_and_a_clone_that_is_not_managed(self, cloud: Cloud) -> None:
+        fencing, meta = "crm_attribute -n stonith-enabled -v", "crm_resource --resource haproxy-clone --meta"
+        do = f"{fencing} false && {meta} --set-parameter is-managed -v false"
+        with changed(cloud, "controller-1", do, f"{fencing} true; {meta} --delete-parameter is-managed"):
+            report = status(cloud)
+        assert (report["health"], report["reason"]) == ("degraded", "fencing_off")
+        assert report["troubles"] == [
+            "cluster core: fencing is off (stonith-enabled=false)",
+            "haproxy-clone is not managed (is-managed=false)",
+        ]
+        assert report["next"].startswith("./halab up --repair")
+
+    @pytest.mark.thorough
+    def test_status_finds_a_memory_alarm_of_rabbitmq(self, cloud: Cloud) -> None:
+        watermark = "vm_memory_monitor:set_vm_memory_high_watermark"
+        do = "rabbitmqctl eval 'persistent_term:put(halab_test, vm_memory_monitor:get_vm_memory_high_watermark()), "
+        undo = f"rabbitmqctl eval '{watermark}(persistent_term:get(halab_test)).'"
+        with changed(cloud, "controller-2", f"{do}{watermark}({{absolute, 1}}).'", undo):
+            assert wait_for(lambda: set(members(status(cloud), "rabbitmq").values()) == {"alarm"}, 60)
+            report = status(cloud)
+            assert (report["health"], report["reason"]) == ("failed", "alarm")
+            assert "memory" in follow(cloud, report).lower()
+
+    @pytest.mark.thorough
+    def test_status_finds_a_hung_memcached_and_a_hung_api(self, cloud: Cloud) -> None:
+        with changed(cloud, "controller-3", *hung("memcached-clone", "memcached", "glance-api")):
+            began, report = time.monotonic(), status(cloud)
+            assert time.monotonic() - began < 40
+        assert members(report, "memcached") == {
+            "controller-1": None,
+            "controller-2": None,
+            "controller-3": "process_frozen",
+        }
+        assert members(report, "glance")["controller-3"] == "process_frozen"
+        assert "controller-3 -- systemctl kill --signal=CONT memcached" in report["next"]
+
+    @pytest.mark.thorough
+    def test_status_blames_a_hung_haproxy_and_no_api(self, cloud: Cloud) -> None:
+        holder = cloud.ssh("controller-1", "crm_resource --locate --quiet --resource vip-glance")
+        with changed(cloud, holder, *hung("haproxy-clone", "haproxy")):
+            report = status(cloud)
+        assert report["troubles"][0].startswith(f"haproxy on {holder}: ")
+        assert set(members(report, "glance").values()) <= {None, "not_checked"}
+        assert next(vip for vip in report["vips"] if vip["name"] == "glance")["health"] == "unknown"
+
+    @pytest.mark.long
+    def test_a_node_that_does_not_answer_is_unknown_and_so_is_the_holder_of_its_vip(self, cloud: Cloud) -> None:
+        holder = cloud.ssh("controller-1", "crm_resource --locate --quiet --resource vip-galera")
+        flag, signal = "/srv/halab-shared/glance/continue-sshd", "systemctl kill --kill-whom=main ssh -s"
+        waiter = f"until rm {flag} 2>/dev/null; do sleep 0.2; done; {signal} CONT"
+        cloud.ssh(holder, f"systemd-run --collect sh -c '{waiter}' && {signal} STOP")
+        try:
+            report = status(cloud)
+        finally:
+            cloud.ssh("storage-1", f"touch {flag}")
+        becomes_healthy(cloud)
+        assert (report["health"], report["reason"]) == ("degraded", "node_unreachable")
+        assert [node["name"] for node in report["nodes"] if node["health"] == "unknown"] == [holder]
+        assert next(vip for vip in report["vips"] if vip["name"] == "galera")["owner"] == "unknown"
+        assert members(report, "haproxy")[holder] == "node_unreachable"
+
+    @pytest.mark.thorough
+    def test_a_failure_that_pacemaker_has_repaired_is_history_until_it_is_cleared(self, cloud: Cloud) -> None:
+        def remembered(report: Any) -> bool:
+            return any(line.startswith("memcached_") for line in report["history"])
+
+        try:
+            cloud.ssh("controller-1", "crm_resource --fail --resource memcached --node controller-1")
+            assert wait_for(lambda: (report := status(cloud))["well"] and remembered(report), 90)
+            cloud.ssh("controller-1", "crm_resource --wait")
+        finally:
+            command = [sys.executable, "-c", _CLEAR_HISTORY, str(cloud.folder), cloud.stack]
+            subprocess.run(command, env=cloud.environment | children.modules(), check=True, timeout=LIMIT)
+        report = status(cloud)
+        assert (report["health"], remembered(report)) == ("healthy", False)
+
+    @pytest.mark.long
+    def test_status_finds_a_backup_s_lock_and_storage_that_is_not_mounted(self, cloud: Cloud) -> None:
+        sleeper = "SELECT id FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'"
+        lock = "systemd-run --collect mysql -e 'FLUSH TABLES WITH READ LOCK; SELECT SLEEP(120)'"
+        undo = f'mysql -N -e "{sleeper}" | xargs -r mysqladmin kill; systemctl start glance-api'
+        with changed(cloud, "controller-3", f"{lock} && systemctl stop /var/lib/glance/images", undo):
+            assert wait_for(lambda: members(status(cloud), "galera")["controller-3"] == "not_writable", 60)
+            report = status(cloud)
+        assert (report["reason"], members(report, "glance")["controller-3"]) == ("not_mounted", "not_mounted")
+
+    @pytest.mark.long
+    def test_the_advice_ends_a_maintenance_and_a_standby(self, cloud: Cloud) -> None:
+        for setting, reason in (("-n maintenance-mode", "maintenance"), ("-N compute-1 -n standby", "standby")):
+            with changed(cloud, "controller-1", f"crm_attribute {setting} -v true", f"crm_attribute {setting} -D"):
+                report = status(cloud)
+                assert (report["health"], report["reason"]) == ("degraded", reason)
+                follow(cloud, report)
+                becomes_healthy(cloud)
