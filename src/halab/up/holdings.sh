@@ -57,7 +57,7 @@ rabbitmq() {
                 [{messages, Count}] when is_integer(Count) -> Count;
                 _ -> unknown
             end,
-            Label = re:replace([Name, " in vhost ", Host], "[\\x00-\\x1f]", "?", [global, {return, binary}]),
+            Label = << <<(max(C, 32))>> || <<C>> <= <<Name/binary, " in vhost ", Host/binary>> >>,
             Members = [[" ", lists:last(string:split(atom_to_list(Node), "@"))] || Node <- Nodes],
             io:format("rabbitmq\t~w\t~ts\t~w~s~n", [Kind, Label, Messages, Members])
         end,
