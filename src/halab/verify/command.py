@@ -28,6 +28,8 @@ if TYPE_CHECKING:
 
 #: Seconds for one answer, and for a state to converge.
 _NATIVE, _EMULATED = (60.0, 20.0), (890.0, 400.0)
+#: Seconds more for a cloud that was just built or changed: its workers start after their APIs.
+_SETTLING = 100.0
 
 
 def run(workspace: Workspace, *, only: Sequence[str], junit: Path | None, tempest: str | None, as_json: bool) -> int:
@@ -44,7 +46,7 @@ def run(workspace: Workspace, *, only: Sequence[str], junit: Path | None, tempes
     # Its packages come from where this host is, not from where the cloud is.
     tree = image.tree("tempest", console) if tempest else None
     cloud.reach(workspace)
-    report = ask(workspace, console, tree, questions, tempest or ".")
+    report = ask(workspace, console, tree, questions, tempest or ".", settling=0.0)
     if junit:
         report.write_junit(junit)
         owner.hand_back(junit)
@@ -68,15 +70,18 @@ def ask(
     tree: Path | None = None,
     questions: Sequence[Question] | None = None,
     tests: str = ".",
+    *,
+    settling: float = _SETTLING,
 ) -> Report:
     """Each answer is printed as it comes; the stack's record notes whether a cloud that was asked all of them passed.
 
     `tree`: a folder with tempest, whose `tests` (a regular expression) are run when all else is answered.
+    `settling`: seconds by which a state may converge later than usual.
     """
     from halab.verify.questions import QUESTIONS
 
     questions = QUESTIONS if questions is None else questions
-    report = asyncio.run(_ask(workspace, console, tree, questions, tests))
+    report = asyncio.run(_ask(workspace, console, tree, questions, tests, settling))
     # a down may have come meanwhile
     if workspace.record() is not None and (len(questions) == len(QUESTIONS) or not report.ok):
         workspace.note(verified=now() if report.ok else "")
@@ -86,7 +91,7 @@ def ask(
     return report
 
 
-def _context(workspace: Workspace, remote: Remote) -> Context:
+def _context(workspace: Workspace, remote: Remote, settling: float) -> Context:
     from halab.stack.remote import RemoteError
     from halab.status import command as status
     from halab.verify.context import Context, aside
@@ -119,14 +124,19 @@ def _context(workspace: Workspace, remote: Remote) -> Context:
         limit=limit,
         secret_names={node: frozenset(found) for node, found in names.items()},
         containers=nodes.contained(workspace),
-        lag=lag,
+        lag=lag + settling,
         login=account.login(workspace),
         health=health,
     )
 
 
 async def _ask(
-    workspace: Workspace, console: Console, tree: Path | None, questions: Sequence[Question], tests: str
+    workspace: Workspace,
+    console: Console,
+    tree: Path | None,
+    questions: Sequence[Question],
+    tests: str,
+    settling: float,
 ) -> Report:
     from halab import verify
     from halab.verify import tempest
@@ -135,7 +145,7 @@ async def _ask(
         console.print(line(finding))
 
     async with cloud.remote(workspace) as remote:
-        context = _context(workspace, remote)
+        context = _context(workspace, remote, settling)
         report = await verify.run(context, questions, told)
         if tree is None or not report.complete:
             return report

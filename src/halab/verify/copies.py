@@ -62,7 +62,7 @@ async def compare(context: Context, read: Callable[[], Awaitable[Mapping[str, Co
     lasting = _differences(copies)
     for _ in range(_CONFIRMATIONS):
         if lasting:
-            await asyncio.sleep(context.lag / 40)
+            await asyncio.sleep(min(context.lag / 40, 2.0))
             copies = await read()
             lasting &= _differences(copies)
     changing = {name for name, _ in _differences(copies) - lasting}
