@@ -75,6 +75,8 @@ take_keys() {
 configure() {
     shopt -s extglob
     { has_keys fernet && has_keys credential; } || retry_until 120 "the keys of the other keystone nodes" take_keys
+    # Older releases gave the repositories to root, where keystone-manage cannot rotate them.
+    [ ! -O $KEYS/fernet-keys ] || chown -R "$OWNER:$OWNER" $KEYS/{fernet,credential}-keys
     configure_api
 }
 

@@ -98,7 +98,8 @@ class Client:
                 connection.request(method, path, text, {**headers, "Content-Type": "application/json"})
                 response = connection.getresponse()
                 answer = response.read()
-                return response.status, response.getheader("X-Subject-Token") or (answer and json.loads(answer))
+                parsed = json.loads(answer) if answer.startswith(b"{") else answer
+                return response.status, response.getheader("X-Subject-Token") or parsed
             finally:
                 connection.close()
 
