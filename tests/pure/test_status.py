@@ -177,6 +177,15 @@ def test_a_changed_cluster_setting_is_named_with_the_command_that_undoes_it(
     assert command in next_command(topology, report)
 
 
+def test_a_remote_node_is_not_blamed_for_the_maintenance_of_its_cluster(topology: Topology, answers: Answers) -> None:
+    edit(answers, "crm", '"compute-1" online', '"compute-1" maintenance="true" online')
+    assert "--node compute-1 --name maintenance" in next_command(topology, status.report(topology, answers, {}))
+    edit(answers, "crm", 'maintenance-mode="false"', 'maintenance-mode="true"')
+    edit(answers, "crm", 'managed="true"', 'managed="false"')
+    report = status.report(topology, answers, {})
+    assert report.troubles == ("cluster core: nothing is supervised (maintenance-mode=true)",)
+
+
 def test_the_user_s_own_resources_do_not_count(topology: Topology, answers: Answers) -> None:
     edit(answers, "crm", "<resources>", '<resources><resource id="mine" managed="false" target_role="Stopped"/>')
     assert status.report(topology, answers, {}).healthy

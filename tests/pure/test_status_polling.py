@@ -15,6 +15,7 @@ from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 from halab.status import NodeAnswer, Reason, Report, Trouble, command
 from halab.status.command import patience, pause
+from halab.status.poll import stretched
 from tests.pure.status_answers import ROOT
 
 ANSWERED, SILENT = NodeAnswer("running", {"up": "7"}), NodeAnswer("running", problem="no answer in time")
@@ -36,6 +37,12 @@ def test_slow_nodes_are_awaited_longer_but_no_longer_than_a_unit_may_take_to_sta
 
 def test_a_node_that_does_not_answer_does_not_extend_the_wait() -> None:
     assert patience(600, 25.0, [ANSWERED, SILENT]) == 600
+
+
+@pytest.mark.parametrize(("took", "seconds"), [(0.3, 5), (2.0, 20), (30.0, 75)])
+def test_requests_to_slow_nodes_get_longer_but_not_because_a_program_hung(took: float, seconds: float) -> None:
+    hung = NodeAnswer("running", {"crm timeout": ""}, seconds=100)
+    assert stretched(5, [NodeAnswer("running", seconds=took), hung, hung, SILENT, SILENT]) == seconds
 
 
 def _wait(reasons: Iterator[Reason | None], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

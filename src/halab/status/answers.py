@@ -50,6 +50,11 @@ class NodeAnswer:
     def timed_out(self, section: str) -> bool:
         return f"{section} timeout" in self.said
 
+    @property
+    def hung(self) -> bool:
+        """Whether any section timed out."""
+        return any(name.endswith(" timeout") for name in self.said)
+
 
 @dataclass(frozen=True, slots=True)
 class CloudAnswer:

@@ -37,6 +37,8 @@ def node_line(node: Node, answer: NodeAnswer, state: crm.ClusterState | None) ->
     """`state`: its cluster's, if that is known."""
     known = {one.name: one.health for one in state.nodes} if state else {}
     cluster = "" if node.cluster is None else known.get(node.name, "unknown")
+    # Pacemaker also shows a remote node in maintenance while its connection resource is unmanaged, for any reason.
+    inherited = state is not None and any(one.id == node.name and not one.managed for one in state.resources)
     up = answer.said.get("up", "").strip()
     failed = tuple(answer.pairs("failed"))
     health, reason = Health.DEGRADED, None
@@ -46,7 +48,7 @@ def node_line(node: Node, answer: NodeAnswer, state: crm.ClusterState | None) ->
         cluster, health, reason = "unknown", Health.UNKNOWN, Reason.CLUSTER_TIMEOUT
     elif node.membership is Membership.FULL and _view(answer) is None:
         cluster, reason = "stopped", Reason.CLUSTER_STOPPED
-    elif cluster not in ("", "online"):
+    elif cluster not in ("", "online") and not (cluster == "maintenance" and inherited):
         health, reason = Health.DEGRADED if state else Health.UNKNOWN, _HELD.get(cluster, Reason.NODE_OFFLINE)
     elif failed:
         reason = Reason.UNIT_FAILED
@@ -93,7 +95,7 @@ def problems(topology: Topology, cluster: Cluster, state: crm.ClusterState | Non
     in_maintenance = {one.name for one in state.nodes if one.health == "maintenance"}
     for one in state.resources:
         id_ = one.clone or one.id
-        if one.id not in own or in_maintenance & {*one.nodes, one.id}:
+        if one.id not in own or in_maintenance & set(one.nodes):
             continue
         if one.disabled:
             found[id_] = Trouble(f"{id_} is disabled (target-role=Stopped)", Reason.DISABLED, node, id_)

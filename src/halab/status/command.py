@@ -23,7 +23,7 @@ from halab.status.apis import Apis
 from halab.status.display import screen
 from halab.status.document import document
 from halab.status.model import Reason, Report
-from halab.status.poll import Poll, request_timeout
+from halab.status.poll import Poll, request_timeout, stretched
 from halab.status.session import Session
 
 #: Starting a node's services takes no longer than this many polls of the node.
@@ -34,8 +34,9 @@ _LASTING = (
     *(Reason.RESOURCE_MISSING, Reason.LOGIN_REFUSED, Reason.INSTANCE_STRANDED),
 )
 _GRACE = 30.0
-#: By the folder of the stack.
+#: What the last poll of this process has left, by the folder of the stack.
 _SESSIONS: defaultdict[Path, Session] = defaultdict(Session)
+_ANSWERS: dict[Path, Mapping[str, NodeAnswer]] = {}
 
 
 def run(workspace: Workspace, *, as_json: bool) -> int:
@@ -62,16 +63,14 @@ async def _look(workspace: Workspace, vms: Mapping[str, str]) -> Report:
         return report
 
 
-async def ask(
-    workspace: Workspace, remote: Remote, vms: Mapping[str, str], timeout: float = 0.0
-) -> tuple[Mapping[str, NodeAnswer], Report]:
-    """One poll: what each node answered, and what it means. `vms`: libvirt's state of each node; `timeout`: seconds
-    for each request, if they are to get more than usual."""
-    topology, timeout = workspace.topology, max(timeout, _timeout(workspace))
+async def ask(workspace: Workspace, remote: Remote, vms: Mapping[str, str]) -> tuple[Mapping[str, NodeAnswer], Report]:
+    """One poll: what each node answered, and what it means. `vms`: libvirt's state of each node."""
+    topology, folder = workspace.topology, workspace.paths.root
+    timeout = stretched(_timeout(workspace), _ANSWERS.get(folder, {}).values())
     running = tuple(node for node in topology.nodes if vms.get(node.name) == "running")
-    apis = Apis(topology, running, _SESSIONS[workspace.paths.root], lambda: account.login(workspace), timeout)
+    apis = Apis(topology, running, _SESSIONS[folder], lambda: account.login(workspace), timeout)
     answers, shared = await Poll(topology, remote, cloud.keys(workspace), vms, timeout).collect(apis)
-    record = workspace.record()
+    _ANSWERS[folder], record = answers, workspace.record()
     proofs = record.fenced if record else {}
     return answers, assess.report(topology, answers, proofs, shared, containers=nodes.contained(workspace))
 
@@ -91,8 +90,7 @@ async def until_healthy(workspace: Workspace, timeout: float = 600.0) -> None:
     async with cloud.remote(workspace) as remote:
         while True:
             began = time.monotonic()
-            # On an overloaded host the usual timeout of a request might never be enough.
-            answers, report = await ask(workspace, remote, running, (began - first) / 5)
+            answers, report = await ask(workspace, remote, running)
             if report.healthy:
                 return
             took = time.monotonic() - began

@@ -5,9 +5,10 @@ from __future__ import annotations
 import asyncio
 import ssl
 import time
-from collections.abc import Awaitable, Mapping
+from collections.abc import Awaitable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
+from statistics import median_low
 
 from components.services import PARTS, galera, horizon, memcached, nova_novncproxy, rabbitmq, redis, swift_storage
 from components.services.openstack import CHECK_PATH, HEAT, KEYSTONE, Api
@@ -24,6 +25,8 @@ from halab.status.script import script, sections
 _REQUEST, _EACH_BACKEND = 3.0, 0.25
 #: How many times longer emulated nodes get.
 _EMULATED = 15
+#: A request gets at least this many times the duration of a typical node's last script.
+_SCRIPTS = 10
 #: Seconds that a node's script gets beyond a request, and those added for each node.
 _SCRIPT, _EACH_NODE = 5.0, 1.0
 
@@ -32,6 +35,12 @@ def request_timeout(topology: Topology, *, emulated: bool) -> float:
     """Seconds after which a request counts as unanswered."""
     backends = sum(len(topology.running(api.service)) for api in AUTHENTICATED)
     return (_REQUEST + _EACH_BACKEND * backends) * (_EMULATED if emulated else 1)
+
+
+def stretched(timeout: float, earlier: Iterable[NodeAnswer]) -> float:
+    """The timeout after a poll with these answers. On an overloaded host the usual one might never be enough."""
+    seconds = [answer.seconds for answer in earlier if not answer.problem and not answer.hung]
+    return min(max(timeout, _SCRIPTS * median_low(seconds or [0.0])), _EMULATED * timeout)
 
 
 @dataclass(frozen=True)

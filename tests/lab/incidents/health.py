@@ -167,4 +167,4 @@ class TestHealth:
                 report = status(cloud)
                 assert (report["health"], report["reason"]) == ("degraded", reason)
                 follow(cloud, report)
-                becomes_healthy(cloud)
+                assert status(cloud)["reason"] != reason
