@@ -115,8 +115,8 @@ def test_whether_a_unit_of_pacemakers_runs_is_no_drift(installed: str, found: li
     assert lines(COLLAPSED, units=units) == [f"haproxy.service {one}" for one in found]
 
 
-def test_rotated_keys_and_the_files_that_redis_rewrites_are_no_drift() -> None:
-    paths = ("/etc/keystone/fernet-keys/0", "/etc/keystone/credential-keys/1", "/etc/redis/sentinel.conf")
+def test_the_files_that_redis_rewrites_are_no_drift() -> None:
+    paths = ("/etc/redis/redis.conf", "/etc/redis/sentinel.conf")
     assert drift(KEEPALIVED, {"controller-1": edited(*paths), "controller-2": replace(edited(*paths), found={})}).clean
 
 
@@ -186,9 +186,14 @@ class Nodes:
             troubles = tuple(Trouble(f"{node} is sick", Reason.REQUEST_FAILED, node) for node in self.sick(self.done))
             return {}, Report("collapsed", (), (), (), (), (), troubles)
 
+        async def settled(*_: object, wait: bool = False) -> Report:
+            return (await health())[1]
+
         monkeypatch.setattr(repair.drift, "ask", ask)
         monkeypatch.setattr(repair.status, "ask", health)
         monkeypatch.setattr(repair.status, "patience", lambda *_: -1.0)
+        monkeypatch.setattr(repair.waiting, "look", settled)
+        monkeypatch.setattr(repair.status, "clear_history", settled)
         workspace: Any = SimpleNamespace(topology=COLLAPSED, plan=NO_STEPS, stack="collapsed", note=lambda **_: None)
         remote: Any = self
         return asyncio.run(repair.Repair(workspace, remote, Console(quiet=True)).run(0))
@@ -218,6 +223,14 @@ def test_no_second_node_is_restarted_while_the_first_is_not_healthy_again(monkey
     nodes.sick = lambda done: []
     assert nodes.repair(monkeypatch).ok
     assert nodes.done[4:] == ["renew controller-2", "renew controller-3"]
+
+
+def test_a_member_of_a_quorum_is_not_restarted_while_the_others_cannot_keep_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    said = replace(EMPTY, stale={"mariadb.service": "restart"})
+    nodes = Nodes({"controller-1": said}, lambda done: ["controller-2"])
+    with pytest.raises(HalabError, match="controller-1 was not restarted: .* a quorum is 2"):
+        nodes.repair(monkeypatch)
+    assert nodes.done == []
 
 
 def test_a_repair_that_did_not_undo_an_edit_does_not_claim_to(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -13,18 +13,22 @@ from rich.text import Text
 
 from components.cluster import pacemaker
 from components.recipe import File, Recipe
+from components.steps import Step
 from components.topology import Cluster, Node
 from components.variant import Service
+from halab.admission import impact
 from halab.errors import HalabError, RefusedError
+from halab.snapshot import waiting
 from halab.stack import cloud
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace, now
 from halab.status import command as status
+from halab.status.advice import next_command
 from halab.status.drift import Difference, Drift, Fix, Kind, compare, facts
 from halab.status.drift import command as drift
 from halab.status.drift.facts import Facts
-from halab.status.model import Report
-from halab.up import repair_plan
+from halab.status.model import Reason, Report
+from halab.up import catalog, repair_plan, resets
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (pacemaker.RECIPE.path,))
 #: Where a node keeps the edited files that a repair replaced, in a folder for each run.
@@ -33,6 +37,9 @@ KEPT = "/var/lib/halab/edited"
 _ACTION, _RECOVERY, _BOOT = 2700.0, 600.0, 600.0
 #: A repair can uncover the next: Pacemaker's unit counts as stopped once corosync runs, and then there is a CIB.
 _ROUNDS = 4
+_VOTING = frozenset(
+    f"{unit}.service" for unit in ("corosync", "pacemaker", "mariadb", "garb", "rabbitmq-server", "ovn-databases")
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,14 +99,19 @@ class Repair:
             self._workspace.note(verified="")
             tried += due
             await self._put_back(answers, due)
-            answers, found = await self._look(_RECOVERY if repair_plan.subjects(due, Fix.START) and _cib(due) else 0.0)
+            answers, found = await self._look(_RECOVERY if _cib(due) else 0.0)
             for one in (one for one in due if one not in found.differences):
                 self._say(Text.assemble(("repaired: ", "green"), str(one)))
         stale = {name: said.stale for name, said in answers.items() if isinstance(said, Facts) and said.stale}
-        if tried or stale:
-            await self._restart(stale, await self._settle())
+        report = await self._restart(stale, await self._settle())
         if stale:
             _, found = await self._look(0.0)
+        if refused := any(cause.reason is Reason.LOGIN_REFUSED for cause in report.causes):
+            await self._restore_account()
+        if (tried or refused) and not report.healthy:
+            report = await waiting.look(self._workspace, wait=True)
+        if (tried or stale) and report.history:
+            await status.clear_history(self._workspace)
         if any({Fix.CONTENT, Fix.OVERRIDE} & {*one.fixes} for one in tried):
             self._say(Text(f"the edited files are kept on their nodes in {self._kept}"))
         return Repaired(tuple(one for one in tried if one not in found.differences), found)
@@ -119,18 +131,20 @@ class Repair:
             await asyncio.sleep(2)
 
     async def _act(self, node: str, action: str, values: Mapping[str, str], *files: File) -> str:
-        script = f"set -- {action}\n{RECIPE.script('repair', values, files)}"
-        again = (
-            f"log: /var/log/halab/repair.log on {node}; to go on: ./halab up --repair --stack {self._workspace.stack}"
-        )
+        return await self._run(Step("repair", node, RECIPE, action, values, files))
+
+    async def _run(self, step: Step) -> str:
+        """The line that the step says. Raises HalabError."""
+        node, script = step.node, f"set -- {step.action}\n{step.script()}"
+        again = f"log: /var/log/halab/{step.name}.log on {node}; to go on: ./halab up --repair --stack {self._workspace.stack}"
         try:
             done = await self._remote.execute(node, script, limit=_ACTION)
         except RemoteError as error:
             raise HalabError(f"repair: {error}; {again}") from None
         if done.status:
             said = done.stderr.strip().splitlines() or [f"exit {done.status}"]
-            reason = next((line for line in said if line.startswith("repair: ")), said[-1]).removeprefix("repair: ")
-            raise HalabError(f"repair: {node}: {reason}; {again}")
+            reason = next((line for line in said if line.startswith(f"{step.name}: ")), said[-1])
+            raise HalabError(f"{node}: {reason}; {again}")
         return done.stdout.strip()
 
     async def _put_back(self, answers: Mapping[str, Facts | str], due: list[Difference]) -> None:
@@ -163,9 +177,20 @@ class Repair:
                 await self._act(member, "settle", {})
         return await self._health()
 
-    async def _restart(self, stale: Mapping[str, Mapping[str, str]], report: Report) -> None:
+    async def _restore_account(self) -> None:
+        """The step that makes halab's account also writes halab's entries of the catalog."""
+        self._workspace.note(verified="")
+        resets.show(await resets.of_catalog(self._topology, self._remote), self._console)
+        for step in self._workspace.plan.steps:
+            if catalog.is_written((step.name,)):
+                self._say(Text(f"keystone refused halab's account, so {step.name} ran again: {await self._run(step)}"))
+
+    async def _restart(self, stale: Mapping[str, Mapping[str, str]], report: Report) -> Report:
         """Nodes that are not healthy go first: restarting them takes nothing from the cloud."""
-        for name in sorted(stale, key=lambda name: name not in {cause.node for cause in report.causes}):
+        for name in sorted(stale, key=lambda name: not _sick(report, name)):
+            if not report.healthy and not _sick(report, name):
+                report = await waiting.look(self._workspace, wait=True)
+                self._require_quorum(name, stale[name], report)
             resources = facts.resources(self._topology, self._topology.node(name))
             for unit, how in stale[name].items():
                 own = resources.get(unit)
@@ -173,6 +198,19 @@ class Repair:
                 if said := await self._act(name, "renew", {"UNIT": unit, "HOW": how, "RESOURCE": resource}):
                     self._say(Text(f"{name}: {said}"))
             report = await self._recovered(name, report)
+        return report
+
+    def _require_quorum(self, node: str, units: Iterable[str], report: Report) -> None:
+        """Raises HalabError where a cloud that is not healthy cannot do without the node's votes."""
+        from halab.up.replace import working
+
+        if report.healthy or not _VOTING.intersection(units):
+            return
+        if short := impact.short_of_votes(self._topology, node, working(self._topology, report)):
+            raise HalabError(
+                f"repair: {node} was not restarted: {short[0]}; run {next_command(self._topology, report)}, then the "
+                "repair again"
+            )
 
     async def _recovered(self, node: str, before: Report) -> Report:
         """Waits until everything is healthy that was before. Raises HalabError, so that no other node is restarted."""
@@ -194,9 +232,13 @@ class Repair:
             await asyncio.sleep(status.pause(took, answers.values()))
 
 
+def _sick(report: Report, node: str) -> bool:
+    return any(cause.node == node for cause in report.causes)
+
+
 def _cib(due: list[Difference]) -> bool:
     """Whether a cluster's own units were started, whose CIB answers a moment later."""
-    return any(one.subject in ("corosync.service", "pacemaker.service") for one in due)
+    return bool({"corosync.service", "pacemaker.service"} & {*repair_plan.subjects(due, Fix.START)})
 
 
 def _nodes(cluster: Cluster) -> dict[str, str]:

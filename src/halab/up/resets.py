@@ -22,6 +22,7 @@ from halab.stack import cloud
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 from halab.status.drift.command import end_maintenance
+from halab.up import catalog
 
 #: Seconds for a login, and for the answer.
 _LOGIN, _ANSWER = 20.0, 60.0
@@ -43,16 +44,17 @@ class Resets:
 
 def foresee(workspace: Workspace, planned: Summary) -> Resets:
     """For the steps that `planned` runs again. It asks in a thread of its own, so the caller stays in its network."""
+    topology = workspace.topology
     again = {name_of(urn) for op, urn, _ in planned.steps if op in ("update", "replace")}
-    clusters = [
-        one for one in workspace.topology.clusters if on(pacemaker.RECIPE, "push", one.members[0].name) in again
-    ]
-    if not clusters:
+    clusters = [one for one in topology.clusters if on(pacemaker.RECIPE, "push", one.members[0].name) in again]
+    if not clusters and not catalog.is_written(again):
         return Resets()
 
     async def ask() -> Resets:
         async with cloud.remote(workspace) as remote:
-            return sum(await asyncio.gather(*(_cluster(workspace.topology, remote, one) for one in clusters)), Resets())
+            sources = [_cluster(topology, remote, one) for one in clusters]
+            sources += [of_catalog(topology, remote)] if catalog.is_written(again) else []
+            return sum(await asyncio.gather(*sources), Resets())
 
     def inside() -> Resets:
         if hypervisor := cloud.running(workspace):
@@ -68,8 +70,17 @@ def foresee(workspace: Workspace, planned: Summary) -> Resets:
 
 def show(found: Resets, console: Console) -> None:
     if found.edits:
-        console.print(Text("up resets these edits:", style="yellow"))
+        console.print(Text("up resets:", style="yellow"))
         console.print(Text("\n".join(f"  {line}" for line in found.edits)), soft_wrap=True)
+
+
+async def of_catalog(topology: Topology, remote: Remote) -> Resets:
+    lines = await catalog.resets(topology, remote)
+    if lines is None:
+        return Resets(
+            unknown=("no member of the database answered, so the catalog's entries that up resets are unknown",)
+        )
+    return Resets(tuple(lines))
 
 
 async def _cluster(topology: Topology, remote: Remote, cluster: Cluster) -> Resets:

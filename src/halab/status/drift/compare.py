@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
-from fnmatch import fnmatch
 from xml.etree import ElementTree as ET
 
 from components.cluster.files import cib_merge
@@ -15,8 +14,8 @@ from halab.status.drift import Difference, Drift, Fix, Kind, Unknown, facts
 from halab.status.drift.facts import Facts
 
 UNIT_FILES = "/etc/systemd/system/"
-#: Files that halab only begins: operators rotate keystone's keys, and Redis and Sentinel rewrite their configuration.
-_HANDED_OVER = ("/etc/keystone/*-keys/*", "/etc/redis/redis.conf", "/etc/redis/sentinel.conf")
+#: Redis and Sentinel rewrite the files that halab gives them.
+_REWRITTEN = ("/etc/redis/redis.conf", "/etc/redis/sentinel.conf")
 #: Drop-ins of halab's images and of its earlier releases, and the one that Pacemaker writes for a systemd resource.
 _OWN_DROP_INS = ("halab.conf", "pacemaker.conf", "emulated.conf", "50-pacemaker.conf")
 _DATABASE = "mariadb.service"
@@ -56,7 +55,7 @@ def _masked(said: Facts, unit: str) -> bool:
 def _files(node: str, said: Facts) -> Iterator[Difference]:
     for path, wanted in sorted(said.placed.items()):
         # A mask takes the place of a unit's file, and has its own line.
-        if any(fnmatch(path, pattern) for pattern in _HANDED_OVER) or _masked(said, path.removeprefix(UNIT_FILES)):
+        if path in _REWRITTEN or _masked(said, path.removeprefix(UNIT_FILES)):
             continue
         if (found := said.found.get(path)) is None:
             yield Difference(node, Kind.FILE, path, "is missing", (Fix.CONTENT,))
