@@ -1,4 +1,4 @@
-"""From a node's answer to differences, and from those to a repair. The answer was recorded on a running cloud."""
+"""From a node's answer to differences, and from those to a repair."""
 
 from __future__ import annotations
 
@@ -63,6 +63,17 @@ def lines(topology: Topology = KEEPALIVED, **changes: Any) -> list[str]:
 def edited(*paths: str, **changes: Any) -> Facts:
     files = dict.fromkeys(paths, ROOT)
     return replace(EMPTY, placed=files, found=files, changed=frozenset(paths), **changes)
+
+
+def test_the_stored_answer_of_an_untouched_node_shows_no_drift_and_an_edit_of_it_does() -> None:
+    answer = (Path(__file__).parent / "fixtures" / "drift-1.txt").read_text()
+    said = facts.read(answer)
+    assert said is not None
+    assert repair_plan.readers(said, "/etc/dnsmasq.conf") == {"dnsmasq.service": "restart"}
+    assert drift(COLLAPSED, {"gateway-1": said}).clean
+    said = facts.read(answer.replace("ActiveState=active", "ActiveState=failed"))
+    assert said is not None
+    assert [one.subject for one in drift(COLLAPSED, {"gateway-1": said}).differences] == sorted(said.started) != []
 
 
 def test_an_answer_that_was_cut_short_is_no_answer() -> None:
@@ -228,7 +239,7 @@ def test_no_second_node_is_restarted_while_the_first_is_not_healthy_again(monkey
 def test_a_member_of_a_quorum_is_not_restarted_while_the_others_cannot_keep_it(monkeypatch: pytest.MonkeyPatch) -> None:
     said = replace(EMPTY, stale={"mariadb.service": "restart"})
     nodes = Nodes({"controller-1": said}, lambda done: ["controller-2"])
-    with pytest.raises(HalabError, match="controller-1 was not restarted: .* a quorum is 2"):
+    with pytest.raises(HalabError, match=r"controller-1 was not restarted: .* a quorum is 2"):
         nodes.repair(monkeypatch)
     assert nodes.done == []
 

@@ -14,7 +14,7 @@ from rich.text import Text
 from components.cluster import pacemaker
 from components.recipe import File, Recipe
 from components.steps import Step
-from components.topology import Cluster, Node
+from components.topology import Cluster
 from components.variant import Service
 from halab.admission import impact
 from halab.errors import HalabError, RefusedError
@@ -71,7 +71,7 @@ def run(workspace: Workspace, console: Console, *, booting: bool = False) -> Rep
 def tell(workspace: Workspace, repaired: Repaired, console: Console) -> None:
     """What is left, and the commands for it."""
     if not repaired.undone and repaired.left.clean:
-        console.print("nothing to repair: files, units, the CIB and packages have no drift")
+        console.print("files, units, the CIB and packages have no drift")
     for line in (*repaired.left.differences, *repaired.left.unknown):
         console.print(Text.assemble(("not repaired: ", "yellow"), str(line)), soft_wrap=True)
     for command in drift.commands(workspace.topology, repaired.left):
@@ -106,7 +106,7 @@ class Repair:
         report = await self._restart(stale, await self._settle())
         if stale:
             _, found = await self._look(0.0)
-        if refused := any(cause.reason is Reason.LOGIN_REFUSED for cause in report.causes):
+        if refused := not found.unknown and any(cause.reason is Reason.LOGIN_REFUSED for cause in report.causes):
             await self._restore_account()
         if (tried or refused) and not report.healthy:
             report = await waiting.look(self._workspace, wait=True)
@@ -130,13 +130,10 @@ class Repair:
                 return answers, found
             await asyncio.sleep(2)
 
-    async def _act(self, node: str, action: str, values: Mapping[str, str], *files: File) -> str:
-        return await self._run(Step("repair", node, RECIPE, action, values, files))
-
     async def _run(self, step: Step) -> str:
         """The line that the step says. Raises HalabError."""
         node, script = step.node, f"set -- {step.action}\n{step.script()}"
-        again = f"log: /var/log/halab/{step.name}.log on {node}; to go on: ./halab up --repair --stack {self._workspace.stack}"
+        again = f"log: /var/log/halab/{step.name}.log; to go on: ./halab up --repair --stack {self._workspace.stack}"
         try:
             done = await self._remote.execute(node, script, limit=_ACTION)
         except RemoteError as error:
@@ -148,20 +145,28 @@ class Repair:
         return done.stdout.strip()
 
     async def _put_back(self, answers: Mapping[str, Facts | str], due: list[Difference]) -> None:
-        async def on(node: Node) -> None:
+        """Files first. Then units and the CIB, all at once: a broker waits for its peers, and an API for its database."""
+        files, starts = [], []
+        for node in self._topology.nodes:
             said, own = answers[node.name], [one for one in due if one.where == node.name and one.kind is not Kind.CIB]
             if own and isinstance(said, Facts):
                 values = repair_plan.put_back(said, own, facts.resources(self._topology, node))
-                await self._act(node.name, "put_back", {**values, "KEPT": self._kept})
-                if stopped := repair_plan.subjects(own, Fix.START):
-                    await self._act(node.name, "start_units", {"START": " ".join(stopped)})
-
-        # At once: a broker that starts waits for its peers.
-        await asyncio.gather(*map(on, self._topology.nodes))
+                files.append(_step(node.name, "put_back", {**values, "KEPT": self._kept}))
+            if stopped := repair_plan.subjects(own, Fix.START):
+                starts.append(_step(node.name, "start_units", {"START": " ".join(stopped)}))
         for cluster in self._topology.clusters:
             member = compare.answering(cluster, answers)
             if member and any(one.where == cluster.name and one.kind is Kind.CIB for one in due):
-                await self._act(member[0], "cib", _nodes(cluster), pacemaker.MERGE)
+                starts.append(_step(member[0], "cib", _nodes(cluster), pacemaker.MERGE))
+        for steps in (files, starts):
+            await asyncio.gather(*map(self._attempt, steps))
+
+    async def _attempt(self, step: Step) -> None:
+        """A failure does not end the repair: the next comparison shows what is left."""
+        try:
+            await self._run(step)
+        except HalabError as error:
+            self._say(Text.assemble(("failed: ", "bold red"), str(error)))
 
     async def _health(self) -> Report:
         return (await status.ask(self._workspace, self._remote, self._running))[1]
@@ -174,7 +179,7 @@ class Repair:
         for cluster in self._topology.clusters:
             online = [line.name for line in report.nodes if line.cluster == "online"]
             if member := next((node.name for node in cluster.members if node.name in online), None):
-                await self._act(member, "settle", {})
+                await self._attempt(_step(member, "settle", {}))
         return await self._health()
 
     async def _restore_account(self) -> None:
@@ -195,7 +200,7 @@ class Repair:
             for unit, how in stale[name].items():
                 own = resources.get(unit)
                 resource = own.clone if own and own.service in (Service.GALERA, Service.RABBITMQ) else ""
-                if said := await self._act(name, "renew", {"UNIT": unit, "HOW": how, "RESOURCE": resource}):
+                if said := await self._run(_step(name, "renew", {"UNIT": unit, "HOW": how, "RESOURCE": resource})):
                     self._say(Text(f"{name}: {said}"))
             report = await self._recovered(name, report)
         return report
@@ -230,6 +235,10 @@ class Repair:
                     f"{'; '.join(new[:4])}; no other node was restarted; see ./halab logs {node} {stack}"
                 )
             await asyncio.sleep(status.pause(took, answers.values()))
+
+
+def _step(node: str, action: str, values: Mapping[str, str], *files: File) -> Step:
+    return Step("repair", node, RECIPE, action, values, files)
 
 
 def _sick(report: Report, node: str) -> bool:

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
+from components.services import keystone
 from tests.lab.cloud import Cloud
 
 UP = ("up", "--overcommit", "--no-golden", "--no-fence-proof", "--no-verify")
@@ -62,7 +63,7 @@ class TestDrift:
         before = cloud.ssh("controller-2", started)
         with own_resource(cloud):
             try:
-                # The same key in another text: as different from halab's file as a rotated key, and no token suffers.
+                # The same key with a newline: the file differs as after a rotation, and no token suffers.
                 cloud.ssh("controller-3", f"cp -p {key} /run/key && echo >>{key} && chmod 666 /etc/hosts")
                 cloud.ssh("controller-2", "echo '# mine' >>/etc/placement/placement.conf")
                 cloud.ssh(
@@ -132,6 +133,15 @@ class TestDrift:
                 assert drift(cloud, code=0) == []
         finally:
             cloud.ssh("controller-1", "pcs resource delete mine")
+
+    @pytest.mark.long
+    def test_a_repair_restores_halabs_account(self, cloud: Cloud) -> None:
+        cloud.openstack(f"user set --disable {keystone.HALAB.name}")
+        try:
+            assert "./halab up --repair" in cloud.run("status", code=1)
+        finally:
+            cloud.run(*UP, "--repair")
+        cloud.run("status")
 
     @pytest.mark.long
     def test_a_repair_restarts_database_and_broker_through_pacemaker_and_brings_back_a_stopped_member(
