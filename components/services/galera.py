@@ -71,8 +71,8 @@ def seed(topology: Topology) -> Node:
 
 def provider_options(topology: Topology, node: Node) -> dict[str, str]:
     """wsrep_provider_options: no limit may be shorter than what a busy emulated guest needs to answer, for a TLS
-    handshake (`gmcast.peer_timeout`, by itself 3 s) several seconds. A message that only says that a member is there
-    costs every emulated one milliseconds."""
+    handshake (`gmcast.peer_timeout`, by itself 3 s) several seconds. `evs.keepalive_period` keeps its default of
+    one second: all writes can wait that long when a member joins."""
     suspect = topology.stack.timers.galera_suspect
     contact = max(3, suspect // 2)
     return {
@@ -81,7 +81,6 @@ def provider_options(topology: Topology, node: Node) -> dict[str, str]:
         "evs.suspect_timeout": f"PT{suspect}S",
         "evs.inactive_timeout": f"PT{2 * suspect}S",
         "evs.install_timeout": f"PT{2 * suspect}S",
-        "evs.keepalive_period": f"PT{max(1, suspect // 4)}S",
         "evs.inactive_check_period": "PT1S",
         "gmcast.peer_timeout": f"PT{contact}S",
         # Two members that dial one another at once drop both connections, and wait this long.

@@ -3,7 +3,6 @@
 
 configure() {
     install -d -m 0750 -o "$OWNER" -g "$OWNER" /var/lib/glance/staging /var/lib/glance/tasks
-    reload_units
     mount_export "$OWNER" /var/lib/glance/images
     configure_api
 }

@@ -66,7 +66,6 @@ configure() {
         usermod --append --groups "${VOLUMES%:*}" libvirt-qemu
     fi
     [ -e "$VIRTUALIZATION" ] || virtualization | put_file "$VIRTUALIZATION" root nova 0640
-    reload_units
     mount_export nova "$INSTANCES"
     say "nova-compute: configured, instances by $(sed -n 's/^virt_type = //p' "$VIRTUALIZATION")"
 }
