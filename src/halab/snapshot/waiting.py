@@ -25,6 +25,8 @@ _LASTING = frozenset(
         Reason.UNMANAGED,
         Reason.DISABLED,
         Reason.BANNED,
+        Reason.RESOURCE_MISSING,
+        Reason.LOGIN_REFUSED,
     }
 )
 #: Seconds without a change that end the wait: with a lasting cause, and without. The longer one exceeds the interval of
@@ -36,7 +38,8 @@ _TIMEOUT = 600.0
 #: Troubles that a summary names.
 _SHOWN = 6
 
-Ask = Callable[[], Awaitable[tuple[Mapping[str, NodeAnswer], Report]]]
+#: One poll, given the least timeout of its requests.
+Ask = Callable[[float], Awaitable[tuple[Mapping[str, NodeAnswer], Report]]]
 
 
 async def look(workspace: Workspace, *, wait: bool = False) -> Report:
@@ -44,12 +47,13 @@ async def look(workspace: Workspace, *, wait: bool = False) -> Report:
     uri = hypervisors.choose(workspace).uri
     async with cloud.remote(workspace) as remote:
 
-        async def ask() -> tuple[Mapping[str, NodeAnswer], Report]:
-            return await status.ask(workspace, remote, await asyncio.to_thread(cloud.domains, workspace, uri))
+        async def ask(timeout: float) -> tuple[Mapping[str, NodeAnswer], Report]:
+            vms = await asyncio.to_thread(cloud.domains, workspace, uri)
+            return await status.ask(workspace, remote, vms, timeout)
 
         if not wait:
-            return (await ask())[1]
-        emulated = hypervisors.domain_type(workspace) == nodes.EMULATED
+            return (await ask(0.0))[1]
+        emulated = nodes.expected(workspace) == nodes.EMULATED
         return await settled(ask, _EMULATED_SLOWDOWN if emulated else 1)
 
 
@@ -59,8 +63,11 @@ async def settled(ask: Ask, slowdown: int) -> Report:
     timeout, seen = _TIMEOUT, set[frozenset[object]]()
     while True:
         began = time.monotonic()
-        answers, report = await ask()
+        # On an overloaded host the usual timeout of a request might never be enough.
+        answers, report = await ask((began - first) / 5)
         took = time.monotonic() - began
+        if any(cause.reason is Reason.TIMEOUT for cause in report.causes):
+            took = max(answer.seconds for answer in answers.values())
         state = frozenset((cause.reason, cause.node, cause.subject) for cause in report.causes)
         if state not in seen:
             seen.add(state)

@@ -38,7 +38,7 @@ def accept(
     found = Accepted(True)
     if options.verify:
         with parts.timed("verification"):
-            found = _verify(workspace, built, source, console)
+            found = _verify(workspace, built, console, starting=source is not None or options.repair)
     if found.ok and found.checks and options.golden:
         with parts.timed("saving"):
             anew = options.fresh or (bool(missing) and workspace.untouched)
@@ -92,14 +92,17 @@ def _unproven(workspace: Workspace) -> tuple[str, ...]:
     return tuple(node for node in targets(workspace.topology) if node not in known)
 
 
-def _verify(workspace: Workspace, built: Built, source: Place | None, console: Console) -> Accepted:
-    """A cloud that is unchanged since its last verification only has to serve; any other has to pass every check."""
+def _verify(workspace: Workspace, built: Built, console: Console, *, starting: bool) -> Accepted:
+    """A cloud that is unchanged since its last verification only has to serve; any other has to pass every check.
+
+    `starting`: a restore or a repair may have started services.
+    """
     switched_on = any(op == "update" and "domain:Domain::" in urn for op, urn, _ in built.summary.steps)
     if switched_on:
         console.print("nodes were switched on: waiting for their services (./halab status shows them)")
     found = Accepted(True)
     if switched_on or built.times is None:
-        found = _seen(found, _look(workspace, wait=switched_on or source is not None))
+        found = _seen(found, _look(workspace, wait=switched_on or starting))
     if not found.ok:
         return found
     if switched_on and found.health and found.health.history:

@@ -131,10 +131,10 @@ async def _resume_fencing(workspace: Workspace, node: Node, console: Console) ->
     """Ends the pause of fencing with which the rebuild began (components/cluster/pacemaker.sh)."""
     (cluster,) = (one for one in workspace.topology.clusters if one.name == node.cluster)
     try:
-        off = "" if Power(workspace.topology, hypervisors.choose(workspace).uri).vms()[node.name].id else node.name
+        off = "" if Power(workspace.topology, hypervisors.choose(workspace).uri).vms()[node.name].id else "yes"
     except HalabError:
         off = ""
-    script = f"OFF={off}\n{_RESUME_FENCING.read_text()}"
+    script = f"NODE={node.name} OFF={off}\n{_RESUME_FENCING.read_text()}"
     async with cloud.remote(workspace) as remote:
         for member in (one.name for one in cluster.members if one.name != node.name):
             try:

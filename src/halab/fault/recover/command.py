@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import nullcontext
 from dataclasses import asdict
 
@@ -21,7 +21,7 @@ from halab.screen import text
 from halab.snapshot import waiting
 from halab.stack import cloud
 from halab.stack.workspace import Workspace
-from halab.status import Report
+from halab.status import Reason, Report
 
 _ASKED = (Service.GALERA, Service.RABBITMQ)
 
@@ -70,16 +70,12 @@ async def _run(workspace: Workspace, trust: str, dry_run: bool, as_json: bool) -
         console.print(Text(problem, style="bold red"))
     acted = any(decision.what is not What.NOTHING for decision in decisions.values())
     report = await _outcome(workspace, console, may_wait=not (dry_run or refused or problem), acted=acted)
+    advice = _advice(report, databases, refused=bool(refused), dry_run=dry_run)
+    for line in awaited(topology, report):
+        console.print(Text(line, style="bold red"))
+    console.print(Text(waiting.summary(topology, report, advice)))
     # A dry run of a recovery that would be carried out has succeeded.
     serves = report.serves or (dry_run and acted and not awaited(topology, report))
-    if refused:
-        again = f"./halab recover --stack {workspace.stack}"
-        if dry_run and any(one.member and one.position is None and not one.problem for one in databases):
-            console.print(f"how far a database came is read from its data, which stops what waits there: {again}")
-        else:
-            console.print(
-                f"{' and '.join(refused)}: not recovered; if you know whose data is right: {again} --trust NODE"
-            )
     if as_json:
         document = {
             "stack": workspace.stack,
@@ -94,7 +90,7 @@ async def _run(workspace: Workspace, trust: str, dry_run: bool, as_json: bool) -
 
 
 async def _outcome(workspace: Workspace, console: Console, *, may_wait: bool, acted: bool) -> Report:
-    """Prints and returns the cloud's health. With `may_wait`, Pacemaker first gets another try and time for it."""
+    """The cloud's health. With `may_wait`, Pacemaker first gets another try and time for it."""
     topology = workspace.topology
     report = await waiting.look(workspace)
     retry = may_wait and bool(report.history)
@@ -105,10 +101,21 @@ async def _outcome(workspace: Workspace, console: Console, *, may_wait: bool, ac
     if may_wait and not report.healthy and (acted or retry or not report.serves):
         console.print("waiting for the services")
         report = await waiting.look(workspace, wait=True)
-    for line in awaited(topology, report):
-        console.print(Text(line, style="bold red"))
-    console.print(Text(waiting.summary(topology, report)))
     return report
+
+
+def _advice(report: Report, databases: Sequence[recover.Database], *, refused: bool, dry_run: bool) -> str:
+    """The next command where that of `status` would not help, or would be this one again; otherwise ""."""
+    again = f"./halab recover --stack {report.stack}"
+    if refused:
+        if dry_run and any(one.member and one.position is None and not one.problem for one in databases):
+            return f"{again} (stops the members that wait, to read their positions from their data)"
+        if report.reason is Reason.NODE_OFF:
+            return f"./halab up --stack {report.stack} (starts the nodes that are off; else recover --trust NODE)"
+        return f"{again} --trust NODE (if you know whose data is right)"
+    if report.reason is Reason.NO_PRIMARY and not dry_run:
+        return f"./halab logs {databases[0].node} --stack {report.stack} (shows why the database does not start)"
+    return ""
 
 
 def _plain(one: recover.Queue) -> dict[str, object]:
