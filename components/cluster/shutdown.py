@@ -5,7 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from components.recipe import File, Recipe
-from components.services import haproxy
+from components.services import haproxy, openstack
+from components.services.registry import declared
 from components.steps import Step, configured
 from components.topology import Node, Topology
 from components.variant import Service
@@ -15,40 +16,35 @@ _SCRIPT = Path(__file__).parent / "files" / "shutdown.sh"
 _SCRIPT_PATH = "/usr/local/lib/halab/shutdown.sh"
 #: Seconds from a backend's first failed check until HAProxy marks it down, and one to spare.
 _FALL = 3
-#: systemd stops units in the reverse of this order.
-_DRAIN = "After=pacemaker.service mariadb.service galera-check.service keepalived.service"
-_LINGER = "After=network.target\nBefore=network-online.target mariadb.service"
+_UNIT = "halab-drain.service"
 
 
-def _unit(action: str, description: str, order: str, seconds: int) -> File:
+def _unit(topology: Topology, node: Node) -> File:
+    """systemd stops units in the reverse of their order."""
+    seconds = topology.stack.timers.haproxy_check + _FALL
+    apis = "".join(f" {api.unit}.service" for api in declared(openstack.Api) if api.service in node.services)
     text = f"""[Unit]
-Description={description}
-{order}
+Description=Hand this node's clients over before a shutdown
+After=pacemaker.service keepalived.service mariadb.service galera-check.service{apis}
 
 [Service]
 Type=oneshot
 RemainAfterExit=yes
-ExecStop={_SCRIPT_PATH} {action} {seconds}
+ExecStop={_SCRIPT_PATH} {seconds}
 TimeoutStopSec={seconds + 60}
 
 [Install]
 WantedBy=multi-user.target
 """
-    return File(f"/etc/systemd/system/halab-{action}.service", text)
-
-
-def _step(topology: Topology, node: Node) -> Step:
-    seconds = topology.stack.timers.haproxy_check + _FALL
-    units = [_unit("linger", "Stay reachable until HAProxy has marked this node down", _LINGER, seconds)]
-    if Service.GALERA in node.services:
-        units.append(_unit("drain", "Hand the database's clients over before a shutdown", _DRAIN, seconds))
-    names = " ".join(Path(unit.path).name for unit in units)
-    return configured(
-        RECIPE, node.name, {"UNITS": names}, (*units, File(_SCRIPT_PATH, _SCRIPT.read_text(), mode=0o755))
-    )
+    return File(f"/etc/systemd/system/{_UNIT}", text)
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
     """`shutdown.configure@N` on every node that has a backend of HAProxy."""
     proxied = {listener.service for listener in haproxy.listeners(topology) if topology.running(Service.HAPROXY)}
-    return tuple(_step(topology, node) for node in topology.nodes if proxied.intersection(node.services))
+    script = File(_SCRIPT_PATH, _SCRIPT.read_text(), mode=0o755)
+    return tuple(
+        configured(RECIPE, node.name, {"UNIT": _UNIT}, (_unit(topology, node), script))
+        for node in topology.nodes
+        if proxied.intersection(node.services)
+    )

@@ -1,12 +1,9 @@
 # shellcheck shell=bash
-# The units that let a node leave HAProxy in good order. UNITS.
+# The unit that lets a node leave HAProxy in good order. UNIT.
 
 configure() {
-    local unit
-    for unit in $UNITS; do
-        # systemd reads a new unit by itself.
-        [ ! -e "$HALAB_DIR/applied/$unit" ] || reload_units
-        converge_unit "$unit"
-    done
+    # systemd reads a new unit by itself.
+    [ ! -e "$HALAB_DIR/applied/$UNIT" ] || reload_units
+    converge_unit "$UNIT"
     say "shutdown: orderly"
 }

@@ -68,7 +68,7 @@ def _limits(topology: Topology) -> Iterator[Limit]:
         text = "a clone that fails takes along those ordered after it on its node, which start again after it"
         yield Limit("clones in order", text, _PACEMAKER, "Historical Context")
     if topology.stack.cache is CacheScope.LOCAL:
-        text = "a node's cache may let a token in, for up to an hour, that was revoked through another node"
+        text = "a node's cache may let a token in, until its entry expires, that was revoked through another node"
         yield Limit("revoked tokens", text, _PLUMGRID, "Keystone HA")
     for breaker, service in TIE_BREAKERS.items():
         for node in topology.running(breaker):
