@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
+from io import StringIO
 from pathlib import Path
 
 import pytest
+from rich.console import Console
 
 from components.topology import derive
 from components.variant import load
+from halab.errors import RefusedError
+from halab.stack.workspace import Workspace
+from halab.up import holdings
 from halab.up.holdings import Answer, Holdings, judge, parse, questions
 
 ROOT = Path(__file__).parents[2]
@@ -75,3 +80,19 @@ def test_a_long_list_is_cut_and_counted() -> None:
 
 def test_a_node_without_data_of_its_own_asks_nobody() -> None:
     assert questions(derive(load(ROOT, "collapsed")), ["gateway-1"]) == {}
+
+
+def test_up_is_refused_with_the_data_and_the_override_and_only_warned_of_a_silent_node(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    found = [Holdings(unasked=("a could not be asked",)), Holdings(lost=("a alone holds q",))]
+
+    async def ask(workspace: Workspace, going: Collection[str]) -> Holdings:
+        return found.pop(0)
+
+    monkeypatch.setattr(holdings, "_ask", ask)
+    workspace, said = Workspace(ROOT, derive(load(ROOT, "collapsed")), tmp_path), StringIO()
+    holdings.require(workspace, [ONE], "./halab up --at-once", Console(file=said))
+    assert said.getvalue() == "warning: a could not be asked\n"
+    with pytest.raises(RefusedError, match=r"a alone holds q\n.*\./halab up --at-once"):
+        holdings.require(workspace, [ONE], "./halab up --at-once", Console(file=said))
