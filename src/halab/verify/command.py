@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-import time
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
@@ -109,12 +108,8 @@ def _context(workspace: Workspace, remote: Remote, settling: float) -> Context:
         embedded = cloud.running(workspace)
         return cloud.domains(workspace, embedded.uri if embedded else (workspace.record() or Record()).hypervisor)
 
-    began = time.monotonic()
-
     async def health() -> HealthReport:
-        # The other checks load the cloud, so the usual timeout of a request might never be enough.
-        timeout = (time.monotonic() - began) / 3
-        return (await status.ask(workspace, remote, await aside(domains), timeout))[1]
+        return (await status.ask(workspace, remote, await aside(domains)))[1]
 
     own = cloud.keys(workspace)
     names: dict[str, set[str]] = {}
