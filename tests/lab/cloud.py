@@ -21,6 +21,7 @@ import yaml
 from halab import children
 from halab.embedded.hypervisor import Hypervisor, container, state_folder
 from halab.host.capacity import existing
+from halab.host.waiting import wait_for
 from halab.image import cache_root
 from halab.stack.workspace import Workspace
 from tests.lab.trial import hand_on
@@ -74,6 +75,12 @@ class Cloud:
 
     def ssh(self, node: str, command: str) -> str:
         return self.run("ssh", node, "--", command).strip()
+
+    def becomes_healthy(self) -> None:
+        wait_for(
+            lambda: children.ask([ROOT / "halab", "status"], env=self.environment).returncode == 0, 300, interval=1
+        )
+        self.run("status")
 
     def token(self) -> None:
         """Returns when keystone has given a token through its VIP."""
@@ -129,8 +136,8 @@ def shipped(stack: str) -> str:
     return (example if example.exists() else ROOT / "stacks" / example.name).read_text()
 
 
-def survives_vip_owner_off(cloud: Cloud, start: str) -> None:
-    """`start`: --restore or --no-restore."""
+def survives_vip_owner_off(cloud: Cloud, start: str) -> str:
+    """`start`: --restore or --no-restore. Returns the victim."""
     result = cloud.json("fault", "run", "vip-owner-off", start, "--limit", "400")
     assert (result["accelerator"], result["lost"]) == ("lxc", 0)
     assert result["acknowledged"] > 0
@@ -139,3 +146,4 @@ def survives_vip_owner_off(cloud: Cloud, start: str) -> None:
     # or a query that was under way would hold its API for two hours
     assert cloud.ssh(result["victims"][0], "cat /proc/sys/net/ipv4/tcp_keepalive_time") == "5"
     cloud.run("verify")
+    return result["victims"][0]

@@ -1,4 +1,4 @@
-"""The life of the default stack in containers: one cloud, and each test leaves it well for the next."""
+"""The life of the default stack in containers: one cloud, and each test leaves it healthy for the next."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from components.secrets import NAMED
-from halab import children
-from halab.host.waiting import wait_for
 from halab.stack.keys import Keys
-from tests.lab.cloud import LIMIT, ROOT, Cloud, described, shipped, survives_vip_owner_off
+from tests.lab.cloud import LIMIT, Cloud, described, shipped, survives_vip_owner_off
+from tests.lab.incidents.keystone import assert_keys, rotate_keys
+from tests.lab.incidents.stock import logs_have_the_previous_boot
 
 pytestmark = pytest.mark.timeout(LIMIT)
 UP = ("up", "--overcommit")
@@ -30,11 +30,6 @@ def cloud() -> Iterator[Cloud]:
         made.down()
 
 
-def becomes_well(cloud: Cloud) -> None:
-    wait_for(lambda: children.ask([ROOT / "halab", "status"], env=cloud.environment).returncode == 0, 300, interval=2)
-    cloud.run("status")
-
-
 def test_status_tells_the_kind_of_nodes_their_limits_and_that_each_was_fenced_once(cloud: Cloud) -> None:
     assert cloud.run("status").startswith("nodes: containers (the stack file says so)")
     report = cloud.json("status")
@@ -42,8 +37,9 @@ def test_status_tells_the_kind_of_nodes_their_limits_and_that_each_was_fenced_on
     assert {line["target"] for line in report["fencing"] if line["proof"]} == cloud.containers().keys()
 
 
-def test_it_survives_the_loss_of_the_node_that_holds_its_database_s_vip(cloud: Cloud) -> None:
-    survives_vip_owner_off(cloud, "--no-restore")
+def test_it_survives_the_loss_of_the_node_that_holds_its_database_s_vip(cloud: Cloud, tmp_path: Path) -> None:
+    fenced = survives_vip_owner_off(cloud, "--no-restore")
+    logs_have_the_previous_boot(cloud, fenced, tmp_path)
 
 
 def test_root_in_a_node_is_not_root_on_the_host_and_has_no_disk_of_it(cloud: Cloud) -> None:
@@ -145,10 +141,12 @@ def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Clo
 
 
 @pytest.mark.thorough
-def test_a_controller_is_rebuilt_while_the_other_nodes_run_on(cloud: Cloud) -> None:
+def test_a_controller_is_rebuilt_with_its_peers_keys_while_the_other_nodes_run_on(cloud: Cloud) -> None:
     before = cloud.containers()
     cloud.ssh("controller-2", "touch /root/old")
+    rotated = rotate_keys(cloud)
     cloud.watch("replace", "controller-2", "--yes")
+    assert_keys(cloud, rotated)
     assert {node for node, pid in cloud.containers().items() if before[node] != pid} == {"controller-2"}
     assert cloud.ssh("controller-2", "ls /root") == ""
 
@@ -160,7 +158,7 @@ def test_a_killed_libvirtd_costs_no_node_and_a_container_it_left_behind_does_not
         os.kill(next(process.pid for process in cloud.hypervisor.processes() if process.role == role), signal.SIGKILL)
     cloud.run(*UP)
     assert {node for node, pid in cloud.containers().items() if before[node] != pid} == {"gateway-1"}
-    becomes_well(cloud)
+    cloud.becomes_healthy()
 
 
 @pytest.mark.long
@@ -168,7 +166,7 @@ def test_after_a_reboot_of_the_host_up_brings_the_cloud_back_with_its_data(cloud
     cloud.ssh("controller-3", "mysql -e 'CREATE DATABASE before_reboot'")
     assert cloud.hypervisor.stop() == []
     cloud.run(*UP)
-    becomes_well(cloud)
+    cloud.becomes_healthy()
     assert "before_reboot" in cloud.ssh("controller-1", "mysql -e 'SHOW DATABASES'")
 
 

@@ -11,9 +11,8 @@ from typing import Any
 import pytest
 
 from components.variant import Service
-from halab import children
 from halab.host.waiting import wait_for
-from tests.lab.cloud import ROOT, Cloud
+from tests.lab.cloud import Cloud
 
 CONTROLLERS = ("controller-1", "controller-2", "controller-3")
 CLIENTS = Path(__file__).with_name("http_clients.py")
@@ -24,11 +23,6 @@ def client(cloud: Cloud, name: str) -> Any:
     seen = json.loads(cloud.run("env", "--", sys.executable, "-I", str(CLIENTS), name))
     print(f"[lab] {name}: {seen}")
     return seen
-
-
-def becomes_healthy(cloud: Cloud) -> None:
-    wait_for(lambda: children.ask([ROOT / "halab", "status"], env=cloud.environment).returncode == 0, 300, interval=2)
-    cloud.run("status")
 
 
 def holder(cloud: Cloud, service: Service) -> str:
@@ -67,7 +61,7 @@ class TestProxy:
         finally:
             sleeper = "SELECT id FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'"
             cloud.ssh(locked, f'mysql -N -e "{sleeper}" | xargs -r mysqladmin kill')
-        becomes_healthy(cloud)
+        cloud.becomes_healthy()
 
     @pytest.mark.thorough
     def test_no_connection_reaches_another_member_while_haproxy_reloads(self, cloud: Cloud) -> None:
@@ -91,7 +85,26 @@ class TestProxy:
         cloud.ssh(node, f"ip address del $(ip -o address show to {vip} | awk '{{print $4}}') dev eth0")
         timeout = 4 * cloud.workspace.topology.stack.timers.vip_monitor
         assert wait_for(lambda: bool(cloud.ssh(node, f"ip -o address show to {vip}")), timeout, interval=1)
-        becomes_healthy(cloud)
+        cloud.becomes_healthy()
+
+    @pytest.mark.thorough
+    def test_a_controller_reboots_unfenced_and_its_journal_has_no_ordering_cycle(self, cloud: Cloud) -> None:
+        node = holder(cloud, Service.GALERA)
+        result = cloud.watch("ssh", node, "--", "systemctl", "reboot")
+        assert (result["rebooted"], list(result["fenced"]), result["lost"]) == ([node], [], 0)
+        assert "ordering cycle" not in cloud.ssh(node, "journalctl --boot=-1 _PID=1")
+
+    @pytest.mark.thorough
+    def test_no_login_hangs_after_the_database_s_vip_has_left_a_node_that_lives_on(self, cloud: Cloud) -> None:
+        result = cloud.json("fault", "run", "vip-move", "--no-restore", "--limit", "400")
+        assert (list(result["fenced"]), result["lost"]) == ([], 0)
+
+    @pytest.mark.thorough
+    def test_pacemaker_restarts_a_haproxy_that_hangs(self, cloud: Cloud) -> None:
+        node = holder(cloud, Service.GALERA)
+        cloud.ssh(node, "systemctl kill --signal=STOP haproxy")
+        assert wait_for(lambda: "runs, but does not answer" in cloud.ssh(node, "crm_mon -1"), 60, interval=1)
+        cloud.becomes_healthy()
 
     @pytest.mark.long
     def test_requests_to_a_node_that_is_cut_off_end_within_a_minute(self, cloud: Cloud) -> None:
@@ -106,7 +119,7 @@ class TestProxy:
             seen = requests.result()
         assert 502 in {status for status, _ in seen}
         assert max(seconds for _, seconds in seen) < 60
-        becomes_healthy(cloud)
+        cloud.becomes_healthy()
 
     @pytest.mark.long
     def test_a_node_that_is_powered_off_by_hand_stays_off_and_is_not_fenced(self, cloud: Cloud) -> None:
@@ -117,7 +130,7 @@ class TestProxy:
         assert not wait_for(lambda: "controller-3" in cloud.containers(), 20, interval=1)
         assert cloud.ssh("controller-1", fencings) == before
         cloud.run("up", "--overcommit")
-        becomes_healthy(cloud)
+        cloud.becomes_healthy()
 
     @pytest.mark.long
     def test_standby_and_maintenance_mode_cost_no_data_and_no_node(self, cloud: Cloud) -> None:
@@ -130,4 +143,4 @@ class TestProxy:
         result = cloud.watch("ssh", node, "--", there_and_back)
         print(f"[lab] standby: { {name: probe['outage'] for name, probe in result['probes'].items()} }")
         assert (result["lost"], list(result["fenced"])) == (0, [])
-        becomes_healthy(cloud)
+        cloud.becomes_healthy()
