@@ -22,7 +22,7 @@ def waited(course: Course, monkeypatch: pytest.MonkeyPatch, slowdown: int = 1) -
     async def sleep(seconds: float) -> None:
         clock[0] += seconds
 
-    async def ask(timeout: float) -> tuple[Mapping[str, NodeAnswer], Report]:
+    async def ask() -> tuple[Mapping[str, NodeAnswer], Report]:
         return {}, Report("a", (), (), (), (), (), tuple(Trouble("", reason) for reason in course(clock[0])))
 
     monkeypatch.setattr(waiting, "time", SimpleNamespace(monotonic=lambda: clock[0]))

@@ -38,8 +38,7 @@ _TIMEOUT = 600.0
 #: Troubles that a summary names.
 _SHOWN = 6
 
-#: One poll, given the least timeout of its requests.
-Ask = Callable[[float], Awaitable[tuple[Mapping[str, NodeAnswer], Report]]]
+Ask = Callable[[], Awaitable[tuple[Mapping[str, NodeAnswer], Report]]]
 
 
 async def look(workspace: Workspace, *, wait: bool = False) -> Report:
@@ -47,12 +46,12 @@ async def look(workspace: Workspace, *, wait: bool = False) -> Report:
     uri = hypervisors.choose(workspace).uri
     async with cloud.remote(workspace) as remote:
 
-        async def ask(timeout: float) -> tuple[Mapping[str, NodeAnswer], Report]:
+        async def ask() -> tuple[Mapping[str, NodeAnswer], Report]:
             vms = await asyncio.to_thread(cloud.domains, workspace, uri)
-            return await status.ask(workspace, remote, vms, timeout)
+            return await status.ask(workspace, remote, vms)
 
         if not wait:
-            return (await ask(0.0))[1]
+            return (await ask())[1]
         emulated = nodes.expected(workspace) == nodes.EMULATED
         return await settled(ask, _EMULATED_SLOWDOWN if emulated else 1)
 
@@ -63,8 +62,7 @@ async def settled(ask: Ask, slowdown: int) -> Report:
     timeout, seen = _TIMEOUT, set[frozenset[object]]()
     while True:
         began = time.monotonic()
-        # On an overloaded host the usual timeout of a request might never be enough.
-        answers, report = await ask((began - first) / 5)
+        answers, report = await ask()
         took = time.monotonic() - began
         if any(cause.reason is Reason.TIMEOUT for cause in report.causes):
             took = max(answer.seconds for answer in answers.values())
