@@ -30,7 +30,7 @@ def cloud() -> Topology:
 
 
 def test_backups_are_apart_from_the_volumes_and_for_who_makes_them_only(cloud: Topology) -> None:
-    shares = {step.env["EXPORT"]: step for step in plan(cloud).steps if step.action == "share"}
+    shares = {step.env["EXPORT"]: step for step in plan(cloud).steps if "EXPORT" in step.env and step.action == "share"}
     assert set(shares) == {cinder_volume.EXPORT, cinder_backup.EXPORT, nova_compute.EXPORT}
     clients = [line.split()[1].partition("(")[0] for line in shares[cinder_backup.EXPORT].files[0].content.splitlines()]
     assert clients == [str(node.ip) for node in cloud.running(Service.BACKUP)]
