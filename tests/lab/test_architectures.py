@@ -25,4 +25,5 @@ def test_an_architecture_survives_the_loss_of_the_node_that_holds_its_database_s
         assert built["checks"]
         assert not golden or built["golden"]["kept"]
         survives_vip_owner_off(cloud, "--restore" if golden else "--no-restore")
+        cloud.run("status", "--drift")
         cloud.down()

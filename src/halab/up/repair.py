@@ -145,7 +145,7 @@ class Repair:
         return done.stdout.strip()
 
     async def _put_back(self, answers: Mapping[str, Facts | str], due: list[Difference]) -> None:
-        """Files first. Then units and the CIB, all at once: a broker waits for its peers, and an API for its database."""
+        """Files first; then units and the CIB at once, since a broker waits for its peers, an API for its database."""
         files, starts = [], []
         for node in self._topology.nodes:
             said, own = answers[node.name], [one for one in due if one.where == node.name and one.kind is not Kind.CIB]
