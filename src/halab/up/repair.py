@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -189,6 +190,9 @@ class Repair:
         for step in self._workspace.plan.steps:
             if catalog.is_written((step.name,)):
                 self._say(Text(f"keystone refused halab's account, so {step.name} ran again: {await self._run(step)}"))
+        # Unlike a single poll, it tries a refused login again. What stays unhealthy is for the acceptance to report.
+        with suppress(HalabError):
+            await status.until_healthy(self._workspace, timeout=0)
 
     async def _restart(self, stale: Mapping[str, Mapping[str, str]], report: Report) -> Report:
         """Nodes that are not healthy go first: restarting them takes nothing from the cloud."""
