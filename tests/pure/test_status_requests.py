@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from components.secrets import Secrets
 from components.services.openstack import Api
 from components.topology import Topology
 from components.variant import Service
@@ -60,6 +61,16 @@ def test_a_refusal_is_a_failure_and_silence_is_unknown(name: str) -> None:
     assert (refused, silent.reason) == (Reply("connection refused", Reason.REQUEST_FAILED), Reason.TIMEOUT)
 
 
+def test_a_database_that_does_not_greet_is_unknown(tmp_path: Path) -> None:
+    (ca := tmp_path / "ca.pem").write_text(Secrets(b"a" * 32, datetime(2026, 1, 1, tzinfo=UTC)).ca_pem)
+    with socket.socket() as hung:
+        hung.bind((HOST, 0))
+        arguments = (HOST, hung.getsockname()[1], "user", "secret", ca, 0.3)
+        assert clients.query(*arguments) == Reply("connection refused", Reason.REQUEST_FAILED)
+        hung.listen()
+        assert clients.query(*arguments).reason is Reason.TIMEOUT
+
+
 def _info(text: str) -> bytes:
     return f"+OK\r\n${len(text) + 2}\r\n{text}\r\n\r\n".encode()
 
@@ -92,18 +103,19 @@ def test_only_the_right_answer_counts(name: str, answers: list[bytes], reason: R
 
 def test_a_name_server_that_does_not_know_the_name_has_failed() -> None:
     class Echo(asyncio.DatagramProtocol):
+        def connection_made(self, transport: Any) -> None:
+            self.transport = transport
+
         def datagram_received(self, data: bytes, address: Any) -> None:
-            transport.sendto(data, address)
+            self.transport.sendto(data, address)
 
     async def request() -> Reply:
-        nonlocal transport
         transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(Echo, (HOST, 0))
         try:
-            return await clients.within(30, clients.dns(*transport.get_extra_info("sockname"), "a.halab"))
+            return await clients.within(30, clients.dns(HOST, transport.get_extra_info("sockname")[1], "a.halab"))
         finally:
             transport.close()
 
-    transport: Any = None
     assert asyncio.run(request()) == Reply("does not resolve a.halab", Reason.REQUEST_FAILED)
 
 

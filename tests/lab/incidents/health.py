@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from components.services.openstack import KEYSTONE
 from halab import children
 from halab.host.waiting import wait_for
 from tests.lab.cloud import LIMIT, ROOT, Cloud
@@ -159,6 +160,22 @@ class TestHealth:
             assert wait_for(lambda: members(status(cloud), "galera")["controller-3"] == "not_writable", 60)
             report = status(cloud)
         assert (report["reason"], members(report, "glance")["controller-3"]) == ("not_mounted", "not_mounted")
+
+    @pytest.mark.long
+    def test_status_shows_slow_requests_that_wait_in_haproxy_s_queue(self, cloud: Cloud) -> None:
+        topology = cloud.workspace.topology
+        count = KEYSTONE.transfers * len(topology.running(KEYSTONE.service)) + 2
+        head = r"POST /v3/auth/tokens HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: 20000"
+        vip = f"{topology.vip(KEYSTONE.service).ip}:{KEYSTONE.port}"
+        # The clients never send the rest of their bodies.
+        post = f"openssl s_client -quiet -connect {vip} </run/slow-request & "
+        start = rf"printf '{head}\r\n\r\n{{' >/run/slow-request; "
+        start += f"systemd-run --collect -u slow sh -c '{post * count}wait'"
+        with changed(cloud, "controller-1", start, "systemctl stop slow; rm /run/slow-request"):
+            expected = ["keystone: 2 requests wait in HAProxy's queue"]
+            holder = cloud.ssh("controller-1", "crm_resource --locate --quiet --resource vip-keystone")
+            statistics = "echo 'show stat' | socat stdio /run/haproxy/admin.sock | grep ^keystone | cut -d, -f1-8"
+            assert wait_for(lambda: status(cloud)["troubles"] == expected, 15), cloud.ssh(holder, statistics)
 
     @pytest.mark.long
     def test_the_advice_ends_a_maintenance_and_a_standby(self, cloud: Cloud) -> None:
