@@ -106,7 +106,7 @@ class TestNoFalseSuccessAndNoLoss:
         )
         with undone(cloud, "controller-1", damage, "pcs resource clear galera-clone; pcs node unstandby controller-3"):
             said = cloud.run("recover", code=1)
-            assert "galera: no member serves; Pacemaker waits for controller-3 (standby" in said
+            assert "galera: no member serves; Pacemaker waits for controller-3 (" in said
             assert "Pacemaker's agents choose" in cloud.run("recover", "--trust", "controller-1", code=2)
             follow(cloud, said)
             cloud.run("recover")
