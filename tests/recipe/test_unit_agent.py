@@ -18,10 +18,9 @@ cd "$(dirname "$0")/.." || exit 1
 [ "$1" != --no-block ] || { (sleep 2; echo activating >state) & exit 0; }
 case $1 in
     is-active) cat state; [ "$(cat state)" = active ] ;;
-    show) case $* in *LoadState*) cat load ;; *) echo exit-code ;; esac ;;
+    show) case $* in *LoadState*) cat load ;; *ConsistsOf*) echo worker.service ;; *) echo exit-code ;; esac ;;
     start) [ ! -e broken ] || exit 1; echo active >state ;;
-    is-system-running) cat system ;;
-    stop) [ ! -e broken ] || exit 1; echo "$2" >mode; echo inactive >state ;;
+    stop) [ ! -e broken ] || exit 1; echo "$*" >stopped; echo inactive >state ;;
 esac
 """
 
@@ -49,7 +48,6 @@ def agent(tmp_path: Path) -> Agent:
     systemctl.write_text(_SYSTEMCTL)
     systemctl.chmod(0o755)
     (tmp_path / "load").write_text("loaded\n")
-    (tmp_path / "system").write_text("running\n")
     made = Agent(tmp_path)
     made.unit("inactive")
     return made
@@ -96,11 +94,11 @@ def test_the_check_does_not_count_against_a_unit_that_has_not_started(agent: Age
     assert agent("monitor", check="false") == code
 
 
-@pytest.mark.parametrize(("system", "mode"), [("running", "replace"), ("stopping", "ignore-dependencies")])
-def test_only_during_a_shutdown_does_a_stop_ignore_the_order_of_units(agent: Agent, system: str, mode: str) -> None:
-    (agent.root / "system").write_text(f"{system}\n")
+def test_a_stop_does_not_wait_for_pacemaker_s_own_and_includes_the_unit_s_workers(agent: Agent) -> None:
     assert agent("stop") == SUCCESS
-    assert (agent.root / "mode").read_text() == f"--job-mode={mode}\n"
+    assert (
+        agent.root / "stopped"
+    ).read_text() == "stop --job-mode=ignore-dependencies haproxy.service worker.service\n"
 
 
 def test_what_systemd_refuses_is_an_error_that_says_where_to_look(agent: Agent) -> None:
