@@ -144,18 +144,26 @@ class TestDrift:
         cloud.run("status")
 
     @pytest.mark.long
-    def test_a_repair_restarts_database_and_broker_through_pacemaker_and_brings_back_a_stopped_member(
-        self, cloud: Cloud
-    ) -> None:
+    def test_a_repair_restarts_database_and_broker_through_pacemaker(self, cloud: Cloud) -> None:
         files = "/etc/mysql/mariadb.conf.d/99-halab.cnf /etc/rabbitmq/rabbitmq.conf"
-        cloud.ssh("controller-2", f"echo '# mine' | tee -a {files}")
-        cloud.ssh("controller-3", "systemctl stop corosync")
         try:
+            cloud.ssh("controller-2", f"echo '# mine' | tee -a {files}")
             named = drift(cloud)
         finally:
             said = cloud.run(*UP, "--repair")
-        assert [one["subject"] for one in named] == [*files.split(), "corosync.service"]
+        assert [one["subject"] for one in named] == files.split()
         assert "controller-2: restarted galera-clone" in said
         assert "controller-2: restarted rabbitmq-clone" in said
+        assert drift(cloud, code=0) == []
+        cloud.run("status")
+
+    @pytest.mark.long
+    def test_a_repair_brings_back_a_member_whose_cluster_was_stopped(self, cloud: Cloud) -> None:
+        try:
+            cloud.ssh("controller-3", "timeout 60 systemctl stop corosync")
+            named = drift(cloud)
+        finally:
+            cloud.run(*UP, "--repair")
+        assert [(one["subject"], one["problem"]) for one in named] == [("corosync.service", "is stopped")]
         assert drift(cloud, code=0) == []
         cloud.run("status")
