@@ -119,7 +119,7 @@ class TestVerify:
             checks = verify(cloud, code=1)
             assert failed(checks) == {LOGIN}
             assert "401 to the login of halab" in checks[LOGIN]["evidence"]
-            assert failed_logins(cloud, "halab") <= 1
+            assert failed_logins(cloud, "halab") == 1
 
     @pytest.mark.long
     def test_two_writers_are_seen_and_the_named_command_leaves_one(self, cloud: Cloud) -> None:
