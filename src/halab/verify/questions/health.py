@@ -16,10 +16,10 @@ HEALTHY = "health: every node, member and backend is healthy"
 
 
 async def _first_login(context: Context) -> None:
-    """Wait briefly for the login of another check: the health model logs in too, and must not repeat a rejected one."""
+    """The health model logs in too, and must not repeat a rejected login. It waits for the first, unless that hangs."""
     await asyncio.sleep(0)
     with suppress(TimeoutError):
-        async with asyncio.timeout(context.lag / 10), context.logins.first:
+        async with asyncio.timeout(context.lag / 2), context.logins.first:
             pass
 
 
