@@ -147,3 +147,10 @@ class Accepted:
     proof: Mapping[str, float] = field(default_factory=dict)
     kept: Place | None = None
     health: Report | None = None
+
+    @property
+    def verdict(self) -> str:
+        """For the last line of an up that succeeded."""
+        if self.health:
+            return "is up" if self.health.healthy else "is up, but degraded,"
+        return "is up" if self.checks else "is built, but not verified,"

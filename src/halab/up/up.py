@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import time
+from dataclasses import replace
 
 from rich.console import Console
 from rich.text import Text
@@ -23,7 +24,7 @@ from halab.stack.engines.embedded import Embedded
 from halab.stack.power import Power
 from halab.stack.timing import CpuTime, History, RunTimes, dependencies, spent
 from halab.stack.workspace import Record, Workspace, now, write_json
-from halab.up import leaving
+from halab.up import holdings, leaving
 from halab.up.acceptance import accept
 from halab.up.boots import Boots, turns
 from halab.up.display import RunDisplay
@@ -116,7 +117,7 @@ def _bring_up(
         found = accept(workspace, options, hypervisor, built, source, parts, console)
         if found.ok:
             workspace.hand_over()
-    verdict = "is not healthy" if not found.ok else "is up" if repaired else "is not fully repaired"
+    verdict = "is not healthy" if not found.ok else found.verdict if repaired else "is not fully repaired"
     ok = found.ok and repaired
     if built.times is not None:
         if not options.only:
@@ -197,10 +198,11 @@ def _build(
     if not options.replace:
         for line in impact.words(workspace.topology, touched):
             console.print(line)
-    if not options.at_once:
+    if not (options.at_once or options.replace):
         override = f"./halab up --at-once --stack {workspace.stack}"
-        if not options.replace and (refusal := impact.refusal(standing, workspace.topology, touched, override)):
+        if refusal := impact.refusal(standing, workspace.topology, touched, override):
             raise RefusedError(refusal)
+        holdings.require(replace(workspace, topology=standing), touched.emptied, override, console)
     edits.before(planned)
     if not options.at_once:
         leaving.ahead(workspace, touched, console)
