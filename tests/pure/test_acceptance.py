@@ -14,12 +14,12 @@ from rich.console import Console
 
 from components.topology import Topology
 from halab.embedded.engine.events import Summary
-from halab.snapshot import golden, waiting
+from halab.snapshot import golden
 from halab.snapshot.store import Place
 from halab.stack.hypervisors import Choice
 from halab.stack.timing import RunTimes
 from halab.stack.workspace import Workspace
-from halab.status import Health, Reason, ServiceLine
+from halab.status import Health, Reason, ServiceLine, waiting
 from halab.status import Report as Seen
 from halab.status import command as status
 from halab.up import fencing

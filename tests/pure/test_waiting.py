@@ -8,8 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from halab.snapshot import waiting
-from halab.status import NodeAnswer, Reason, Report
+from halab.status import NodeAnswer, Reason, Report, waiting
 from halab.status.model import Trouble
 
 Course = Callable[[float], tuple[Reason, ...]]
@@ -48,3 +47,8 @@ def test_a_node_that_boots_is_awaited_beside_one_in_standby(monkeypatch: pytest.
 
 def test_a_service_that_keeps_restarting_does_not_prolong_the_wait(monkeypatch: pytest.MonkeyPatch) -> None:
     assert waited(lambda now: (Reason.STARTING if now // 5 % 2 else Reason.UNIT_FAILED,), monkeypatch) == (125, False)
+
+
+def test_slow_nodes_are_awaited_although_nothing_changes(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(waiting.status, "patience", lambda *_: 2400.0)
+    assert waited(lambda now: (Reason.STARTING,) if now < 1000 else (), monkeypatch) == (1000, True)

@@ -163,6 +163,6 @@ def _restore(workspace: Workspace, snapshot: str, console: Console) -> None:
     if done.returncode:
         raise (RefusedError if done.returncode == RefusedError.code else HalabError)(
             f"{workspace.stack}: the restore of {snapshot} failed with exit code {done.returncode}; "
-            "no fault was injected; a verified ./halab up keeps a golden cloud, "
+            "no fault was injected; the first ./halab up of a cloud keeps a golden cloud, "
             "and --no-restore takes the cloud as it is"
         )

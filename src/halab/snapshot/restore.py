@@ -17,7 +17,7 @@ from pathlib import Path
 from halab.embedded.engine.lock import locked
 from halab.embedded.hypervisor import FenceConfig
 from halab.errors import HalabError, RefusedError
-from halab.snapshot import disks, folders, guests, host, state, store, waiting
+from halab.snapshot import disks, folders, guests, host, state, store
 from halab.snapshot.live import Live, pool_folder, uuid_of
 from halab.snapshot.manifest import DamagedError, Manifest
 from halab.snapshot.site import Say, Site, Step
@@ -26,6 +26,7 @@ from halab.stack import fence_daemon, intent, pinned
 from halab.stack.intent import Intent, Phase
 from halab.stack.keys import read_seed
 from halab.stack.workspace import Workspace
+from halab.status import waiting
 
 
 def restore(site: Site, place: Place, found: Manifest, step: Step, say: Say) -> None:

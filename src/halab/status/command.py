@@ -29,7 +29,7 @@ from halab.status.session import Session
 #: Starting a node's services takes no longer than this many polls of the node.
 _POLLS = 150
 #: Causes that only a person removes, and the seconds for which one must last before waiting is given up.
-_LASTING = (
+LASTING = (
     *(Reason.MAINTENANCE, Reason.STANDBY, Reason.FENCING_OFF, Reason.UNMANAGED, Reason.DISABLED, Reason.BANNED),
     *(Reason.RESOURCE_MISSING, Reason.LOGIN_REFUSED, Reason.INSTANCE_STRANDED),
 )
@@ -97,7 +97,7 @@ async def until_healthy(workspace: Workspace, timeout: float = 600.0) -> None:
             if any(cause.reason is Reason.TIMEOUT for cause in report.causes):
                 took = max(answer.seconds for answer in answers.values())
             timeout = patience(timeout, took, answers.values())
-            if report.reason not in _LASTING:
+            if report.reason not in LASTING:
                 changing = time.monotonic()
             if began - first > timeout or began - changing > _GRACE:
                 raise HalabError(

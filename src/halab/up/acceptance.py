@@ -9,11 +9,11 @@ from dataclasses import replace
 from rich.console import Console
 from rich.text import Text
 
-from halab.snapshot import golden, waiting
+from halab.snapshot import golden
 from halab.snapshot.store import Place
 from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Record, Workspace
-from halab.status import Report
+from halab.status import Report, waiting
 from halab.status import command as status
 from halab.up.options import UpOptions
 from halab.up.report import Accepted, Built, Parts

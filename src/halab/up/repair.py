@@ -19,11 +19,11 @@ from components.topology import Cluster
 from components.variant import Service
 from halab.admission import impact
 from halab.errors import HalabError, RefusedError
-from halab.snapshot import waiting
 from halab.stack import cloud
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace, now
 from halab.status import command as status
+from halab.status import waiting
 from halab.status.advice import next_command
 from halab.status.drift import Difference, Drift, Fix, Kind, compare, facts
 from halab.status.drift import command as drift

@@ -18,10 +18,9 @@ from halab.fault import recover
 from halab.fault.recover import Decision, What, carry_out
 from halab.fault.recover.display import awaited, decision_lines, seen_table
 from halab.screen import text
-from halab.snapshot import waiting
 from halab.stack import cloud
 from halab.stack.workspace import Workspace
-from halab.status import Reason, Report
+from halab.status import Reason, Report, waiting
 
 _ASKED = (Service.GALERA, Service.RABBITMQ)
 

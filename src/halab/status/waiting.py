@@ -13,22 +13,8 @@ from halab.status import NodeAnswer, Reason, Report
 from halab.status import command as status
 from halab.status.advice import next_command
 
-#: Causes that last until somebody acts.
-_LASTING = frozenset(
-    {
-        Reason.NODE_OFF,
-        Reason.NODE_PAUSED,
-        Reason.PROCESS_FROZEN,
-        Reason.MAINTENANCE,
-        Reason.STANDBY,
-        Reason.FENCING_OFF,
-        Reason.UNMANAGED,
-        Reason.DISABLED,
-        Reason.BANNED,
-        Reason.RESOURCE_MISSING,
-        Reason.LOGIN_REFUSED,
-    }
-)
+#: A fault's recovery may end the last three; nothing does after a start.
+_LASTING = frozenset({*status.LASTING, Reason.NODE_OFF, Reason.NODE_PAUSED, Reason.PROCESS_FROZEN})
 #: Seconds without a change that end the wait: with a lasting cause, and without. The longer one exceeds the interval of
 #: Galera's monitor, which starts the members.
 _SHORT, _LONG = 15.0, 120.0
@@ -71,15 +57,18 @@ async def settled(ask: Ask, slowdown: int) -> Report:
             seen.add(state)
             changed = began
         timeout = status.patience(timeout, took, answers.values())
-        if report.healthy or began - first > timeout or began - changed > slowdown * _quiet_period(report):
+        if report.healthy or began - first > timeout or began - changed > slowdown * _quiet_period(report, timeout):
             return report
         await asyncio.sleep(status.pause(took, answers.values()))
 
 
-def _quiet_period(report: Report) -> float:
+def _quiet_period(report: Report, timeout: float) -> float:
+    """A `timeout` that has grown shows slow nodes, on which one service may take all that time to start."""
     reasons = {cause.reason for cause in report.causes}
     booting = Reason.NODE_UNREACHABLE in reasons
-    return _SHORT if reasons & _LASTING and not booting else _LONG
+    if reasons & _LASTING and not booting:
+        return _SHORT
+    return timeout if timeout > _TIMEOUT else _LONG
 
 
 def summary(topology: Topology, report: Report, advice: str = "") -> str:
