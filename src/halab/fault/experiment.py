@@ -278,7 +278,8 @@ class Experiment:
 
     def _context(self, remote: Remote) -> Context:
         keys = self._keys
-        return Context(topology=self._workspace.topology, run=remote.run, secrets=keys.secrets, ca=keys.ca)
+        login = account.login(self._workspace)
+        return Context(self._workspace.topology, run=remote.run, secrets=keys.secrets, ca=keys.ca, login=login)
 
     async def _checks(self, remote: Remote, found: Sequence[Finding]) -> tuple[Mapping[str, object], ...]:
         """`found`, and what is too dear to ask every half second: a quorum queue through each RabbitMQ, Galera on each
