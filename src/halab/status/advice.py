@@ -50,7 +50,7 @@ def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, st
         case Reason.CLUSTER_STOPPED | Reason.UNIT_STOPPED | Reason.NOT_MOUNTED:
             return "up --repair", "starts the units that are stopped"
         case Reason.LOGIN_REFUSED:
-            return f"logs {node}", "keystone's journal says why it refuses halab's account"
+            return "up --repair", "restores halab's account"
         case Reason.NO_PRIMARY:
             return "recover", "gives the database a primary component"
         case Reason.RESOURCE_STOPPED:
