@@ -13,8 +13,26 @@ configure() {
     converge_unit epmd.socket /etc/systemd/system/epmd.socket.d/halab.conf
     if [ ! -e "$RECORD" ]; then
         be_forgotten
+    elif ! systemctl is-active --quiet rabbitmq-server.service; then
+        rejoin_if_forgotten
     fi
     say "rabbitmq: configured"
+}
+
+# A rebuild that was interrupted leaves a node with its old disk, which the cluster has forgotten and now refuses. It joins
+# as an empty member; its data is kept beside the new.
+rejoin_if_forgotten() {
+    local peer known='' data=${RECORD%/*/*}
+    for peer in $PEERS; do
+        (speaks_amqp "${peer##*/}") || continue
+        known=$(rabbitmqctl --quiet --node "rabbit@${peer%%/*}" eval \
+            "lists:member('rabbit@$HOSTNAME', rabbit_nodes:list_members()).") || return 0
+        [ "$known" = false ] || return 0
+    done
+    [ -n "$known" ] || return 0
+    systemctl stop rabbitmq-server.service
+    mv "$data" "$data.$(date -u +%Y%m%dT%H%M%S)"
+    : >"$LATE"
 }
 
 # A node that was never in a cluster, or lost its disk: a cluster refuses one that it remembers, so it is to forget it.

@@ -184,6 +184,20 @@ def test_a_member_that_still_runs_is_stopped_before_it_is_forgotten(
     ]
 
 
+@pytest.mark.parametrize(("answer", "kept"), [("true", True), ("false", False), (None, True)])
+def test_a_stopped_member_sets_its_data_aside_only_if_its_peers_have_forgotten_it(
+    witness: Witness, topology: Topology, amqp_port: str, silent_port: str, answer: str | None, kept: bool
+) -> None:
+    data = witness.root / "rabbitmq" / "mnesia"
+    data.mkdir()
+    witness.answers("rabbitmqctl", f"{answer}\n")
+    witness.edits["*_down) ;; *) put_files"] = "*) :"
+    values = {"PEERS": "controller-1/127.0.0.1", "PORT": amqp_port if answer else silent_port}
+    done = witness.run(topology, "rabbitmq.configure@controller-3", "rejoin_if_forgotten", **values)
+    assert done.returncode == 0, done.stderr
+    assert (data.exists(), len(list(data.parent.glob("mnesia*")))) == (kept, 1)
+
+
 def test_a_member_that_cannot_be_forgotten_is_said_to_be_so(
     witness: Witness, topology: Topology, silent_port: str
 ) -> None:
