@@ -9,7 +9,7 @@ from components.services.cloud import GUEST
 from components.variant import Service
 from halab.host.waiting import wait_for
 from tests.lab.cloud import LIMIT, Cloud, described, shipped
-from tests.lab.incidents.health import becomes_healthy, members, status
+from tests.lab.incidents.health import members, status
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
 
@@ -23,7 +23,7 @@ def cloud() -> Iterator[Cloud]:
 
 
 def test_status_finds_stopped_workers(cloud: Cloud) -> None:
-    becomes_healthy(cloud)
+    cloud.becomes_healthy()
     workers = "heat-engine neutron-periodic-workers neutron-ovn-maintenance-worker"
     nodes = [node.name for node in cloud.workspace.topology.running(Service.HEAT)]
     try:
@@ -33,7 +33,7 @@ def test_status_finds_stopped_workers(cloud: Cloud) -> None:
     finally:
         for node in nodes:
             cloud.ssh(node, f"systemctl start {workers}")
-    becomes_healthy(cloud)
+    cloud.becomes_healthy()
     assert (report["health"], report["reason"]) == ("failed", "unit_stopped")
     assert members(report, "heat") == members(report, "neutron") == dict.fromkeys(nodes, "unit_stopped")
 
@@ -45,7 +45,7 @@ def test_status_finds_a_worker_that_runs_but_is_down_in_its_service_list(cloud: 
         report = status(cloud)
     finally:
         cloud.openstack(f"{change} --up")
-    becomes_healthy(cloud)
+    cloud.becomes_healthy()
     assert members(report, "nova-compute") == {"compute-1": None, "compute-2": "not_reporting"}
 
 

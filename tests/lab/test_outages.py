@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from tests.lab.cloud import LIMIT, Cloud, described, shipped
-from tests.lab.incidents.data import becomes_healthy, follow
+from tests.lab.incidents.data import follow
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT)]
 UP = ("up", "--overcommit")
@@ -38,7 +38,7 @@ def test_up_fails_without_a_database_and_recover_brings_it_back_without_state_fi
     said = cloud.run(*UP, code=1)
     assert "next: ./halab recover" in said
     follow(cloud, said)
-    becomes_healthy(cloud)
+    cloud.becomes_healthy()
     assert cloud.ssh(MEMBERS[0], HISTORY) == history
     assert newest in cloud.ssh(MEMBERS[0], "mysql -N -e 'SHOW DATABASES'").split()
 

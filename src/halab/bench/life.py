@@ -15,7 +15,7 @@ _WHAT = {
     "second up": "./halab up with nothing to do",
     "preview": "./halab preview of the running cloud",
     "fork": "./halab fork beside the running original, until a token",
-    "fault": "./halab fault run vip-owner-off, from the kept cloud until it is well again",
+    "fault": "./halab fault run vip-owner-off, from the kept cloud until it is healthy again",
     "down": "./halab down",
     "up after down": "./halab up of the kept cloud, until a token",
 }

@@ -13,7 +13,6 @@ from pathlib import Path
 import pytest
 
 from components.variant import Service
-from halab import children
 from halab.host.waiting import wait_for
 from halab.stack import hypervisors
 from halab.stack.power import Power
@@ -34,11 +33,6 @@ def follow(cloud: Cloud, said: str) -> None:
     assert named, said
     arguments = shlex.split(named[1])
     cloud.run(*arguments, *(UP[1:] if arguments[0] == "up" else ()))
-
-
-def becomes_healthy(cloud: Cloud) -> None:
-    wait_for(lambda: children.ask([ROOT / "halab", "status"], env=cloud.environment).returncode == 0, 240, interval=1)
-    cloud.run("status")
 
 
 def switch_off(cloud: Cloud, *nodes: str) -> None:
@@ -84,7 +78,7 @@ class TestNoFalseSuccessAndNoLoss:
             said = cloud.run(*UP, code=1)
             assert "does not serve" in said
             follow(cloud, said)
-            becomes_healthy(cloud)
+            cloud.becomes_healthy()
 
     @pytest.mark.long
     def test_up_and_recover_fail_without_a_database_and_the_command_that_they_name_helps(self, cloud: Cloud) -> None:
@@ -94,7 +88,7 @@ class TestNoFalseSuccessAndNoLoss:
             assert "galera: no member serves" in cloud.run("recover", "--dry-run", code=1)
             follow(cloud, said)
             cloud.run("recover")
-        becomes_healthy(cloud)
+        cloud.becomes_healthy()
 
     @pytest.mark.long
     def test_recover_names_the_member_in_standby_that_galera_waits_for(self, cloud: Cloud) -> None:
@@ -110,7 +104,7 @@ class TestNoFalseSuccessAndNoLoss:
             assert "Pacemaker's agents choose" in cloud.run("recover", "--trust", "controller-1", code=2)
             follow(cloud, said)
             cloud.run("recover")
-        becomes_healthy(cloud)
+        cloud.becomes_healthy()
 
     @pytest.mark.long
     def test_after_two_controllers_were_off_up_brings_the_cloud_back_without_failure_records(
@@ -144,4 +138,4 @@ class TestNoFalseSuccessAndNoLoss:
         finally:
             process.kill()
             cloud.run(*UP)
-        becomes_healthy(cloud)
+        cloud.becomes_healthy()

@@ -39,10 +39,6 @@ def status(cloud: Cloud) -> Any:
     return report
 
 
-def becomes_healthy(cloud: Cloud) -> None:
-    assert wait_for(lambda: status(cloud)["well"], 180, interval=0.5), status(cloud)["troubles"]
-
-
 def members(report: Any, service: str) -> dict[str, Any]:
     """The reason of each member of the service."""
     line = next(line for line in report["services"] if line["service"] == service)
@@ -61,7 +57,7 @@ def changed(cloud: Cloud, node: str, do: str, undo: str) -> Iterator[None]:
         yield
     finally:
         cloud.ssh(node, undo)
-    becomes_healthy(cloud)
+    cloud.becomes_healthy()
 
 
 def hung(resource: str, *units: str) -> tuple[str, str]:
@@ -130,7 +126,7 @@ class TestHealth:
             report = status(cloud)
         finally:
             cloud.ssh("storage-1", f"touch {flag}")
-        becomes_healthy(cloud)
+        cloud.becomes_healthy()
         assert (report["health"], report["reason"]) == ("degraded", "node_unreachable")
         assert [node["name"] for node in report["nodes"] if node["health"] == "unknown"] == [holder]
         assert next(vip for vip in report["vips"] if vip["name"] == "galera")["owner"] == "unknown"
