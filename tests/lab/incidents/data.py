@@ -6,6 +6,7 @@ import re
 import shlex
 import signal
 import subprocess
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -13,9 +14,8 @@ from pathlib import Path
 import pytest
 
 from components.variant import Service
+from halab import children
 from halab.host.waiting import wait_for
-from halab.stack import hypervisors
-from halab.stack.power import Power
 from tests.lab.cloud import ROOT, Cloud
 
 UP = ("up", "--overcommit", "--no-golden", "--no-fence-proof")
@@ -36,9 +36,8 @@ def follow(cloud: Cloud, said: str) -> None:
 
 
 def switch_off(cloud: Cloud, *nodes: str) -> None:
-    power = Power(cloud.workspace.topology, hypervisors.choose(cloud.workspace).uri)
-    for node in nodes:
-        power.off(node)
+    command = [sys.executable, "-P", Path(__file__).with_name("power_off.py"), cloud.stack, cloud.folder, *nodes]
+    subprocess.run(command, env=cloud.environment | children.modules(), check=True, timeout=300)
 
 
 @contextmanager
@@ -80,7 +79,7 @@ class TestNoFalseSuccessAndNoLoss:
             follow(cloud, said)
             cloud.becomes_healthy()
 
-    @pytest.mark.long
+    @pytest.mark.thorough
     def test_up_and_recover_fail_without_a_database_and_the_command_that_they_name_helps(self, cloud: Cloud) -> None:
         stop = "pcs resource disable galera-clone --wait"
         with undone(cloud, "controller-1", stop, "pcs resource enable galera-clone"):
@@ -90,7 +89,7 @@ class TestNoFalseSuccessAndNoLoss:
             cloud.run("recover")
         cloud.becomes_healthy()
 
-    @pytest.mark.long
+    @pytest.mark.thorough
     def test_recover_names_the_member_in_standby_that_galera_waits_for(self, cloud: Cloud) -> None:
         # The last member to leave could start alone, so that is the one in standby.
         ban = "pcs resource ban galera-clone controller-{} --wait"
@@ -106,7 +105,7 @@ class TestNoFalseSuccessAndNoLoss:
             cloud.run("recover")
         cloud.becomes_healthy()
 
-    @pytest.mark.long
+    @pytest.mark.thorough
     def test_after_two_controllers_were_off_up_brings_the_cloud_back_without_failure_records(
         self, cloud: Cloud
     ) -> None:

@@ -107,7 +107,7 @@ class TestDrift:
             f"next: ./halab replace compute-1 --stack {cloud.stack}",
         ]
 
-    @pytest.mark.long
+    @pytest.mark.thorough
     def test_a_push_spares_the_users_resource_names_what_it_resets_and_waits_for_maintenance(
         self, cloud: Cloud
     ) -> None:

@@ -116,7 +116,7 @@ class TestHealth:
         assert set(members(report, "glance").values()) <= {None, "not_checked"}
         assert next(vip for vip in report["vips"] if vip["name"] == "glance")["health"] == "unknown"
 
-    @pytest.mark.long
+    @pytest.mark.thorough
     def test_a_node_that_does_not_answer_is_unknown_and_so_is_the_holder_of_its_vip(self, cloud: Cloud) -> None:
         holder = cloud.ssh("controller-1", "crm_resource --locate --quiet --resource vip-galera")
         flag, signal = "/srv/halab-shared/glance/continue-sshd", "systemctl kill --kill-whom=main ssh -s"
@@ -157,7 +157,7 @@ class TestHealth:
             report = status(cloud)
         assert (report["reason"], members(report, "glance")["controller-3"]) == ("not_mounted", "not_mounted")
 
-    @pytest.mark.long
+    @pytest.mark.thorough
     def test_status_shows_slow_requests_that_wait_in_haproxy_s_queue(self, cloud: Cloud) -> None:
         topology = cloud.workspace.topology
         count = KEYSTONE.transfers * len(topology.running(KEYSTONE.service)) + 2

@@ -86,6 +86,17 @@ def project() -> dict:
     return {"seconds": round(seconds, 1)}
 
 
+def logins() -> dict:
+    """Nine logins, so that each keystone uses its pooled database connections."""
+    seconds = []
+    for _ in range(9):
+        began = time.monotonic()
+        CLOUD.session.invalidate()
+        CLOUD.session.get_token()
+        seconds.append(time.monotonic() - began)
+    return {"slowest": round(max(seconds), 2)}
+
+
 def placements() -> list[tuple[int, float]]:
     """Six listings at once, of which every backend gets some."""
     with ThreadPoolExecutor(6) as pool:
@@ -93,4 +104,4 @@ def placements() -> list[tuple[int, float]]:
 
 
 if __name__ == "__main__":
-    print(json.dumps({"crowd": crowd, "project": project, "placements": placements}[sys.argv[1]]()))
+    print(json.dumps({"crowd": crowd, "project": project, "logins": logins, "placements": placements}[sys.argv[1]]()))

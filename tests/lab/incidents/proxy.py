@@ -96,8 +96,15 @@ class TestProxy:
 
     @pytest.mark.thorough
     def test_no_login_hangs_after_the_database_s_vip_has_left_a_node_that_lives_on(self, cloud: Cloud) -> None:
-        result = cloud.json("fault", "run", "vip-move", "--no-restore", "--limit", "400")
-        assert (list(result["fenced"]), result["lost"]) == ([], 0)
+        node, resource = holder(cloud, Service.GALERA), cloud.workspace.topology.vip(Service.GALERA).resource
+        assert client(cloud, "logins")["slowest"] < 30
+        try:
+            cloud.ssh(node, f"crm_resource --move --resource {resource} && crm_resource --wait")
+            assert holder(cloud, Service.GALERA) != node
+            assert client(cloud, "logins")["slowest"] < 30
+        finally:
+            cloud.ssh(node, f"crm_resource --clear --resource {resource}")
+        cloud.becomes_healthy()
 
     @pytest.mark.thorough
     def test_pacemaker_restarts_a_haproxy_that_hangs(self, cloud: Cloud) -> None:
@@ -106,7 +113,7 @@ class TestProxy:
         assert wait_for(lambda: "runs, but does not answer" in cloud.ssh(node, "crm_mon -1"), 60, interval=1)
         cloud.becomes_healthy()
 
-    @pytest.mark.long
+    @pytest.mark.thorough
     def test_requests_to_a_node_that_is_cut_off_end_within_a_minute(self, cloud: Cloud) -> None:
         proxy = holder(cloud, Service.PLACEMENT)
         victim = next(node for node in CONTROLLERS if node != proxy)
@@ -125,11 +132,13 @@ class TestProxy:
     def test_a_node_that_is_powered_off_by_hand_stays_off_and_is_not_fenced(self, cloud: Cloud) -> None:
         fencings = "stonith_admin --history controller-3"
         before = cloud.ssh("controller-1", fencings)
-        assert cloud.ssh("controller-3", "systemctl poweroff 2>&1") == ""
-        assert wait_for(lambda: "controller-3" not in cloud.containers(), 120, interval=1)
-        assert not wait_for(lambda: "controller-3" in cloud.containers(), 20, interval=1)
-        assert cloud.ssh("controller-1", fencings) == before
-        cloud.run("up", "--overcommit")
+        try:
+            assert cloud.ssh("controller-3", "systemctl poweroff 2>&1") == ""
+            assert wait_for(lambda: "controller-3" not in cloud.containers(), 120, interval=1)
+            assert not wait_for(lambda: "controller-3" in cloud.containers(), 20, interval=1)
+            assert cloud.ssh("controller-1", fencings) == before
+        finally:
+            cloud.run("up", "--overcommit", "--no-golden", "--no-fence-proof")
         cloud.becomes_healthy()
 
     @pytest.mark.long

@@ -121,7 +121,7 @@ class TestVerify:
             assert "401 to the login of halab" in checks[LOGIN]["evidence"]
             assert failed_logins(cloud, "halab") == 1
 
-    @pytest.mark.long
+    @pytest.mark.thorough
     def test_two_writers_are_seen_and_the_named_command_leaves_one(self, cloud: Cloud) -> None:
         writer = verify(cloud, "database")[WRITER]["evidence"].split()[0]
         other = next(node for node in CONTROLLERS if node != writer)
