@@ -49,7 +49,7 @@ def test_a_cloud_that_was_worked_on_does_not_become_a_golden_one(cloud: Cloud) -
     assert cloud.json(*UP, "--fresh")["golden"]["kept"] is None
     file = cloud.workspace.file
     original, tree = file.read_text(), yaml.safe_load(file.read_text())
-    tree["config"]["halab:stack"].setdefault("timers", {})["haproxy_check"] = 3
+    tree["config"]["halab:stack"].setdefault("timers", {})["haproxy_check"] = 4
     file.write_text(yaml.safe_dump(tree, sort_keys=False))
     changed = cloud.json(*UP)
     assert (changed["changed"], changed["golden"]["kept"]) == (True, None)

@@ -44,6 +44,14 @@ def misses(result: Any, goals: dict[str, float]) -> list[str]:
     return found
 
 
+def serving(cloud: Cloud) -> list[Node]:
+    """The nodes with a clustered service or an API, and those that Pacemaker drives as remote nodes."""
+    topology = cloud.workspace.topology
+    return [
+        node for node in topology.nodes if node in core(topology) or node.cluster or Service.KEYSTONE in node.services
+    ]
+
+
 def reboot(cloud: Cloud, node: Node) -> list[str]:
     result = cloud.watch("ssh", node.name, "--", "systemctl", "reboot")
     report(cloud, f"reboot of {node.name}", result)
@@ -70,7 +78,7 @@ def inject(cloud: Cloud, fault: str) -> list[str]:
 def test_every_node_reboots_in_turn_unfenced_and_no_probe_is_out_for_more_than_five_seconds(variant: Variant) -> None:
     with described(variant, shipped(variant)) as cloud:
         cloud.run("up", "--no-fence-proof", "--no-golden", "--overcommit")
-        missed = [f"{node.name}: {miss}" for node in core(cloud.workspace.topology) for miss in reboot(cloud, node)]
+        missed = [f"{node.name}: {miss}" for node in serving(cloud) for miss in reboot(cloud, node)]
         if variant in (Variant.COLLAPSED, Variant.KEEPALIVED):
             missed += [f"{fault}: {miss}" for fault in FAULTS for miss in inject(cloud, fault)]
         assert missed == []
