@@ -98,7 +98,7 @@ class World:
     def _keepalived(self, name: str) -> list[str]:
         files = [f"--{kind}={self.root / name}.{kind}" for kind in ("pid", "vrrp_pid")]
         run = ["keepalived", "-n", "-l", "-P", "-f", str(self.root / f"{name}.conf"), *files]
-        shell = ["sh", "-e", "-c", f'{PLACE} && shift 2 && exec "$@"', "sh", keepalived.CHECK, str(CHECK), *run]
+        shell = ["sh", "-e", "-c", f'{PLACE} && shift 2 && exec "$@"', "sh", haproxy.CHECK_PATH, str(CHECK), *run]
         return ["unshare", "--mount", *shell]
 
     def start(self, name: str, what: str, command: list[str]) -> None:
