@@ -22,6 +22,8 @@ from halab.verify.context import Context
 async def change(user: User, name: str, password: str) -> None:
     changed = await user.named(KEYSTONE, "user", name)
     await user.get(KEYSTONE, "PATCH", f"/users/{changed}", {"user": {"password": password}})
+    # Keystone also revokes the user's tokens that are issued in the second of the change.
+    await asyncio.sleep(1.1)
 
 
 def main(name: str, suffix: str) -> None:
