@@ -31,10 +31,6 @@ start() {
     secret_file FENCE_KEY "$FENCE_KEY_FILE" root root 0600
     if [ -e /etc/halab/emulated ]; then
         spare_emulated
-    elif systemctl is-active --quiet pacemaker-patience.service; then
-        # Earlier releases ran it on every member, and it left pacemakerd in the idle scheduling class.
-        systemctl stop pacemaker-patience.service
-        chrt --other --pid 0 "$(systemctl show --property MainPID --value pacemaker.service)"
     fi
     reload_units
     # A running ring takes changed timers without losing a member; only the key needs a restart. Other members are the
