@@ -12,6 +12,7 @@ from components.plan import managed
 from components.steps import StepGraph
 from components.topology import Node, Topology
 from components.variant import Membership, Service
+from halab.status.script import sections
 
 _SCRIPT = Path(__file__).with_name("gather.sh")
 #: The units of the resources whose agent has no parameter `unit`.
@@ -90,9 +91,7 @@ def script(topology: Topology, plan: StepGraph, node: Node) -> str:
 
 def read(answer: str) -> Facts | None:
     """None for an answer that was cut short."""
-    text: dict[str, str] = {}
-    for part in f"\n{answer}".split("\n== ")[1:]:
-        name, _, text[name] = part.partition("\n")
+    text = sections(answer)
     if "end" not in text:
         return None
 
