@@ -76,6 +76,14 @@ class Cloud:
     def ssh(self, node: str, command: str) -> str:
         return self.run("ssh", node, "--", command).strip()
 
+    @contextmanager
+    def undone(self, node: str, damage: str, repair: str) -> Iterator[None]:
+        try:
+            self.ssh(node, damage)
+            yield
+        finally:
+            self.ssh(node, repair)
+
     def becomes_healthy(self) -> None:
         wait_for(
             lambda: children.ask([ROOT / "halab", "status"], env=self.environment).returncode == 0, 300, interval=1

@@ -7,8 +7,6 @@ import shlex
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -40,15 +38,6 @@ def switch_off(cloud: Cloud, *nodes: str) -> None:
     subprocess.run(command, env=cloud.environment | children.modules(), check=True, timeout=300)
 
 
-@contextmanager
-def undone(cloud: Cloud, node: str, damage: str, repair: str) -> Iterator[None]:
-    try:
-        cloud.ssh(node, damage)
-        yield
-    finally:
-        cloud.ssh(node, repair)
-
-
 class TestNoFalseSuccessAndNoLoss:
     @pytest.mark.thorough
     def test_replace_refuses_and_names_the_queues_and_tables_that_the_node_alone_holds(self, cloud: Cloud) -> None:
@@ -60,7 +49,7 @@ class TestNoFalseSuccessAndNoLoss:
         )
         remove = f"{DELETE % 'orders'} & {DELETE % 'safe'}; wait; mysql -e 'DROP DATABASE IF EXISTS shop'"
         before = cloud.containers()
-        with undone(cloud, "controller-3", make, remove):
+        with cloud.undone("controller-3", make, remove):
             said = cloud.run("replace", "controller-3", "--yes", code=2)
         assert re.findall(r"alone holds (.*)", said) == [
             "the classic queue orders in vhost / (0 messages)",
@@ -73,7 +62,7 @@ class TestNoFalseSuccessAndNoLoss:
     @pytest.mark.thorough
     def test_up_fails_on_a_dead_vip_and_the_command_that_it_names_helps(self, cloud: Cloud) -> None:
         vip = next(one.resource for one in cloud.workspace.topology.vips if Service.KEYSTONE in one.services)
-        with undone(cloud, "controller-1", f"pcs resource disable {vip} --wait", f"pcs resource enable {vip}"):
+        with cloud.undone("controller-1", f"pcs resource disable {vip} --wait", f"pcs resource enable {vip}"):
             said = cloud.run(*UP, code=1)
             assert "does not serve" in said
             follow(cloud, said)
@@ -82,7 +71,7 @@ class TestNoFalseSuccessAndNoLoss:
     @pytest.mark.thorough
     def test_up_and_recover_fail_without_a_database_and_the_command_that_they_name_helps(self, cloud: Cloud) -> None:
         stop = "pcs resource disable galera-clone --wait"
-        with undone(cloud, "controller-1", stop, "pcs resource enable galera-clone"):
+        with cloud.undone("controller-1", stop, "pcs resource enable galera-clone"):
             said = cloud.run(*UP, code=1)
             assert "galera: no member serves" in cloud.run("recover", "--dry-run", code=1)
             follow(cloud, said)
@@ -97,7 +86,7 @@ class TestNoFalseSuccessAndNoLoss:
             f"{ban.format(1)} && {ban.format(2)} && pcs node standby controller-3 --wait;"
             " pcs resource clear galera-clone"
         )
-        with undone(cloud, "controller-1", damage, "pcs resource clear galera-clone; pcs node unstandby controller-3"):
+        with cloud.undone("controller-1", damage, "pcs resource clear galera-clone; pcs node unstandby controller-3"):
             said = cloud.run("recover", code=1)
             assert "galera: no member serves; Pacemaker waits for controller-3 (" in said
             assert "Pacemaker's agents choose" in cloud.run("recover", "--trust", "controller-1", code=2)

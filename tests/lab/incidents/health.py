@@ -52,11 +52,8 @@ def follow(cloud: Cloud, report: Any) -> str:
 
 @contextmanager
 def changed(cloud: Cloud, node: str, do: str, undo: str) -> Iterator[None]:
-    try:
-        cloud.ssh(node, do)
+    with cloud.undone(node, do, undo):
         yield
-    finally:
-        cloud.ssh(node, undo)
     cloud.becomes_healthy()
 
 
