@@ -19,9 +19,8 @@ from halab.snapshot.store import Place
 from halab.stack.hypervisors import Choice
 from halab.stack.timing import RunTimes
 from halab.stack.workspace import Workspace
-from halab.status import Health, Reason, ServiceLine, waiting
+from halab.status import Health, Reason, ServiceLine, failures, waiting
 from halab.status import Report as Seen
-from halab.status import command as status
 from halab.up import fencing
 from halab.up.acceptance import accept
 from halab.up.fence_proof import targets
@@ -98,7 +97,7 @@ def played(collapsed: Topology, state: Path, monkeypatch: pytest.MonkeyPatch) ->
     monkeypatch.setattr(golden, "keep", found.keep)
     monkeypatch.setattr(golden, "returning", found.returning)
     monkeypatch.setattr(waiting, "look", found.look)
-    monkeypatch.setattr(status, "clear_history", found.clear_history)
+    monkeypatch.setattr(failures, "clear_history", found.clear_history)
     return found
 
 

@@ -202,9 +202,10 @@ class Nodes:
 
         monkeypatch.setattr(repair.drift, "ask", ask)
         monkeypatch.setattr(repair.status, "ask", health)
-        monkeypatch.setattr(repair.status, "patience", lambda *_: -1.0)
+        monkeypatch.setattr(repair.pacing, "patience", lambda *_: -1.0)
         monkeypatch.setattr(repair.waiting, "look", settled)
-        monkeypatch.setattr(repair.status, "clear_history", settled)
+        monkeypatch.setattr(repair.failures, "clear_history", settled)
+        monkeypatch.setattr(repair.failures, "retry", settled)
         workspace: Any = SimpleNamespace(topology=COLLAPSED, plan=NO_STEPS, stack="collapsed", note=lambda **_: None)
         remote: Any = self
         return asyncio.run(repair.Repair(workspace, remote, Console(quiet=True)).run(0))

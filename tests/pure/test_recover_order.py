@@ -119,12 +119,6 @@ def test_a_member_without_its_state_file_keeps_the_history_that_is_read_from_its
     assert (found.uuid, found.position, found.stateless) == ("x", 12, True)
 
 
-def test_failure_records_are_cleared_through_the_first_member_that_can() -> None:
-    nodes = Nodes(dead=("controller-2",))
-    asyncio.run(carry_out.clear_failures(topology("collapsed"), nodes.run, ("controller-2", "controller-3")))
-    assert nodes.asked == [("controller-2", "clear_failures"), ("controller-3", "clear_failures")]
-
-
 def test_no_data_is_read_and_nothing_stopped_while_a_member_serves() -> None:
     nodes = Nodes()
     members = [Database("a", component="Primary", member=True), Database("b", member=True)]

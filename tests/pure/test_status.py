@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import io
 import json
 import os
@@ -10,6 +11,7 @@ import subprocess
 import time
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from rich.console import Console
@@ -17,7 +19,8 @@ from rich.console import Console
 from components.topology import Topology, derive
 from components.variant import Service, load
 from halab import status
-from halab.status import Health, NodeAnswer, Reason, Report, ServiceLine, Trouble, clusters, crm
+from halab.stack.remote import RemoteError
+from halab.status import Health, NodeAnswer, Reason, Report, ServiceLine, Trouble, clusters, crm, failures
 from halab.status.advice import next_command
 from halab.status.answers import CloudAnswer, Reply
 from halab.status.display import screen
@@ -226,6 +229,27 @@ def test_a_past_failure_is_history_until_its_resource_stays_stopped(topology: To
     assert report.troubles == ("memcached on controller-3: stopped after a failure",)
     assert "crm_resource --cleanup --resource memcached" in next_command(topology, report)
     assert outdated() == []
+
+
+def test_only_halab_s_failure_records_are_cleared_through_the_first_member_with_quorum(topology: Topology) -> None:
+    failed = failure("memcached", "controller-3").replace("</failures>", "") + failure("users-own", "controller-3")
+    seen = {
+        "controller-2": crm_mon(topology, quorum=False),
+        "controller-3": crm_mon(topology).replace(END, failed.replace(f"{END}<failures>", "")),
+    }
+    assert len(crm.parse(seen["controller-3"]).failures) == 2
+    cleared = []
+
+    async def execute(node: str, script: str, limit: float) -> SimpleNamespace:
+        if node not in seen:
+            raise RemoteError(node, "no answer")
+        if script != crm.COMMAND:
+            cleared.extend((node, line) for line in script.splitlines() if "--cleanup" in line)
+        return SimpleNamespace(stdout=seen[node])
+
+    remote = SimpleNamespace(execute=execute)
+    assert asyncio.run(failures.clear(topology, topology.clusters[0], remote, clusters.own_failures, 1)) == 1
+    assert cleared == [("controller-3", "crm_resource --cleanup --resource memcached --node controller-3")]
 
 
 def test_a_ban_is_named_only_where_it_stops_a_service(topology: Topology, answers: Answers) -> None:

@@ -13,8 +13,8 @@ from components.variant import load
 from halab.errors import HalabError
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
-from halab.status import NodeAnswer, Reason, Report, Trouble, command
-from halab.status.command import patience, pause
+from halab.status import NodeAnswer, Reason, Report, Trouble, command, pacing
+from halab.status.pacing import patience, pause
 from halab.status.poll import stretched
 from tests.pure.status_answers import ROOT
 
@@ -45,6 +45,25 @@ def test_requests_to_slow_nodes_get_longer_but_not_because_a_program_hung(took: 
     assert stretched(5, [NodeAnswer("running", seconds=took), hung, hung, SILENT, SILENT]) == seconds
 
 
+@pytest.mark.parametrize(
+    ("polls", "reported"),
+    [
+        ([None], None),
+        ([Reason.UNIT_STOPPED], Reason.UNIT_STOPPED),
+        ([Reason.TIMEOUT, None], None),
+        ([Reason.TIMEOUT, Reason.TIMEOUT], Reason.TIMEOUT),
+    ],
+)
+def test_only_a_timeout_is_confirmed_by_a_second_poll(polls: list[Reason | None], reported: Reason | None) -> None:
+    left = list(polls)
+
+    async def ask() -> tuple[dict[str, NodeAnswer], Report]:
+        problems = (Trouble("the cause", reason),) if (reason := left.pop(0)) else ()
+        return {}, Report("collapsed", (), (), (), (), (), problems)
+
+    assert (asyncio.run(pacing.confirmed(ask)).reason, left) == (reported, [])
+
+
 def _wait(reasons: Iterator[Reason | None], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """`until_healthy` on a cloud whose polls take ten seconds each, and find these reasons."""
     workspace, clock = Workspace(ROOT, derive(load(ROOT, "collapsed")), tmp_path), [0.0]
@@ -56,8 +75,8 @@ def _wait(reasons: Iterator[Reason | None], tmp_path: Path, monkeypatch: pytest.
         return {"controller-1": SILENT}, Report("collapsed", (), (), (), (), (), problems)
 
     monkeypatch.setattr(command, "ask", ask)
-    monkeypatch.setattr(command, "pause", lambda *_: 0)
-    monkeypatch.setattr(command, "time", SimpleNamespace(monotonic=lambda: clock[0]))
+    monkeypatch.setattr(pacing, "pause", lambda *_: 0)
+    monkeypatch.setattr(pacing, "time", SimpleNamespace(monotonic=lambda: clock[0]))
     asyncio.run(command.until_healthy(workspace, 600))
 
 

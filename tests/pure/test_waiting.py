@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from halab.status import NodeAnswer, Reason, Report, waiting
+from halab.status import NodeAnswer, Reason, Report, pacing, waiting
 from halab.status.model import Trouble
 
 Course = Callable[[float], tuple[Reason, ...]]
@@ -24,8 +24,8 @@ def waited(course: Course, monkeypatch: pytest.MonkeyPatch, slowdown: int = 1) -
     async def ask() -> tuple[Mapping[str, NodeAnswer], Report]:
         return {}, Report("a", (), (), (), (), (), tuple(Trouble("", reason) for reason in course(clock[0])))
 
-    monkeypatch.setattr(waiting, "time", SimpleNamespace(monotonic=lambda: clock[0]))
-    monkeypatch.setattr(waiting, "asyncio", SimpleNamespace(sleep=sleep))
+    monkeypatch.setattr(pacing, "time", SimpleNamespace(monotonic=lambda: clock[0]))
+    monkeypatch.setattr(pacing, "asyncio", SimpleNamespace(sleep=sleep))
     report = asyncio.run(waiting.settled(ask, slowdown))
     return int(clock[0]), report.healthy
 
@@ -50,5 +50,5 @@ def test_a_service_that_keeps_restarting_does_not_prolong_the_wait(monkeypatch: 
 
 
 def test_slow_nodes_are_awaited_although_nothing_changes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(waiting.status, "patience", lambda *_: 2400.0)
+    monkeypatch.setattr(pacing, "patience", lambda *_: 2400.0)
     assert waited(lambda now: (Reason.STARTING,) if now < 1000 else (), monkeypatch) == (1000, True)

@@ -32,6 +32,7 @@ from halab.stack.power import Power
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace, now
 from halab.status import command as status_action
+from halab.status import failures
 from halab.status.advice import next_command
 from halab.verify.context import Context, script
 from halab.verify.questions.messaging import SECRET
@@ -257,7 +258,7 @@ class Experiment:
     async def _forget(self) -> None:
         """Clear Pacemaker's failure records. It then probes those resources again, which the next fault must await."""
         if self._workspace.topology.clusters:
-            await status_action.clear_history(self._workspace)
+            await failures.clear_history(self._workspace)
             await status_action.until_healthy(self._workspace, _CLEARED_LIMIT)
 
     async def _recover(self) -> None:

@@ -152,23 +152,19 @@ class Password:
     """A login by password, which needs keystone's database. It stops after one 401: more would lock the account."""
 
     def __init__(self, https: Https, login: Login) -> None:
-        self._https, self._login = https, login
-        self.project = login.project
+        self._https, self.login = https, login
         self._refused = False
 
     def token(self, limit: float | None = None) -> str:
         """Raises OSError, ValueError or HTTPException."""
         if not self._refused:
-            user = {"name": self._login.user, "domain": {"id": "default"}, "password": self._login.password}
-            status, token = _issue(
-                self._https, {"methods": ["password"], "password": {"user": user}}, self.project, limit
-            )
+            status, token = _issue(self._https, self.login.request(), limit)
             if status == 201:
                 return token
             if status != 401:
                 raise ValueError(f"status {status}")
             self._refused = True
-        raise StoppedError(f"keystone refused the password of {self._login.user} (401), so no more logins are tried")
+        raise StoppedError(f"keystone refused the password of {self.login.user} (401), so no more logins are tried")
 
     def ask(self) -> None:
         self.token()
@@ -179,18 +175,16 @@ class Token:
 
     def __init__(self, https: Https, password: Password, limit: float) -> None:
         """Logs in, within `limit` seconds. Raises what Password.token does."""
-        self._https, self._project = https, password.project
-        self._first = password.token(limit)
+        self._https, self._exchange = https, password.login.request(password.token(limit))
 
     def ask(self) -> None:
-        status, _ = _issue(self._https, {"methods": ["token"], "token": {"id": self._first}}, self._project)
+        status, _ = _issue(self._https, self._exchange)
         if status != 201:
             raise ValueError(f"status {status}")
 
 
-def _issue(https: Https, identity: Mapping[str, Any], project: str, limit: float | None = None) -> tuple[int, str]:
+def _issue(https: Https, body: Mapping[str, Any], limit: float | None = None) -> tuple[int, str]:
     """The status of a request for a token, and the token."""
-    body = {"auth": {"identity": identity, "scope": {"project": {"name": project, "domain": {"id": "default"}}}}}
     status, headers = https.request("POST", "/v3/auth/tokens", body, limit)
     return status, str(headers["X-Subject-Token"])
 

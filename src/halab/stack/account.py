@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 from components.services import keystone
 from halab.errors import RefusedError
@@ -20,6 +21,14 @@ class Login:
     user: str
     password: str = field(repr=False)
     project: str
+
+    def request(self, token: str = "") -> dict[str, Any]:
+        """The body of a request for a token in the project: by the password, or in exchange for `token`."""
+        domain = {"id": "default"}
+        user = {"name": self.user, "domain": domain, "password": self.password}
+        method, proof = ("token", {"id": token}) if token else ("password", {"user": user})
+        identity = {"methods": [method], method: proof}
+        return {"auth": {"identity": identity, "scope": {"project": {"name": self.project, "domain": domain}}}}
 
 
 def login(workspace: Workspace) -> Login:

@@ -113,16 +113,21 @@ def history(state: crm.ClusterState) -> Iterator[str]:
         yield f"{one.operation} failed on {one.node}{f' at {one.time}' if one.time else ''}: {one.reason}"
 
 
-def outdated(topology: Topology, cluster: Cluster, state: crm.ClusterState) -> list[tuple[str, str]]:
-    """Resource and node of the failure records of halab's resources that run again, there or in its place."""
-
-    def runs_again(failure: crm.Failure) -> bool:
-        instances = [one for one in state.resources if one.id == failure.resource]
-        running = [one for one in instances if one.nodes and not one.failed]
-        return bool(running) and (running == instances or any(failure.node in one.nodes for one in running))
-
+def own_failures(topology: Topology, cluster: Cluster, state: crm.ClusterState) -> list[tuple[str, str]]:
+    """Resource and node of the failure records of halab's resources."""
     own = own_resources(topology, cluster)
-    return sorted({(one.resource, one.node) for one in state.failures if one.resource in own and runs_again(one)})
+    return sorted({(one.resource, one.node) for one in state.failures if one.resource in own})
+
+
+def outdated(topology: Topology, cluster: Cluster, state: crm.ClusterState) -> list[tuple[str, str]]:
+    """The `own_failures` of resources that run again, there or in its place."""
+
+    def runs_again(resource: str, node: str) -> bool:
+        instances = [one for one in state.resources if one.id == resource]
+        running = [one for one in instances if one.nodes and not one.failed]
+        return bool(running) and (running == instances or any(node in one.nodes for one in running))
+
+    return [record for record in own_failures(topology, cluster, state) if runs_again(*record)]
 
 
 def _devices_started(state: crm.ClusterState) -> bool:

@@ -70,11 +70,7 @@ class Session:
         return {node: task.result() for node, task in tasks.items() if not task.cancelled() and task.result().reason}
 
     async def _request(self, account: Login, host: str, port: int) -> Reply:
-        domain = {"id": "default"}
-        user = {"name": account.user, "domain": domain, "password": account.password}
-        identity = {"methods": ["password"], "password": {"user": user}}
-        body = {"auth": {"identity": identity, "scope": {"project": {"name": account.project, "domain": domain}}}}
-        response = await clients.http(host, port, "/v3/auth/tokens?nocatalog", body=body)
+        response = await clients.http(host, port, "/v3/auth/tokens?nocatalog", body=account.request())
         if response.status == 401:
             self._refusal = Reply(f"refuses the password of {account.user}", Reason.LOGIN_REFUSED)
             self._until = time.monotonic() + _REFUSAL

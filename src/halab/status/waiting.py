@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 
 from components.topology import Topology
 from halab.stack import cloud, hypervisors, nodes
 from halab.stack.workspace import Workspace
-from halab.status import NodeAnswer, Reason, Report
+from halab.status import NodeAnswer, Reason, Report, pacing
 from halab.status import command as status
 from halab.status.advice import next_command
 
@@ -24,8 +23,6 @@ _TIMEOUT = 600.0
 #: Troubles that a summary names.
 _SHOWN = 6
 
-Ask = Callable[[], Awaitable[tuple[Mapping[str, NodeAnswer], Report]]]
-
 
 async def look(workspace: Workspace, *, wait: bool = False) -> Report:
     """The cloud's health, from inside its network. With `wait`: once it is healthy or has stopped changing."""
@@ -37,29 +34,23 @@ async def look(workspace: Workspace, *, wait: bool = False) -> Report:
             return await status.ask(workspace, remote, vms)
 
         if not wait:
-            return (await ask())[1]
+            return await pacing.confirmed(ask)
         emulated = nodes.expected(workspace) == nodes.EMULATED
         return await settled(ask, _EMULATED_SLOWDOWN if emulated else 1)
 
 
-async def settled(ask: Ask, slowdown: int) -> Report:
+async def settled(ask: pacing.Ask, slowdown: int) -> Report:
     """The first healthy report, or the last one if waiting does not help. Returning to an old state is no change."""
-    first = changed = time.monotonic()
-    timeout, seen = _TIMEOUT, set[frozenset[object]]()
+    changed, seen, polls = 0.0, set[frozenset[object]](), pacing.rounds(ask, _TIMEOUT)
     while True:
-        began = time.monotonic()
-        answers, report = await ask()
-        took = time.monotonic() - began
-        if any(cause.reason is Reason.TIMEOUT for cause in report.causes):
-            took = max(answer.seconds for answer in answers.values())
+        poll = await anext(polls)
+        report = poll.report
         state = frozenset((cause.reason, cause.node, cause.subject) for cause in report.causes)
         if state not in seen:
             seen.add(state)
-            changed = began
-        timeout = status.patience(timeout, took, answers.values())
-        if report.healthy or began - first > timeout or began - changed > slowdown * _quiet_period(report, timeout):
+            changed = poll.waited
+        if report.healthy or poll.expired or poll.waited - changed > slowdown * _quiet_period(report, poll.timeout):
             return report
-        await asyncio.sleep(status.pause(took, answers.values()))
 
 
 def _quiet_period(report: Report, timeout: float) -> float:

@@ -13,8 +13,7 @@ from halab.snapshot import golden
 from halab.snapshot.store import Place
 from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Record, Workspace
-from halab.status import Report, waiting
-from halab.status import command as status
+from halab.status import Report, failures, waiting
 from halab.up.options import UpOptions
 from halab.up.report import Accepted, Built, Parts
 
@@ -106,7 +105,7 @@ def _verify(workspace: Workspace, built: Built, console: Console, *, starting: b
     if not found.ok:
         return found
     if switched_on and found.health and found.health.history:
-        asyncio.run(status.clear_history(workspace))
+        asyncio.run(failures.clear_history(workspace))
     if built.times is None and (verified := (workspace.record() or Record()).verified):
         console.print(f"last verified {verified}; ./halab verify repeats every check")
         return found

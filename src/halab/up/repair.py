@@ -23,8 +23,9 @@ from halab.stack import cloud
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace, now
 from halab.status import command as status
-from halab.status import waiting
+from halab.status import failures, pacing, waiting
 from halab.status.advice import next_command
+from halab.status.answers import NodeAnswer
 from halab.status.drift import Difference, Drift, Fix, Kind, compare, facts
 from halab.status.drift import command as drift
 from halab.status.drift.facts import Facts
@@ -112,7 +113,7 @@ class Repair:
         if (tried or refused) and not report.healthy:
             report = await waiting.look(self._workspace, wait=True)
         if (tried or stale) and report.history:
-            await status.clear_history(self._workspace)
+            await failures.clear_history(self._workspace)
         if any({Fix.CONTENT, Fix.OVERRIDE} & {*one.fixes} for one in tried):
             self._say(Text(f"the edited files are kept on their nodes in {self._kept}"))
         return Repaired(tuple(one for one in tried if one not in found.differences), found)
@@ -169,19 +170,16 @@ class Repair:
         except HalabError as error:
             self._say(Text.assemble(("failed: ", "bold red"), str(error)))
 
-    async def _health(self) -> Report:
-        return (await status.ask(self._workspace, self._remote, self._running))[1]
+    async def _ask(self) -> tuple[Mapping[str, NodeAnswer], Report]:
+        return await status.ask(self._workspace, self._remote, self._running)
 
     async def _settle(self) -> Report:
         """Has Pacemaker start what it could not start before the repair."""
-        report = await self._health()
+        report = await pacing.confirmed(self._ask)
         if report.healthy:
             return report
-        for cluster in self._topology.clusters:
-            online = [line.name for line in report.nodes if line.cluster == "online"]
-            if member := next((node.name for node in cluster.members if node.name in online), None):
-                await self._attempt(_step(member, "settle", {}))
-        return await self._health()
+        await failures.retry(self._workspace)
+        return await pacing.confirmed(self._ask)
 
     async def _restore_account(self) -> None:
         """The step that makes halab's account also writes halab's entries of the catalog."""
@@ -224,21 +222,17 @@ class Repair:
     async def _recovered(self, node: str, before: Report) -> Report:
         """Waits until everything is healthy that was before. Raises HalabError, so that no other node is restarted."""
         known = {(cause.node, cause.subject) for cause in before.causes}
-        first, timeout = time.monotonic(), _RECOVERY
+        polls = pacing.rounds(self._ask, _RECOVERY)
         while True:
-            began = time.monotonic()
-            answers, report = await status.ask(self._workspace, self._remote, self._running)
-            if not (new := [cause.text for cause in report.causes if (cause.node, cause.subject) not in known]):
-                return report
-            took = time.monotonic() - began
-            timeout = status.patience(timeout, took, answers.values())
-            if began - first > timeout:
+            poll = await anext(polls)
+            if not (new := [cause.text for cause in poll.report.causes if (cause.node, cause.subject) not in known]):
+                return poll.report
+            if poll.expired:
                 stack = f"--stack {self._workspace.stack}"
                 raise HalabError(
-                    f"repair: waited {timeout:.0f} s for the services of {node} after their restart, saw: "
+                    f"repair: waited {poll.timeout:.0f} s for the services of {node} after their restart, saw: "
                     f"{'; '.join(new[:4])}; no other node was restarted; see ./halab logs {node} {stack}"
                 )
-            await asyncio.sleep(status.pause(took, answers.values()))
 
 
 def _step(node: str, action: str, values: Mapping[str, str], *files: File) -> Step:

@@ -86,9 +86,3 @@ cib() {
     await_rebuilt
     with_lock cib push_difference repair
 }
-
-# Pacemaker has given up on a resource that failed too often, and tries again only without those records.
-settle() {
-    crm_resource --cleanup
-    crm_resource --wait --timeout 300s || printf 'the cluster is still busy\n'
-}

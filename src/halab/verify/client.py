@@ -12,7 +12,6 @@ from components.services.openstack import Api
 from components.services.swift import SWIFT
 from components.topology import Node
 from components.variant import Service
-from halab.stack.account import Login
 from halab.verify.context import Context, Response
 
 #: Seconds for something to go, and between two questions.
@@ -37,17 +36,6 @@ class Rejected(ValueError):
     """Keystone has answered 401 to the account's password."""
 
 
-def _credentials(account: Login) -> dict[str, Any]:
-    domain = {"id": "default"}
-    user = {"name": account.user, "domain": domain, "password": account.password}
-    return {
-        "auth": {
-            "identity": {"methods": ["password"], "password": {"user": user}},
-            "scope": {"project": {"name": account.project, "domain": domain}},
-        }
-    }
-
-
 async def get_token(context: Context, node: Node | None) -> str:
     """A token through one backend, or through the VIP over TLS. Raises ValueError with what came instead.
 
@@ -60,7 +48,7 @@ async def get_token(context: Context, node: Node | None) -> str:
 
 
 async def _log_in(context: Context, node: Node | None) -> str:
-    logins, port, body = context.logins, openstack.KEYSTONE.port, _credentials(context.account)
+    logins, port, body = context.logins, openstack.KEYSTONE.port, context.account.request()
     if logins.rejection:
         raise Rejected(logins.rejection)
     if node is None:

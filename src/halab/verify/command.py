@@ -8,6 +8,7 @@ import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -94,6 +95,7 @@ def ask(
 def _context(workspace: Workspace, remote: Remote, settling: float) -> Context:
     from halab.stack.remote import RemoteError
     from halab.status import command as status
+    from halab.status import pacing
     from halab.verify.context import Context, aside
 
     limit, lag = _EMULATED if nodes.expected(workspace) == nodes.EMULATED else _NATIVE
@@ -109,7 +111,7 @@ def _context(workspace: Workspace, remote: Remote, settling: float) -> Context:
         return cloud.domains(workspace, embedded.uri if embedded else (workspace.record() or Record()).hypervisor)
 
     async def health() -> HealthReport:
-        return (await status.ask(workspace, remote, await aside(domains)))[1]
+        return await pacing.confirmed(partial(status.ask, workspace, remote, await aside(domains)))
 
     own = cloud.keys(workspace)
     names: dict[str, set[str]] = {}

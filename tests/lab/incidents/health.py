@@ -21,10 +21,10 @@ from tests.lab.cloud import LIMIT, ROOT, Cloud
 _CLEAR_HISTORY = """import asyncio, sys
 from pathlib import Path
 from halab.stack import cloud, workspace
-from halab.status import command
+from halab.status import failures
 found = workspace.Workspace.standing(Path(sys.argv[1]) / "p", sys.argv[2], Path(sys.argv[1]) / "s")
 cloud.enter(found)
-asyncio.run(command.clear_history(found))
+asyncio.run(failures.clear_history(found))
 """
 
 

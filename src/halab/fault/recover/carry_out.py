@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Iterable
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, replace
 
 from components.topology import Topology
@@ -100,15 +99,6 @@ async def rabbitmq(run: Run, decision: Decision, say: Say) -> None:
     for node in decision.aside:
         say(await run(decision.first, script("forget", MEMBER=node)))
     await _each(run, decision.then, "join_rabbitmq", say)
-
-
-async def clear_failures(topology: Topology, run: Run, answering: Collection[str]) -> None:
-    """Has each Pacemaker cluster forget its failed actions, through the first member on which that succeeds."""
-    for cluster in topology.clusters:
-        for member in (one.name for one in cluster.members if one.name in answering):
-            with suppress(*_ERRORS):
-                await asyncio.wait_for(run(member, script("clear_failures")), _LOOK_LIMIT)
-                break
 
 
 async def _each(run: Run, nodes: Iterable[str], action: str, say: Say) -> None:

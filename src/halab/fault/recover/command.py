@@ -20,7 +20,7 @@ from halab.fault.recover.display import awaited, decision_lines, seen_table
 from halab.screen import text
 from halab.stack import cloud
 from halab.stack.workspace import Workspace
-from halab.status import Reason, Report, waiting
+from halab.status import Reason, Report, failures, waiting
 
 _ASKED = (Service.GALERA, Service.RABBITMQ)
 
@@ -90,14 +90,11 @@ async def _run(workspace: Workspace, trust: str, dry_run: bool, as_json: bool) -
 
 async def _outcome(workspace: Workspace, console: Console, *, may_wait: bool, acted: bool) -> Report:
     """The cloud's health. With `may_wait`, Pacemaker first gets another try and time for it."""
-    topology = workspace.topology
     report = await waiting.look(workspace)
-    retry = may_wait and bool(report.history)
-    if retry:
-        async with cloud.remote(workspace) as remote:
-            await carry_out.clear_failures(topology, remote.run, [one.name for one in report.nodes if not one.problem])
-        console.print(f"asked Pacemaker to clear {text.counted(len(report.history), 'failure record')}")
-    if may_wait and not report.healthy and (acted or retry or not report.serves):
+    cleared = await failures.retry(workspace) if may_wait and report.history else 0
+    if cleared:
+        console.print(f"asked Pacemaker to clear {text.counted(cleared, 'failure record')}")
+    if may_wait and not report.healthy and (acted or cleared or not report.serves):
         console.print("waiting for the services")
         report = await waiting.look(workspace, wait=True)
     return report

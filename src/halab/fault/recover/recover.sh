@@ -152,9 +152,6 @@ forget() {
     say "rabbitmq: $MEMBER is forgotten"
 }
 
-# Also the records of failed starts, after which Pacemaker does not try again.
-clear_failures() { crm_resource --cleanup; }
-
 halt_arbiter() { systemctl stop garb; }
 
 arbitrate() {
