@@ -8,7 +8,7 @@ from pathlib import Path
 from components.cluster import cib, fencing
 from components.parts import UNIT_AGENT, Resource
 from components.recipe import File, Recipe
-from components.steps import Step, on
+from components.steps import Step, configured, contents, on
 from components.topology import Cluster, Node, Topology
 from components.variant import Role
 
@@ -100,24 +100,40 @@ def _files(topology: Topology, cluster: Cluster, units: Iterable[str]) -> tuple[
     )
 
 
+def _before(cluster: Cluster, node: Node) -> tuple[Node, ...]:
+    """The members that start before the node: the first two form a ring, which the others join.
+
+    Where three rings merge at once, a member can commit to a ring that its peer has already abandoned. All then wait
+    for a whole token timeout.
+    """
+    first = cluster.members[:2]
+    return () if node in first else first
+
+
 def steps(topology: Topology, managed: Iterable[Resource]) -> tuple[Step, ...]:
-    """`corosync.start@N` on every full member: keys and files, corosync, Pacemaker on it.
+    """On every full member `corosync.configure@N` for keys and files; `corosync.start@N` also starts Pacemaker.
 
     `managed`: the resources of the services that Pacemaker manages.
     """
     resources = tuple(managed)
     return tuple(
-        Step(
-            name=on(RECIPE, "start", node.name),
-            node=node.name,
-            recipe=RECIPE,
-            action="start",
-            env={"FENCE_KEY_FILE": fencing.KEY_FILE, "INITIAL_CIB": INITIAL_CIB},
-            files=_files(topology, cluster, units),
-            secrets=frozenset({AUTHKEY, PACEMAKER_AUTHKEY, fencing.KEY}),
-            after=frozenset({f"machine.secrets@{node.name}"}),
-        )
+        step
         for cluster in topology.clusters
         for node in cluster.members
-        for units in [_units(node, resources)]
+        for step in _steps(cluster, node, _files(topology, cluster, _units(node, resources)))
     )
+
+
+def _steps(cluster: Cluster, node: Node, files: tuple[File, ...]) -> tuple[Step, Step]:
+    keys = frozenset({AUTHKEY, PACEMAKER_AUTHKEY, fencing.KEY})
+    configure = configured(RECIPE, node.name, {"FENCE_KEY_FILE": fencing.KEY_FILE}, files, keys)
+    start = Step(
+        name=on(RECIPE, "start", node.name),
+        node=node.name,
+        recipe=RECIPE,
+        action="start",
+        env={"INITIAL_CIB": INITIAL_CIB, **contents(files)},
+        secrets=keys,
+        after=frozenset({configure.name, *(on(RECIPE, "start", one.name) for one in _before(cluster, node))}),
+    )
+    return configure, start

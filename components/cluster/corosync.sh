@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# A full member: corosync's ring, Pacemaker on it. FENCE_KEY_FILE, INITIAL_CIB.
+# A full member: corosync's ring, Pacemaker on it. configure: FENCE_KEY_FILE; start: INITIAL_CIB.
 
 IPADDR2=/usr/lib/ocf/resource.d/heartbeat/IPaddr2
 
@@ -24,8 +24,7 @@ spare_emulated() {
     fi
 }
 
-start() {
-    local cib=/var/lib/pacemaker/cib/cib.xml
+configure() {
     secret_file COROSYNC_AUTHKEY /etc/corosync/authkey root root 0400
     secret_file PACEMAKER_AUTHKEY /etc/pacemaker/authkey root haclient 0640
     secret_file FENCE_KEY "$FENCE_KEY_FILE" root root 0600
@@ -33,6 +32,11 @@ start() {
         spare_emulated
     fi
     reload_units
+    say "corosync and pacemaker: configured"
+}
+
+start() {
+    local cib=/var/lib/pacemaker/cib/cib.xml
     # A running ring takes changed timers without losing a member; only the key needs a restart. Other members are the
     # push's to take in and to let go: all nodes read their files at once then, and each has its own by that time.
     if systemctl is-active --quiet corosync && same_members; then

@@ -165,7 +165,7 @@ def test_the_stage_before_the_cluster_has_all_of_the_services_files_and_nothing_
 
 
 def test_pcs_gets_the_agent_and_drop_ins_but_makes_ring_and_cib_itself(small: Topology) -> None:
-    paths = [file.path for file in cluster.files(plan(small).by_name["corosync.start@controller-1"])]
+    paths = [file.path for file in cluster.files(plan(small).by_name["corosync.configure@controller-1"])]
     assert "/usr/lib/ocf/resource.d/halab/unit" in paths
     assert not any(path.endswith(("corosync.conf", "cib-initial.xml")) for path in paths)
 

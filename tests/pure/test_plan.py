@@ -94,9 +94,17 @@ def test_the_same_action_on_two_nodes_is_not_ordered_without_need(topology: Topo
         twins = {
             s.name for s in graph.steps if (s.stage, s.action) == (step.stage, step.action) and s.node != step.node
         }
-        # a gate comes last; the first member of a database without Pacemaker makes the cluster that the others join
-        if not step.is_gate and (step.stage, step.action) != ("galera", "start"):
+        # a gate comes last; the first members make the ring, or a database without Pacemaker, that the others join
+        if not step.is_gate and not step.name.startswith(("galera.start@", "corosync.start@")):
             assert not twins & graph.ancestors(step.name), step.name
+
+
+def test_two_members_form_a_ring_before_the_others_start(topology: Topology) -> None:
+    graph = plan(topology)
+    for cluster in topology.clusters:
+        starts = [f"corosync.start@{node.name}" for node in cluster.members]
+        waits = [graph.ancestors(name) & set(starts) for name in starts]
+        assert waits == [set() if index < 2 else set(starts[:2]) for index in range(len(starts))]
 
 
 def test_a_cib_is_pushed_when_all_it_starts_is_there(topology: Topology) -> None:

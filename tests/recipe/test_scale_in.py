@@ -120,7 +120,7 @@ def test_a_node_tells_the_ring_of_nothing_but_what_leaves_its_members_as_they_ar
     witness.edits["*) put_files ;;"] = "*) ;;"
     (file,) = (
         one
-        for one in plan(topology).by_name["corosync.start@controller-1"].files
+        for one in plan(topology).by_name["corosync.configure@controller-1"].files
         if one.path == "/etc/corosync/corosync.conf"
     )
     (witness.root / "corosync" / "corosync.conf").write_text(file.content)

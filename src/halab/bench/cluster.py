@@ -136,7 +136,7 @@ def _pcs(
     # on stdin and in the script's environment only; it goes with the VMs
     password = secrets.token_urlsafe(18)
     members = [node.name for node in cluster.members]
-    theirs = [steps.by_name[f"{corosync.RECIPE.name}.start@{name}"] for name in members]
+    theirs = [steps.by_name[f"{corosync.RECIPE.name}.configure@{name}"] for name in members]
     with ThreadPoolExecutor(len(members)) as pool:
         prepared = [
             pool.submit(_on, lab, step.node, "prepare", {**step.env, "PASSWORD": password}, files(step))
@@ -155,7 +155,7 @@ def _pcs(
 
 
 def files(step: Step) -> list[File]:
-    """Of the step that starts corosync: the agent and the units' drop-ins. The ring and the CIB are pcs's to make."""
+    """Of the step that configures corosync: the agent and the units' drop-ins. The ring and the CIB are pcs's to make."""
     return [file for file in step.files if file.path.startswith(("/usr/lib/ocf/", "/etc/systemd/"))]
 
 
