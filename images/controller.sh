@@ -52,12 +52,11 @@ sync_schema keystone keystone /usr/bin/keystone-wsgi-public keystone-manage --co
 sync_schema glance glance /usr/bin/glance-wsgi-api glance-manage --config-file /tmp/sync.conf db_sync
 sync_schema placement placement /usr/bin/placement-api placement-manage --config-file /tmp/sync.conf db sync
 python3 -c "import sys, keystone.server.wsgi
-assert type(keystone.server.wsgi.__loader__).__name__ == 'SourceFileLoader', 'keystone does not load as in Debian'
+assert type(keystone.server.wsgi.__loader__).__name__ == 'PreparedLoader', 'keystone does not start from the cache'
 assert 'halab_start.emulated' not in sys.modules, 'keystone is patched outside emulation'"
 python3 -c "import sys, halab_start
 halab_start.EMULATED = '/'
 import keystone.server.wsgi
-assert type(keystone.server.wsgi.__loader__).__name__ == 'PreparedLoader', 'keystone does not start from prepared code'
 assert 'saml2.sigver' not in sys.modules, 'keystone starts with SAML loaded: does halab_start name the right module?'
 from keystone.federation import idp
 assert idp.SAMLGenerator and 'saml2.sigver' in sys.modules"

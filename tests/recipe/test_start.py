@@ -124,6 +124,15 @@ from oslo_service.backend.eventlet.service import ProcessLauncher
 
 print(*ProcessLauncher("conf", restart_method="mutate").seen, *ProcessLauncher("conf", wait_interval=5).seen)
 """
+UNDER_UWSGI = """
+import gc, types
+uwsgi = sys.modules["uwsgi"] = types.ModuleType("uwsgi")
+print(gc.get_threshold()[0])
+import placement.app
+print(gc.get_threshold()[0])
+uwsgi.post_fork_hook()
+print(gc.get_threshold()[0])
+"""
 
 IMPORTED = (
     "placement.app",
@@ -181,7 +190,13 @@ def test_outside_emulation_a_service_starts_as_it_does_without_the_caches(guest:
     cached = guest.start("nothing is compiled")
     plain = json.loads(guest.python("-c", f"import sys\n{START}"))
     assert (cached.pop("scanned"), plain.pop("scanned")) == (False, True)
+    assert (cached.pop("loader"), plain.pop("loader")) == ("PreparedLoader", "SourceFileLoader")
     assert cached == plain
+
+
+def test_garbage_is_collected_as_usual_once_uwsgi_has_loaded_the_application(either: Guest) -> None:
+    before, loading, after = either.begin(UNDER_UWSGI).split()
+    assert before == after != loading
 
 
 def test_outside_emulation_no_module_is_patched(guest: Guest) -> None:

@@ -1,18 +1,17 @@
 """Shortcuts for emulated VMs, where a start costs twenty times as much. No other node loads this module.
 
-Some of them change behaviour, and docs/stock.md lists them. A module gets its prepared code, its patch or its lazy
+Some of them change behaviour, and docs/stock.md lists them. A module gets its patch or its lazy
 loading only if it is Debian's unedited file: a user's copy or edit runs as it is.
 
 Nothing that eventlet replaces may be imported here: services load this module before they call eventlet.
 """
 
 import functools
-import gc
+import sys
 import time
-from importlib.machinery import PathFinder
 from importlib.util import LazyLoader
 
-from halab_start.prepared import Finder, Prepared, PreparedLoader, use_patterns
+from halab_start.prepared import Finder, Prepared, PreparedLoader, postpone_collections, use_patterns
 
 #: Imported at every start for functions that run seldom or, as configured here, never: loaded when the first attribute
 #: is taken from them. Only modules that others import whole (`from package import module`) and that stay what they are
@@ -39,21 +38,11 @@ LOOK = 10
 COUNT = 1
 
 
-class PatchingFinder(Finder):
-    """`patches`: by the name of a module, the function to call with it once it is loaded."""
-
-    def __init__(self, prepared, patches):
-        super().__init__(prepared)
-        self.patches = {**patches, "stevedore._cache": self.use_entry_points}
-
+class LazyFinder(Finder):
     def find_spec(self, name, path=None, target=None):
-        if name not in self.prepared.modules:
-            return None
-        spec = PathFinder.find_spec(name, path, target)
-        if self.unchanged(spec):
-            *_, place = self.prepared.modules.pop(name)
-            loader = PreparedLoader(spec, self.prepared.load(place), self.patches.get(name))
-            spec.loader = LazyLoader(loader) if name in LAZY else loader
+        spec = super().find_spec(name, path, target)
+        if name in LAZY and spec and isinstance(spec.loader, PreparedLoader):
+            spec.loader = LazyLoader(spec.loader)
         return spec
 
 
@@ -62,6 +51,8 @@ def begin():
     prepared = Prepared()
     use_patterns(prepared)
     settle = postpone_collections()
+    if uwsgi := sys.modules.get("uwsgi"):
+        uwsgi.post_fork_hook = settle
 
     def settle_when_ready(systemd):
         notify_once = systemd.notify_once
@@ -74,7 +65,7 @@ def begin():
         "oslo_service.systemd": settle_when_ready,
         "yaml": use_libyaml,
     }
-    return PatchingFinder(prepared, patches)
+    return LazyFinder(prepared, patches)
 
 
 def use_libyaml(yaml):
@@ -116,23 +107,3 @@ def count_seldom(service):
     """A process that has others work for it looks whether one has ended, a hundred times a second."""
     start = service.ProcessLauncher.__init__
     service.ProcessLauncher.__init__ = functools.partialmethod(start, wait_interval=COUNT)
-
-
-def postpone_collections():
-    """Nothing that a start makes is garbage: look for some when the service is ready, by what is returned.
-
-    Where uwsgi has loaded the application it calls that itself.
-    """
-    usual = gc.get_threshold()
-    gc.set_threshold(50_000, *usual[1:])
-
-    def settle():
-        gc.freeze()
-        gc.set_threshold(*usual)
-
-    try:
-        import uwsgi
-    except ImportError:
-        return settle
-    uwsgi.post_fork_hook = settle
-    return settle

@@ -1,11 +1,12 @@
-"""Two caches that every node uses: compiled regular expressions, and the entry points of the installed packages.
+"""Three caches that every node uses: bytecode, compiled regular expressions, and the installed packages' entry points.
 
 Each holds the result of a pure function under all of that function's inputs. With any other input the function runs.
-Python finds and loads every module as it does without this package.
+Python's own search finds every module, and runs it when it is imported.
 
 Nothing that eventlet replaces may be imported here: services load this module before they call eventlet.
 """
 
+import gc
 import marshal
 import mmap
 import os
@@ -59,17 +60,22 @@ class PreparedLoader(SourceFileLoader):
 
 
 class Finder:
-    """Gives stevedore the entry points, and leaves every other module to Python."""
+    """Gives Debian's unedited modules their bytecode, and stevedore the entry points.
 
-    def __init__(self, prepared):
+    `patches`: by the name of a module, the function to call with it once it is loaded.
+    """
+
+    def __init__(self, prepared, patches):
         self.prepared = prepared
+        self.patches = {**patches, "stevedore._cache": self.use_entry_points}
 
     def find_spec(self, name, path=None, target=None):
-        if name != "stevedore._cache":
+        if name not in self.prepared.modules:
             return None
         spec = PathFinder.find_spec(name, path, target)
         if self.unchanged(spec):
-            spec.loader = PreparedLoader(spec, None, self.use_entry_points)
+            *_, place = self.prepared.modules.pop(name)
+            spec.loader = PreparedLoader(spec, self.prepared.load(place), self.patches.get(name))
         return spec
 
     def unchanged(self, spec):
@@ -128,8 +134,22 @@ def use_patterns(prepared):
     compiler.compile = compile_or_take
 
 
+def postpone_collections():
+    """Collect garbage seldom, since a start makes next to none. Returns the function that ends this."""
+    usual = gc.get_threshold()
+    gc.set_threshold(50_000, *usual[1:])
+
+    def settle():
+        gc.freeze()
+        gc.set_threshold(*usual)
+
+    return settle
+
+
 def begin():
     """Put the caches in place, and return the finder."""
     prepared = Prepared()
     use_patterns(prepared)
-    return Finder(prepared)
+    if uwsgi := sys.modules.get("uwsgi"):
+        uwsgi.post_fork_hook = postpone_collections()
+    return Finder(prepared, {})
