@@ -9,7 +9,7 @@ from components.services.cloud import GUEST
 from components.variant import Service
 from halab.host.waiting import wait_for
 from tests.lab.cloud import LIMIT, Cloud, described, shipped
-from tests.lab.incidents.health import members, status
+from tests.lab.incidents.health import follow, members, status
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
 
@@ -69,6 +69,27 @@ def test_a_cold_migration_and_a_resize_move_an_instance(cloud: Cloud) -> None:
     cloud.openstack("server resize --flavor larger --wait cold")
     assert "larger" in cloud.openstack("server show cold -f value -c flavor")
     cloud.openstack("server delete --wait cold")
+
+
+def test_status_names_an_instance_whose_evacuation_failed_until_it_is_deleted(cloud: Cloud) -> None:
+    service = "--os-compute-api-version 2.53 compute service set {} nova-compute"
+    source, other = service.format("compute-1"), service.format("compute-2")
+    cloud.openstack(f"{other} --disable")
+    try:
+        cloud.openstack(f"server create --image {GUEST} --flavor {GUEST} --no-network --wait stranded")
+        cloud.openstack(f"{source} --down")
+        cloud.openstack("server evacuate stranded")
+        assert wait_for(lambda: cloud.openstack("server show stranded -f value -c status") == "ERROR", 120)
+    finally:
+        cloud.openstack(f"{source} --up")
+        cloud.openstack(f"{other} --enable")
+    assert wait_for(lambda: status(cloud)["reason"] == "instance_stranded", 120)
+    report = status(cloud)
+    assert report["health"] == "degraded"
+    assert report["troubles"][0].startswith("instance stranded (")
+    assert "evacuate" in follow(cloud, report)
+    cloud.openstack("server delete --wait stranded")
+    cloud.becomes_healthy()
 
 
 def test_an_instance_answers_on_the_other_compute_after_its_own_was_switched_off(cloud: Cloud) -> None:
