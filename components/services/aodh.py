@@ -34,7 +34,6 @@ PART = openstack.part(
     RECIPE,
     CONFIG,
     config,
-    probe="/v2/alarms?limit=1",
     place=2,
     start_after=("messaging.ready",),
     ready_after=("gnocchi.ready",),

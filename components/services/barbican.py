@@ -20,6 +20,7 @@ BARBICAN = openstack.Api(
     "key-manager",
     "OpenStack Key Manager",
     workers=("barbican-worker",),
+    listing="/v1/secrets?limit=1",
 )
 QUEUE = messaging.Account(Service.BARBICAN, "barbican")
 

@@ -102,7 +102,6 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         configure_after=tuple(share.name for share in shares),
         start_after=(schema.name, "messaging.ready"),
         ready_after=(schema.name, "keystone.ready"),
-        probe=f"{CINDER.path}/volumes?limit=1",
         ready_env={
             "DATABASE_HOST": topology.endpoint_host(Service.GALERA),
             "REPORTING": " ".join(CINDER.workers),

@@ -64,7 +64,6 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         configure_after=("nfs.ready",),
         start_after=(),
         ready_after=(schema.name, "keystone.ready"),
-        probe="/v2/images?limit=1",
         ready_node=chosen,
         more_secrets=messaging.notifier(topology),
     )

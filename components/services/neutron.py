@@ -103,7 +103,6 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         # It reads both databases, its own and OVN's, while it loads.
         start_after=(schema.name, "ovn.ready", "messaging.ready"),
         ready_after=(schema.name, "keystone.ready"),
-        probe="/v2.0/networks?limit=1",
         ready_node=chosen,
         more_env={"PEM": ovn.PEM, "CA": ovn.CA},
         more_secrets=frozenset({messaging.NEUTRON.secret, OVN_PEM}) | messaging.notifier(topology),

@@ -144,7 +144,6 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         # It writes down that it is there while it loads; its workers end where there is no placement.
         start_after=(schema.name, "messaging.ready", "placement.ready"),
         ready_after=(schema.name, "keystone.ready"),
-        probe=f"{NOVA.path}/flavors?limit=1",
         ready_env={
             "DATABASE_HOST": topology.endpoint_host(Service.GALERA),
             "REPORTING": " ".join(_REPORTING),

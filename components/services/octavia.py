@@ -40,7 +40,6 @@ PART = openstack.part(
     RECIPE,
     CONFIG,
     config,
-    probe="/v2.0/lbaas/loadbalancers?limit=1",
     # It reads OVN's database while it loads.
     start_after=("ovn.ready",),
     ready_after=("neutron.ready",),

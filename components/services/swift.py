@@ -28,6 +28,7 @@ SWIFT = Api(
     path="/v1/AUTH_%(project_id)s",
     listed=False,
     transfers=12,
+    listing="/v1/AUTH_%(project_id)s?format=json",
 )
 #: Functions for the recipes of both.
 RINGS = Path(__file__).parent / "files" / "swift_rings.sh"

@@ -114,7 +114,6 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         start_after=(),
         ready_after=(made.name, f"{Service.SWIFT_STORAGE}.ready"),
         # As text an empty list is answered 204.
-        probe=f"{SWIFT.path}?format=json",
         ready_node=chosen,
         more_env={"STORAGE": swift.storage(topology)},
         more_secrets=frozenset(swift.HASH),

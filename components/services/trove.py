@@ -102,7 +102,6 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         configure_after=(),
         start_after=(schema.name, "messaging.ready"),
         ready_after=(schema.name, "keystone.ready"),
-        probe=f"{TROVE.path}/datastores",
         ready_node=chosen,
         more_secrets=frozenset({KEY, messaging.TROVE.secret, messaging.TROVE_GUEST.secret}),
     )

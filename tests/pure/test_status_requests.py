@@ -239,11 +239,8 @@ def test_an_instance_that_no_evacuation_rebuilt_is_named_until_it_runs_or_is_del
     assert stranded[0].text == "instance vm (failed) was not rebuilt after its evacuation from c: its status is ERROR"
 
 
-def test_every_api_has_a_listing_to_request(tmp_path: Path) -> None:
-    full = shipped("full", tmp_path)
-    paths = [apis.path(full, api) for api in apis.AUTHENTICATED if full.running(api.service)]
-    assert len(paths) == len(apis.AUTHENTICATED)
-    assert all(path.startswith("/") for path in paths)
+def test_every_api_has_a_listing_to_request() -> None:
+    assert [api.service for api in apis.AUTHENTICATED if not api.listing.startswith("/")] == []
 
 
 def test_native_nodes_get_seconds_for_a_request_and_emulated_nodes_more_than_a_minute(tmp_path: Path) -> None:

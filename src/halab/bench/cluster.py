@@ -155,7 +155,7 @@ def _pcs(
 
 
 def files(step: Step) -> list[File]:
-    """Of the step that configures corosync: the agent and the units' drop-ins. The ring and the CIB are pcs's to make."""
+    """Of `corosync.configure`: the agent and the units' drop-ins. The ring and the CIB are pcs's to make."""
     return [file for file in step.files if file.path.startswith(("/usr/lib/ocf/", "/etc/systemd/"))]
 
 

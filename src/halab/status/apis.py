@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
-from components.services import APIS, PARTS, horizon
+from components.services import APIS, horizon
 from components.services.files.evacuator import FINISH
 from components.services.openstack import KEYSTONE, NOVA, Api
 from components.topology import Node, Topology
@@ -22,8 +22,6 @@ from halab.status.session import Session, Token
 
 #: The APIs that take a token.
 AUTHENTICATED = tuple(api for api in APIS if api is not horizon.HORIZON)
-#: Where the request of an API's own gate does not read its database.
-_PATHS = {Service.KEYSTONE: "/v3/domains?name=Default", Service.BARBICAN: "/v1/secrets?limit=1"}
 #: The path of each list of workers, and the field and value that mean alive.
 _LISTS: Mapping[Service, tuple[str, str, object]] = {
     Service.NOVA: ("/v2.1/os-services", "state", "up"),
@@ -32,13 +30,6 @@ _LISTS: Mapping[Service, tuple[str, str, object]] = {
     Service.NEUTRON: ("/v2.0/agents", "alive", True),
 }
 _REFUSED = Reply("refuses a valid token (HTTP 401)", Reason.REQUEST_FAILED)
-
-
-def path(topology: Topology, api: Api) -> str:
-    """A listing that the API reads from its database: the request by which `up` found it ready."""
-    if api.service in _PATHS:
-        return _PATHS[api.service]
-    return next(step.env["PROBE"] for step in PARTS[api.service].steps(topology) if "PROBE" in step.env)
 
 
 @dataclass
@@ -107,10 +98,8 @@ class Apis:
         return response
 
     async def _request(self, api: Api, token: Token, nodes: Iterable[Node]) -> None:
-        listing = path(self.topology, api)
-
         async def request(node: Node) -> Reply:
-            clients.accepted(await self._get(api, node, token, listing))
+            clients.accepted(await self._get(api, node, token, api.listing))
             return Reply("answers")
 
         async def record(node: Node) -> None:
