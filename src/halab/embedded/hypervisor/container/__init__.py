@@ -26,7 +26,7 @@ def programs(paths: Paths) -> dict[str, bytes]:
     """What is copied to /etc/libvirt, by name: a fenced node starts again whatever became of the checkout."""
     settings = {"HALAB_ROOT": paths.root, "PYTHON": sys.executable, "EMULATOR": emulator() or _EMULATORS[0]}
     text = "".join(f"{name}={shlex.quote(os.path.realpath(str(path)))}\n" for name, path in settings.items())
-    names = ("start.sh", "init.sh", "mount-shared.sh", "idmap.py", "cgroup2.py")
+    names = ("start.sh", "init.sh", "mount-shared.sh", "cpuset.sh", "idmap.py", "cgroup2.py")
     return {"settings": text.encode(), **{name: (_HERE / name).read_bytes() for name in names}}
 
 

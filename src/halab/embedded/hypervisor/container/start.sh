@@ -34,6 +34,7 @@ if [ ! -e /sys/fs/cgroup/cgroup.controllers ]; then
     chown "$owner:$owner" "$group" "$group/cgroup.procs" "$group/cgroup.threads" "$group/cgroup.subtree_control"
     echo $$ >"$group/cgroup.procs"
     umount groups
+    sh "$here/cpuset.sh" /sys/fs/cgroup/cpuset || sh "$here/cpuset.sh" /sys/fs/cgroup/cpuset
 fi
 
 # On top of the image: what a VM's initrd would bring.
