@@ -81,7 +81,7 @@ def test_one_more_compute_is_a_remote_and_a_new_configuration_of_the_cluster(sta
 @pytest.mark.timeout(600)
 def test_another_timer_rebuilds_nobody(stack: Stack) -> None:
     found = told(stack, ("timers", "token"), 12_000)
-    assert found == ["corosync: start again on controller-1, controller-2 and controller-3"]
+    assert found == ["corosync: configure, start again on controller-1, controller-2 and controller-3"]
 
 
 def test_a_rebuilt_vm_tells_what_of_it_is_another_and_the_rest_what_it_goes_with(stack: Stack) -> None:
