@@ -61,7 +61,7 @@ async def _look(workspace: Workspace, vms: Mapping[str, str]) -> Report:
 async def ask(workspace: Workspace, remote: Remote, vms: Mapping[str, str]) -> tuple[Mapping[str, NodeAnswer], Report]:
     """One poll: what each node answered, and what it means. `vms`: libvirt's state of each node."""
     topology, folder = workspace.topology, workspace.paths.root
-    timeout = stretched(_timeout(workspace), _ANSWERS.get(folder, {}).values())
+    timeout = stretched(usual_timeout(workspace), _ANSWERS.get(folder, {}).values())
     running = tuple(node for node in topology.nodes if vms.get(node.name) == "running")
     apis = Apis(topology, running, _SESSIONS[folder], lambda: account.login(workspace), timeout)
     answers, shared = await Poll(topology, remote, cloud.keys(workspace), vms, timeout).collect(apis)
@@ -70,7 +70,8 @@ async def ask(workspace: Workspace, remote: Remote, vms: Mapping[str, str]) -> t
     return answers, assess.report(topology, answers, proofs, shared, containers=nodes.contained(workspace))
 
 
-def _timeout(workspace: Workspace) -> float:
+def usual_timeout(workspace: Workspace) -> float:
+    """Seconds for a request to this stack's nodes, before slow nodes stretch them."""
     return request_timeout(workspace.topology, emulated=nodes.expected(workspace) == nodes.EMULATED)
 
 

@@ -6,11 +6,11 @@ import shlex
 from collections.abc import Callable, Iterable
 
 from components.topology import Cluster, Topology
-from halab.stack import cloud, nodes
+from halab.stack import cloud
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 from halab.status import clusters, crm
-from halab.status.poll import request_timeout
+from halab.status.command import usual_timeout
 
 #: Picks records, as pairs of resource and node.
 Choice = Callable[[Topology, Cluster, crm.ClusterState], list[tuple[str, str]]]
@@ -27,7 +27,7 @@ async def retry(workspace: Workspace) -> int:
 
 
 async def _clear_all(workspace: Workspace, choose: Choice) -> int:
-    timeout = 12 * request_timeout(workspace.topology, emulated=nodes.expected(workspace) == nodes.EMULATED)
+    timeout = 12 * usual_timeout(workspace)
     async with cloud.remote(workspace) as remote:
         return sum(
             [await clear(workspace.topology, one, remote, choose, timeout) for one in workspace.topology.clusters]

@@ -34,6 +34,7 @@ if [ ! -e /sys/fs/cgroup/cgroup.controllers ]; then
     chown "$owner:$owner" "$group" "$group/cgroup.procs" "$group/cgroup.threads" "$group/cgroup.subtree_control"
     echo $$ >"$group/cgroup.procs"
     umount groups
+    # Twice for the same reason: another stack's down may remove machine/ meanwhile.
     sh "$here/cpuset.sh" /sys/fs/cgroup/cpuset || sh "$here/cpuset.sh" /sys/fs/cgroup/cpuset
 fi
 
