@@ -7,12 +7,12 @@ import pulumi
 
 sys.path[:0] = [str(Path(__file__).resolve().parent), str(Path(__file__).resolve().parent / "src")]
 
-from components.lab import Lab  # noqa: E402
-from components.parts import endpoints  # noqa: E402
-from components.plan import plan  # noqa: E402
-from components.services import PARTS  # noqa: E402
-from components.topology import derive  # noqa: E402
-from components.variant import parse  # noqa: E402
+from halab.components.lab import Lab  # noqa: E402
+from halab.components.parts import endpoints  # noqa: E402
+from halab.components.plan import plan  # noqa: E402
+from halab.components.services import PARTS  # noqa: E402
+from halab.components.topology import derive  # noqa: E402
+from halab.components.variant import parse  # noqa: E402
 from halab.program import REFUSALS, REPORTED, take  # noqa: E402
 
 name, preview = pulumi.get_stack(), pulumi.runtime.is_dry_run()

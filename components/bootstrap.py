@@ -13,12 +13,12 @@ from typing import Protocol
 import pulumi
 from pulumi_command import remote
 
-from components import sdk
-from components.recipe import File
-from components.secrets import ENDPOINT_PEM, KEYSTONE_HOSTS, LIBVIRT_PEM, Secrets
-from components.steps import BOOT, Step, StepGraph
-from components.topology import Topology
-from components.variant import Service
+from halab.components import sdk
+from halab.components.recipe import File
+from halab.components.secrets import ENDPOINT_PEM, KEYSTONE_HOSTS, LIBVIRT_PEM, Secrets
+from halab.components.steps import BOOT, Step, StepGraph
+from halab.components.topology import Topology
+from halab.components.variant import Service
 
 # Here, for every copy of `__main__.py`, and before any of its resources is made.
 sdk.relieve()

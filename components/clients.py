@@ -6,8 +6,8 @@ import shlex
 
 import yaml
 
-from components.services import openstack
-from components.topology import Topology
+from halab.components.services import openstack
+from halab.components.topology import Topology
 
 #: Their names, which are also those of the stack's outputs.
 CLOUDS, OPENRC = "clouds.yaml", "openrc"

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from components.cmdline import EMULATED, GUEST, canonical
-from components.identity import object_uuid
-from components.images import Image, Tree
-from components.seed import Seed
-from components.stylesheet import stylesheet
-from components.topology import Node, Topology, digest
-from components.variant import Role, Service
+from halab.components.cmdline import EMULATED, GUEST, canonical
+from halab.components.identity import object_uuid
+from halab.components.images import Image, Tree
+from halab.components.seed import Seed
+from halab.components.stylesheet import stylesheet
+from halab.components.topology import Node, Topology, digest
+from halab.components.variant import Role, Service
 
 #: Where a pool's folder is made; the usual place of a system's libvirtd, and inside the embedded hypervisor.
 POOLS = "/var/lib/libvirt/images"

@@ -6,9 +6,9 @@ from collections.abc import Iterable
 from itertools import pairwise
 from textwrap import wrap
 
-from components.cluster.constraints import Constraints
-from components.steps import StepGraph
-from components.topology import Network, Node, Topology
+from halab.components.cluster.constraints import Constraints
+from halab.components.steps import StepGraph
+from halab.components.topology import Network, Node, Topology
 
 _HEAD = (
     '  graph [fontname="sans-serif", {graph}];\n  node [fontname="sans-serif", fontsize=11, {node}];\n'

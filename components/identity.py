@@ -6,7 +6,7 @@ clouds of the same name never share a UUID. Clouds of halab 0.2.0 and earlier ha
 
 from __future__ import annotations
 
-from components.topology import derived_uuid
+from halab.components.topology import derived_uuid
 
 
 def object_uuid(cloud_id: str, name: str) -> str:

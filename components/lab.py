@@ -9,16 +9,16 @@ from typing import Any
 import pulumi
 from pulumi_command import Provider, local
 
-from components import clients, plugins
-from components.bootstrap import Bootstrap
-from components.cluster import fencing
-from components.images import Image, Tree
-from components.machine import Fabric, Machine
-from components.secrets import Secrets
-from components.seed import seed
-from components.steps import StepGraph
-from components.topology import Topology
-from components.variant import Fencing
+from halab.components import clients, plugins
+from halab.components.bootstrap import Bootstrap
+from halab.components.cluster import fencing
+from halab.components.images import Image, Tree
+from halab.components.machine import Fabric, Machine
+from halab.components.secrets import Secrets
+from halab.components.seed import seed
+from halab.components.steps import StepGraph
+from halab.components.topology import Topology
+from halab.components.variant import Fencing
 
 
 class Lab(pulumi.ComponentResource):

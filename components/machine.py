@@ -12,14 +12,14 @@ from typing import Any
 import pulumi
 import pulumi_libvirt as lv
 
-from components import plugins
-from components.definition import POOLS, Definition, define, more_cards
-from components.identity import object_uuid
-from components.images import Image, ImageFile, Tree
-from components.seed import Seed
-from components.stylesheet import stylesheet
-from components.topology import Node, Topology
-from components.variant import Role
+from halab.components import plugins
+from halab.components.definition import POOLS, Definition, define, more_cards
+from halab.components.identity import object_uuid
+from halab.components.images import Image, ImageFile, Tree
+from halab.components.seed import Seed
+from halab.components.stylesheet import stylesheet
+from halab.components.topology import Node, Topology
+from halab.components.variant import Role
 
 _GIB = 1024**3
 #: What the provider would accept and then not do to a running domain; property names of the schema.

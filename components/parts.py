@@ -6,9 +6,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
-from components.steps import Step
-from components.topology import Topology
-from components.variant import Service
+from halab.components.steps import Step
+from halab.components.topology import Topology
+from halab.components.variant import Service
 
 #: The agent of a resource that is a systemd unit, named by its parameter `unit`; Pacemaker's own class for them takes
 #: a start that is queued in systemd for a failed one (components/cluster/files/unit.ocf).

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from components.cluster import corosync, machine, pacemaker, remote, shutdown
-from components.parts import Resource, ServicePart
-from components.services import PARTS
-from components.steps import StepGraph, merge
-from components.topology import Topology
+from halab.components.cluster import corosync, machine, pacemaker, remote, shutdown
+from halab.components.parts import Resource, ServicePart
+from halab.components.services import PARTS
+from halab.components.steps import StepGraph, merge
+from halab.components.topology import Topology
 
 
 def parts(topology: Topology) -> tuple[ServicePart, ...]:

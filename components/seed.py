@@ -14,9 +14,9 @@ from typing import Any
 
 import yaml
 
-from components.secrets import Secrets
-from components.topology import Network, Node, Topology, digest
-from components.variant import Service
+from halab.components.secrets import Secrets
+from halab.components.topology import Network, Node, Topology, digest
+from halab.components.variant import Service
 
 #: In this package where pip has installed it, beside it in a checkout.
 _FOLDER = next(found for above in Path(__file__).resolve().parents if (found := above / "cloud-init").is_dir())

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from graphlib import CycleError, TopologicalSorter
 
-from components.recipe import File, Recipe
+from halab.components.recipe import File, Recipe
 
 #: Before the node's name: the step that ends when its VM has booted.
 BOOT = "machine.ready@"

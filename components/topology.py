@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 
-from components.variant import PROXIED, TIERS, Membership, Role, Service, Stack, VipLayout, VipManager, image
+from halab.components.variant import PROXIED, TIERS, Membership, Role, Service, Stack, VipLayout, VipManager, image
 
 #: First host of each role's block in the cloud network; blocks never overlap (variant/keys.py bounds counts).
 _BLOCKS = {

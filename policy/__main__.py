@@ -9,8 +9,8 @@ sys.path[:0] = [str(ROOT)]
 import pulumi  # noqa: E402
 from pulumi_policy import PolicyPack, ReportViolation, StackValidationArgs, StackValidationPolicy  # noqa: E402
 
-from components.topology import derive  # noqa: E402
-from components.variant import parse  # noqa: E402
+from halab.components.topology import derive  # noqa: E402
+from halab.components.variant import parse  # noqa: E402
 from policy.rules import RULES, Rule  # noqa: E402
 
 

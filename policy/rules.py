@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
-from components.topology import Topology
-from components.variant import PROXIED, Membership, Service
+from halab.components.topology import Topology
+from halab.components.variant import PROXIED, Membership, Service
 
 #: Those in which a majority decides.
 _QUORATE = (Service.GALERA, Service.RABBITMQ, Service.OVN, Service.REDIS)

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from components.variant import Service, reference
+from halab.components.variant import Service, reference
 from halab.fault.faults import FAULTS
 from halab.fault.scene import Fault
 

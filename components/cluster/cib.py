@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from xml.etree import ElementTree as ET
 
-from components.cluster import fencing
-from components.parts import Operation, Resource
-from components.topology import Cluster, Node, Topology, Vip
-from components.variant import Service
+from halab.components.cluster import fencing
+from halab.components.parts import Operation, Resource
+from halab.components.topology import Cluster, Node, Topology, Vip
+from halab.components.variant import Service
 
 #: Pacemaker 3.0's own.
 SCHEMA = "pacemaker-4.0"

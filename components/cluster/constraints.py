@@ -6,9 +6,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from xml.etree import ElementTree as ET
 
-from components.cluster import cib
-from components.parts import Resource
-from components.topology import Topology
+from halab.components.cluster import cib
+from halab.components.parts import Resource
+from halab.components.topology import Topology
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
-from components.cluster import cib, fencing
-from components.parts import UNIT_AGENT, Resource
-from components.recipe import File, Recipe
-from components.steps import Step, configured, contents, on
-from components.topology import Cluster, Node, Topology
-from components.variant import Role
+from halab.components.cluster import cib, fencing
+from halab.components.parts import UNIT_AGENT, Resource
+from halab.components.recipe import File, Recipe
+from halab.components.steps import Step, configured, contents, on
+from halab.components.topology import Cluster, Node, Topology
+from halab.components.variant import Role
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 _NODE = "    node {{\n        name: {name}\n        nodeid: {nodeid}\n        ring0_addr: {address}\n    }}\n"

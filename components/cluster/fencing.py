@@ -6,7 +6,7 @@ devices in a level Pacemaker turns off by both, then on by both.
 
 from __future__ import annotations
 
-from components.topology import Cluster, Node, Topology, digest
+from halab.components.topology import Cluster, Node, Topology, digest
 
 KEY, KEY_FILE = "FENCE_KEY", "/etc/cluster/fence_xvm.key"
 #: The ids of the fence devices of a cluster.

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.recipe import File, Recipe
-from components.seed import hosts
-from components.steps import Step, on
-from components.topology import Topology
+from halab.components.recipe import File, Recipe
+from halab.components.seed import hosts
+from halab.components.steps import Step, on
+from halab.components.topology import Topology
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 

@@ -6,11 +6,11 @@ from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
-from components.cluster import cib, corosync, remote
-from components.parts import Resource
-from components.recipe import File, Recipe
-from components.steps import Step, memberships, on
-from components.topology import Cluster, Topology
+from halab.components.cluster import cib, corosync, remote
+from halab.components.parts import Resource
+from halab.components.recipe import File, Recipe
+from halab.components.steps import Step, memberships, on
+from halab.components.topology import Cluster, Topology
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: Where the document lies on the node that pushes it.

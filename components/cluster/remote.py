@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.cluster.corosync import PACEMAKER_AUTHKEY
-from components.recipe import Recipe
-from components.steps import Step, configured, on
-from components.topology import Topology
+from halab.components.cluster.corosync import PACEMAKER_AUTHKEY
+from halab.components.recipe import Recipe
+from halab.components.steps import Step, configured, on
+from halab.components.topology import Topology
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 

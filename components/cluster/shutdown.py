@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.recipe import File, Recipe
-from components.services import haproxy, openstack
-from components.services.registry import declared
-from components.steps import Step, configured
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.recipe import File, Recipe
+from halab.components.services import haproxy, openstack
+from halab.components.services.registry import declared
+from halab.components.steps import Step, configured
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 _SCRIPT = Path(__file__).parent / "files" / "shutdown.sh"

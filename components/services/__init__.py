@@ -2,10 +2,10 @@
 
 from collections.abc import Mapping
 
-from components.parts import ServicePart
-from components.services import horizon, openstack, swift
-from components.services.registry import declared
-from components.variant import Service
+from halab.components.parts import ServicePart
+from halab.components.services import horizon, openstack, swift
+from halab.components.services.registry import declared
+from halab.components.variant import Service
 
 #: Every service's part.
 PARTS: Mapping[Service, ServicePart] = {part.service: part for part in declared(ServicePart)}

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from components.recipe import Recipe
-from components.services import messaging, openstack
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.recipe import Recipe
+from halab.components.services import messaging, openstack
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), openstack.SHARED)
 BARBICAN = openstack.Api(

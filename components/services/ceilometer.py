@@ -7,14 +7,14 @@ import json
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from components.parts import UNIT_AGENT, Operation, Resource, ServicePart
-from components.recipe import File, Recipe
-from components.secrets import CA_PEM
-from components.services import memcached, messaging, openstack, redis
-from components.services.openstack import Api, Sections
-from components.steps import Step, configured, contents, on
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import UNIT_AGENT, Operation, Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import CA_PEM
+from halab.components.services import memcached, messaging, openstack, redis
+from halab.components.services.openstack import Api, Sections
+from halab.components.steps import Step, configured, contents, on
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 #: Not an API: it has a user in keystone, and is no part of the catalog.
 CEILOMETER = Api(Service.CEILOMETER, "ceilometer", "ceilometer", 0, "", "", "OpenStack Telemetry", listed=False)

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.parts import ServicePart
-from components.recipe import File, Recipe
-from components.services import ceilometer, messaging, openstack, ovn
-from components.services.ceilometer import CEILOMETER
-from components.steps import Step, configured
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.services import ceilometer, messaging, openstack, ovn
+from halab.components.services.ceilometer import CEILOMETER
+from halab.components.steps import Step, configured
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("ceilometer-compute.sh"))
 _METERS = (

@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from components.parts import Resource, ServicePart
-from components.recipe import File, Recipe
-from components.services import cinder_backup, messaging, nfs, openstack, redis
-from components.services.openstack import CINDER, Api
-from components.steps import Step
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.services import cinder_backup, messaging, nfs, openstack, redis
+from halab.components.services.openstack import CINDER, Api
+from halab.components.steps import Step
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), openstack.SHARED)
 CONFIG = "/etc/cinder/cinder.conf"

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.parts import ServicePart
-from components.recipe import Recipe
-from components.services import nfs, openstack
-from components.steps import Step
-from components.topology import Topology
-from components.variant import Service
+from halab.components.parts import ServicePart
+from halab.components.recipe import Recipe
+from halab.components.services import nfs, openstack
+from halab.components.steps import Step
+from halab.components.topology import Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("cinder-backup.sh"), (openstack.DATABASE,))
 EXPORT = "/srv/halab/backup"

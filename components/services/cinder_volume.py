@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.parts import UNIT_AGENT, Operation, Resource, ServicePart
-from components.recipe import File, Recipe
-from components.secrets import CA_PEM
-from components.services import cinder, messaging, nfs, openstack
-from components.services.openstack import CINDER
-from components.steps import Step, configured, contents, on
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import UNIT_AGENT, Operation, Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import CA_PEM
+from halab.components.services import cinder, messaging, nfs, openstack
+from halab.components.services.openstack import CINDER
+from halab.components.steps import Step, configured, contents, on
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("cinder-volume.sh"), (openstack.DATABASE,))
 EXPORT = "/srv/halab/cinder"

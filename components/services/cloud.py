@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from components.recipe import File, Recipe
-from components.secrets import CA_PEM
-from components.services import evacuator, keystone, openstack, ovn, provider
-from components.services.openstack import CINDER, KEYSTONE, NEUTRON
-from components.steps import Step
-from components.topology import Topology
-from components.variant import Service
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import CA_PEM
+from halab.components.services import evacuator, keystone, openstack, ovn, provider
+from halab.components.services.openstack import CINDER, KEYSTONE, NEUTRON
+from halab.components.steps import Step
+from halab.components.topology import Topology
+from halab.components.variant import Service
 
 #: A function for the recipes of those that have something made through the APIs, and the program that it runs.
 BOOTSTRAP = Path(__file__).parent / "files" / "cloud_bootstrap.sh"

@@ -6,14 +6,14 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from components.parts import UNIT_AGENT, Operation, Resource, ServicePart
-from components.recipe import File, Recipe
-from components.secrets import CA_PEM
-from components.services import openstack
-from components.services.openstack import KEYSTONE, NOVA
-from components.steps import Step, configured
-from components.topology import Node, Topology
-from components.variant import Evacuees, Service
+from halab.components.parts import UNIT_AGENT, Operation, Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import CA_PEM
+from halab.components.services import openstack
+from halab.components.services.openstack import KEYSTONE, NOVA
+from halab.components.steps import Step, configured
+from halab.components.topology import Node, Topology
+from halab.components.variant import Evacuees, Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: Its user in keystone, and the secret with that one's password.

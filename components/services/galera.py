@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.parts import Listener, Operation, Resource, ServicePart
-from components.recipe import File, Recipe
-from components.secrets import CA_PEM, ENDPOINT_PEM
-from components.services import openstack
-from components.steps import Step, configured, contents, memberships, on
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import Listener, Operation, Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import CA_PEM, ENDPOINT_PEM
+from halab.components.services import openstack
+from halab.components.steps import Step, configured, contents, memberships, on
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 PORT = 3306

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.parts import ServicePart
-from components.recipe import File, Recipe
-from components.secrets import CA_PEM, ENDPOINT_PEM
-from components.services import galera, openstack
-from components.steps import Step, configured, contents, on
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import CA_PEM, ENDPOINT_PEM
+from halab.components.services import galera, openstack
+from halab.components.steps import Step, configured, contents, on
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 CERTIFICATE = "/etc/halab/garbd.pem"

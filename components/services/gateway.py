@@ -5,12 +5,12 @@ from __future__ import annotations
 from ipaddress import IPv4Address
 from pathlib import Path
 
-from components.parts import Listener, ServicePart
-from components.recipe import File, Recipe
-from components.services import haproxy, openstack, provider
-from components.steps import Step, configured
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import Listener, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.services import haproxy, openstack, provider
+from halab.components.steps import Step, configured
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 _SYSCTL = "net.ipv4.ip_forward = 1\nnet.ipv4.conf.all.rp_filter = 1\n"

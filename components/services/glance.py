@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.parts import Resource, ServicePart
-from components.recipe import File, Recipe
-from components.services import messaging, nfs, openstack
-from components.services.openstack import GLANCE
-from components.steps import Step
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.services import messaging, nfs, openstack
+from halab.components.services.openstack import GLANCE
+from halab.components.steps import Step
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (*openstack.SHARED, nfs.MOUNT))
 IMAGES = "/var/lib/glance/images"

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
-from components.parts import UNIT_AGENT, Listener, Operation, Resource, ServicePart
-from components.recipe import File, Recipe
-from components.secrets import ENDPOINT_PEM
-from components.services import (
+from halab.components.parts import UNIT_AGENT, Listener, Operation, Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import ENDPOINT_PEM
+from halab.components.services import (
     openstack,
 )
-from components.services.registry import declared
-from components.steps import Step, configured, starts
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.services.registry import declared
+from halab.components.steps import Step, configured, starts
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 CERTIFICATE = "/etc/haproxy/endpoint.pem"

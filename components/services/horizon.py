@@ -6,14 +6,14 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from components.parts import Listener, Resource, ServicePart
-from components.recipe import File, Recipe
-from components.secrets import CA_PEM
-from components.services import openstack
-from components.services.openstack import KEYSTONE, Api
-from components.steps import Step
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import Listener, Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import CA_PEM
+from halab.components.services import openstack
+from halab.components.services.openstack import KEYSTONE, Api
+from halab.components.steps import Step
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), openstack.SHARED)
 _PROGRAM = Path(__file__).parent / "files" / "horizon_wsgi.py"

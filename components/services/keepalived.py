@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.parts import ServicePart
-from components.recipe import File, Recipe
-from components.services import haproxy
-from components.steps import Step, configured, on, starts
-from components.topology import Node, Topology, Vip
-from components.variant import Service
+from halab.components.parts import ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.services import haproxy
+from halab.components.steps import Step, configured, on, starts
+from halab.components.topology import Node, Topology, Vip
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 PASSWORD = "VRRP_AUTH"

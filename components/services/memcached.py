@@ -6,11 +6,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from components.parts import UNIT_AGENT, Operation, Resource, ServicePart
-from components.recipe import File, Recipe
-from components.steps import Step, configured, starts
-from components.topology import Node, Topology
-from components.variant import CacheScope, Service
+from halab.components.parts import UNIT_AGENT, Operation, Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.steps import Step, configured, starts
+from halab.components.topology import Node, Topology
+from halab.components.variant import CacheScope, Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 PORT = 11211

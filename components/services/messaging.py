@@ -6,11 +6,11 @@ import json
 from dataclasses import dataclass
 from pathlib import Path
 
-from components.recipe import File, Recipe
-from components.services.registry import declared
-from components.steps import Step
-from components.topology import Topology
-from components.variant import Service
+from halab.components.recipe import File, Recipe
+from halab.components.services.registry import declared
+from halab.components.steps import Step
+from halab.components.topology import Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 PORT = 5672

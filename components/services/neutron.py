@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.parts import Resource, ServicePart
-from components.recipe import File, Recipe
-from components.secrets import OVN_PEM
-from components.services import messaging, openstack, ovn
-from components.services.openstack import NEUTRON
-from components.steps import Step
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import OVN_PEM
+from halab.components.services import messaging, openstack, ovn
+from halab.components.services.openstack import NEUTRON
+from halab.components.steps import Step
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (*openstack.SHARED, ovn.SHARED))
 CONFIG, PLUGIN = "/etc/neutron/neutron.conf", "/etc/neutron/plugins/ml2/ml2_conf.ini"

@@ -6,13 +6,13 @@ import uuid
 from dataclasses import replace
 from pathlib import Path
 
-from components.parts import Listener, Resource, ServicePart
-from components.recipe import File, Recipe
-from components.services import messaging, nova_novncproxy, openstack
-from components.services.openstack import CINDER, NOVA, Api
-from components.steps import Step
-from components.topology import Node, Topology, digest
-from components.variant import Service
+from halab.components.parts import Listener, Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.services import messaging, nova_novncproxy, openstack
+from halab.components.services.openstack import CINDER, NOVA, Api
+from halab.components.steps import Step
+from halab.components.topology import Node, Topology, digest
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (*openstack.SHARED, nova_novncproxy.PEM))
 CONFIG = "/etc/nova/nova.conf"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.parts import ServicePart
-from components.recipe import File, Recipe
-from components.secrets import CA_PEM, LIBVIRT_PEM, NOVA_SSH, OVN_PEM
-from components.services import (
+from halab.components.parts import ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import CA_PEM, LIBVIRT_PEM, NOVA_SSH, OVN_PEM
+from halab.components.services import (
     ceilometer_compute,
     cloud,
     evacuator,
@@ -18,10 +18,10 @@ from components.services import (
     openstack,
     ovn,
 )
-from components.services.openstack import NOVA
-from components.steps import Step, configured, contents, on
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.services.openstack import NOVA
+from halab.components.steps import Step, configured, contents, on
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("nova-compute.sh"), (openstack.DATABASE, nova_novncproxy.PEM, nfs.MOUNT))
 #: What the node finds out about itself: whether KVM works there.

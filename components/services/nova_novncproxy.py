@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.parts import Listener, ServicePart
-from components.recipe import File, Recipe
-from components.secrets import CONSOLE_PEM
-from components.services import openstack, provider
-from components.services.openstack import NOVA
-from components.steps import Step
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import Listener, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import CONSOLE_PEM
+from halab.components.services import openstack, provider
+from halab.components.services.openstack import NOVA
+from halab.components.steps import Step
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("nova-novncproxy.sh"), openstack.SHARED)
 #: What the recipes of both ends share: how they keep their certificate.

@@ -6,13 +6,13 @@ import json
 from ipaddress import IPv4Network
 from pathlib import Path
 
-from components.parts import ServicePart
-from components.recipe import File, Recipe
-from components.secrets import OVN_PEM
-from components.services import provider
-from components.steps import Step, configured, contents, memberships, on
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import OVN_PEM
+from halab.components.services import provider
+from halab.components.steps import Step, configured, contents, memberships, on
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 #: What the recipes of those share who speak with OVN's databases.
 SHARED = Path(__file__).parent / "files" / "ovn_pem.sh"

@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
-from components.recipe import File, Recipe
-from components.services import messaging
-from components.steps import Step, configured
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.recipe import File, Recipe
+from halab.components.services import messaging
+from halab.components.steps import Step, configured
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: The interface on every node that has it.

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components.parts import Operation, Resource, ServicePart
-from components.recipe import File, Recipe
-from components.services import messaging
-from components.steps import Step, configured, contents, memberships, on
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import Operation, Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.services import messaging
+from halab.components.steps import Step, configured, contents, memberships, on
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 PORT = messaging.PORT

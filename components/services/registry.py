@@ -7,7 +7,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, TypeVar
 
-from components.variant import Service
+from halab.components.variant import Service
 
 _T = TypeVar("_T")
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from components.recipe import File
-from components.services import openstack
-from components.services.openstack import Api
-from components.topology import Topology
-from components.variant import Service
+from halab.components.recipe import File
+from halab.components.services import openstack
+from halab.components.services.openstack import Api
+from halab.components.topology import Topology
+from halab.components.variant import Service
 
 FOLDER = "/etc/swift"
 #: Of everything, each on a node of its own.

@@ -6,16 +6,16 @@ import json
 from dataclasses import replace
 from pathlib import Path
 
-from components.parts import Resource, ServicePart
-from components.recipe import File, Recipe
-from components.secrets import CA_PEM
-from components.services import cloud, keystone, memcached, openstack, swift
-from components.services.ceilometer import CEILOMETER
-from components.services.openstack import KEYSTONE
-from components.services.swift import SWIFT
-from components.steps import Step, on
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import Resource, ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.secrets import CA_PEM
+from halab.components.services import cloud, keystone, memcached, openstack, swift
+from halab.components.services.ceilometer import CEILOMETER
+from halab.components.services.openstack import KEYSTONE
+from halab.components.services.swift import SWIFT
+from halab.components.steps import Step, on
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("swift-proxy.sh"), (*openstack.SHARED, swift.RINGS, cloud.BOOTSTRAP))
 CONFIG = f"{swift.FOLDER}/proxy-server.conf"

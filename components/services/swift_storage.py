@@ -6,14 +6,14 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from components.parts import ServicePart
-from components.recipe import File, Recipe
-from components.services import memcached, openstack, swift
-from components.services.openstack import Sections
-from components.services.swift import SWIFT
-from components.steps import Step, configured, contents, on
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.parts import ServicePart
+from halab.components.recipe import File, Recipe
+from halab.components.services import memcached, openstack, swift
+from halab.components.services.openstack import Sections
+from halab.components.services.swift import SWIFT
+from halab.components.steps import Step, configured, contents, on
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("swift-storage.sh"), (*openstack.SHARED, swift.RINGS))
 #: As the rings have them (files/swift_rings.py).

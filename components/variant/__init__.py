@@ -4,8 +4,8 @@
 `parse` and `load` report every mistake of a file at once, one line each: line, key, value, rule, what would be right.
 """
 
-from components.variant.loading import load, stack_file, standing, warnings
-from components.variant.model import (
+from halab.components.variant.loading import load, stack_file, standing, warnings
+from halab.components.variant.model import (
     ALONE,
     CARRIES,
     HOMES,
@@ -29,8 +29,8 @@ from components.variant.model import (
     VipManager,
     image,
 )
-from components.variant.problems import StackError
-from components.variant.reading import CONFIG_KEY, parse
+from halab.components.variant.problems import StackError
+from halab.components.variant.reading import CONFIG_KEY, parse
 
 __all__ = [
     "ALONE",

@@ -12,8 +12,8 @@ from typing import Any
 
 import yaml
 
-from components.variant import layout
-from components.variant.problems import Odd, Path, Problem, shown
+from halab.components.variant import layout
+from halab.components.variant.problems import Odd, Path, Problem, shown
 
 #: Bytes; the stack files that come with halab have less than one thousand.
 LIMIT = 32_768

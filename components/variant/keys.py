@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from components.variant.model import (
+from halab.components.variant.model import (
     MANAGEABLE,
     OPENABLE,
     TIERS,
@@ -27,7 +27,7 @@ from components.variant.model import (
     VipManager,
     Vips,
 )
-from components.variant.values import Choice, Choices, Cidr, Flag, Rule, Text, Whole
+from halab.components.variant.values import Choice, Choices, Cidr, Flag, Rule, Text, Whole
 
 STACK_NAME = re.compile(r"[a-z]([a-z0-9-]{0,28}[a-z0-9])?")
 STACK_NAME_RULE = "a name of a-z, 0-9 and -, at most 30, starting with a letter and not ending with -, is needed"

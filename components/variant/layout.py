@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 import yaml
 
-from components.variant.problems import Problem, shown
+from halab.components.variant.problems import Problem, shown
 
 _QUOTED_OR_COMMENT = re.compile(r"\"[^\"]*\"|'[^']*'|(?<!\S)#.*")
 #: What is wrong, by what PyYAML was doing. It begins where that began.

@@ -8,13 +8,13 @@ import stat
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from components.variant import document
-from components.variant.keys import STACK_NAME, STACK_NAME_RULE
-from components.variant.model import Stack
-from components.variant.places import meant, places, told
-from components.variant.problems import Path as Keys
-from components.variant.problems import Problem, StackError, did_you_mean, meets, nearest, shown
-from components.variant.reading import CONFIG_KEY, read, recall, refusal
+from halab.components.variant import document
+from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
+from halab.components.variant.model import Stack
+from halab.components.variant.places import meant, places, told
+from halab.components.variant.problems import Path as Keys
+from halab.components.variant.problems import Problem, StackError, did_you_mean, meets, nearest, shown
+from halab.components.variant.reading import CONFIG_KEY, read, recall, refusal
 
 #: The top level of Pulumi's own stack files, and what its environment may have below it.
 _PULUMI = ("config", "secretsprovider", "encryptedkey", "encryptionsalt", "environment")

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from ipaddress import IPv4Network
 
-from components.variant.service import Service as Service
+from halab.components.variant.service import Service as Service
 
 
 class Variant(StrEnum):

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from functools import cache
 
-from components.variant.keys import SECTIONS, TOP, role_keys
-from components.variant.model import Role
-from components.variant.problems import ANY, Path, nearest
+from halab.components.variant.keys import SECTIONS, TOP, role_keys
+from halab.components.variant.model import Role
+from halab.components.variant.problems import ANY, Path, nearest
 
 
 @cache

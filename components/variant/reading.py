@@ -7,12 +7,12 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from components.variant import model
-from components.variant.checks import CHECKS
-from components.variant.keys import SECTIONS, STACK_NAME, STACK_NAME_RULE, TOP, Key, role_keys
-from components.variant.places import holds_keys, places, told
-from components.variant.problems import Path, Problem, StackError, is_secret, meets, nearest, shown
-from components.variant.values import Wrong
+from halab.components.variant import model
+from halab.components.variant.checks import CHECKS
+from halab.components.variant.keys import SECTIONS, STACK_NAME, STACK_NAME_RULE, TOP, Key, role_keys
+from halab.components.variant.places import holds_keys, places, told
+from halab.components.variant.problems import Path, Problem, StackError, is_secret, meets, nearest, shown
+from halab.components.variant.values import Wrong
 
 CONFIG_KEY = "halab:stack"
 #: Lines of one answer: after these, mending comes first.

@@ -1,4 +1,4 @@
-"""The keys of a stack file as Markdown tables: `python -m components.variant.reference` renews docs/stack-file.md."""
+"""The stack file's keys as tables: `python -m halab.components.variant.reference` renews docs/stack-file.md."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from components.variant.keys import SECTIONS, TOP, Key, role_keys
-from components.variant.model import Role
+from halab.components.variant.keys import SECTIONS, TOP, Key, role_keys
+from halab.components.variant.model import Role
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "stack-file.md"
-BEGIN, END = "<!-- keys: written by python -m components.variant.reference -->", "<!-- keys end -->"
+BEGIN, END = "<!-- keys: written by python -m halab.components.variant.reference -->", "<!-- keys end -->"
 
 
 def _default(key: Key) -> str:

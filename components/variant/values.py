@@ -10,7 +10,7 @@ from enum import StrEnum
 from ipaddress import IPv4Network
 from typing import Any, Protocol, TypeVar
 
-from components.variant.problems import Odd, nearest
+from halab.components.variant.problems import Odd, nearest
 
 #: RFC 1918.
 PRIVATE = tuple(IPv4Network(cidr) for cidr in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"))

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import libvirt  # type: ignore[import-untyped]
 
-from components.topology import derive
-from components.variant import load
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.embedded.engine.checkpoint import Sealer, Store
 from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.state import Resource

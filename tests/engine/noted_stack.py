@@ -8,8 +8,8 @@ from typing import Any
 
 import yaml
 
-from components.topology import Topology, derive
-from components.variant import load
+from halab.components.topology import Topology, derive
+from halab.components.variant import load
 from halab.embedded.engine.engine import Engine
 from halab.image import cache, spec
 from halab.stack.engines.cli import PulumiCli

@@ -16,9 +16,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from components.topology import derive
-from components.variant import load
 from halab import status
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.dashboard import feed
 from halab.stack.workspace import write_json
 from halab.status import NodeAnswer

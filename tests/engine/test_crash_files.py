@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from components.topology import derive
-from components.variant import load
 from halab.cli import app, options
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.image import cache
 from halab.stack import image, pinned
 from halab.stack.workspace import Workspace, write_json, write_text

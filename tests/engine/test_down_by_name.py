@@ -12,9 +12,9 @@ from uuid import uuid4
 import libvirt  # type: ignore[import-untyped]
 import pytest
 
-from components.identity import object_uuid
-from components.topology import derive
-from components.variant import load
+from halab.components.identity import object_uuid
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.embedded.engine.checkpoint import Sealer, Store
 from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.state import STACK_TYPE, Resource

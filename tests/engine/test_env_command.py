@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from components.services import keystone, openstack
-from components.topology import derive
-from components.variant import load
+from halab.components.services import keystone, openstack
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.embedded.hypervisor import Hypervisor
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace

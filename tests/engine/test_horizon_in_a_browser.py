@@ -21,9 +21,9 @@ from urllib.parse import parse_qs
 
 import pytest
 
-from components.secrets import Secrets
-from components.services import horizon
-from components.topology import Topology
+from halab.components.secrets import Secrets
+from halab.components.services import horizon
+from halab.components.topology import Topology
 from halab.verify import Context, Finding
 from halab.verify.browser import PROGRAM
 from halab.verify.questions.dashboard import seen

@@ -15,8 +15,8 @@ from typing import Any
 import libvirt  # type: ignore[import-untyped]
 import pytest
 
-from components.topology import derive
-from components.variant import load
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.embedded.hypervisor import FenceConfig, FenceGroup, Hypervisor
 from halab.errors import HalabError, RefusedError
 from halab.host.install import exists

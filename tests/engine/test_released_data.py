@@ -14,9 +14,9 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from components.variant import load
 from halab.admission import tags
 from halab.cli.app import run
+from halab.components.variant import load
 from halab.embedded.engine.engine import Engine
 from halab.fault import display, result
 from halab.snapshot import manifest, state, store

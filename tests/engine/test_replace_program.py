@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from components.plan import plan
+from halab.components.plan import plan
 from halab.embedded.engine.events import Summary
 from halab.up.replace import scope
 from tests.engine.noted_stack import Stack

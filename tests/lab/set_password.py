@@ -10,8 +10,8 @@ import os
 import sys
 from pathlib import Path
 
-from components.services.keystone import ADMINISTRATOR, HALAB, PROJECT
-from components.services.openstack import KEYSTONE
+from halab.components.services.keystone import ADMINISTRATOR, HALAB, PROJECT
+from halab.components.services.openstack import KEYSTONE
 from halab.stack import cloud
 from halab.stack.account import Login
 from halab.stack.workspace import Workspace

@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from components.variant import Variant
+from halab.components.variant import Variant
 from halab.selftest import CHOICE, variants
 from tests.lab.cloud import LIMIT, described, shipped, survives_vip_owner_off
 

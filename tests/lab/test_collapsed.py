@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from components.secrets import NAMED
+from halab.components.secrets import NAMED
 from halab.stack.keys import Keys
 from tests.lab.cloud import LIMIT, Cloud, described, shipped, survives_vip_owner_off
 from tests.lab.incidents.keystone import assert_keys, rotate_keys

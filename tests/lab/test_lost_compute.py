@@ -5,8 +5,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from components.services.cloud import GUEST
-from components.variant import Service
+from halab.components.services.cloud import GUEST
+from halab.components.variant import Service
 from halab.host.waiting import wait_for
 from tests.lab.cloud import LIMIT, Cloud, described, shipped
 from tests.lab.incidents.health import follow, members, status

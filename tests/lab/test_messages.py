@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from components.services import messaging, openstack, rabbitmq
+from halab.components.services import messaging, openstack, rabbitmq
 from halab.fault.messages import CHECK
 from halab.stack.cloud import keys
 from tests.lab.cloud import LIMIT, ROOT, Cloud, described

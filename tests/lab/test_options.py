@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from components.services import galera, haproxy
-from components.topology import derive
-from components.variant import Service, load
 from halab import children
+from halab.components.services import galera, haproxy
+from halab.components.topology import derive
+from halab.components.variant import Service, load
 from halab.image import build, spec
 from tests.recipe.test_service_files import PLACED, PROJECT, SECRETS
 

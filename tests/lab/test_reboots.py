@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from components.topology import Node
-from components.variant import Service, Variant
+from halab.components.topology import Node
+from halab.components.variant import Service, Variant
 from halab.fault.faults import core
 from halab.selftest import CHOICE, variants
 from tests.lab.cloud import LIMIT, Cloud, described, shipped

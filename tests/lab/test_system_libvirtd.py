@@ -16,9 +16,9 @@ from pathlib import Path
 
 import pytest
 
-from components.cluster import fencing
-from components.topology import derive
-from components.variant import load
+from halab.components.cluster import fencing
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.embedded.hypervisor import state_folder
 from halab.embedded.hypervisor.links import links
 from halab.host.install import exists

@@ -40,13 +40,13 @@ import runpy
 import sys
 
 sys.path[:0] = [{str(ROOT)!r}, {str(ROOT / "src")!r}]
-import components.bootstrap
-import components.plan
-from components.steps import StepGraph
+import halab.components.bootstrap
+import halab.components.plan
+from halab.components.steps import StepGraph
 
-plan = components.plan.plan
-components.plan.plan = lambda topology: StepGraph(tuple(plan(topology).by_name[step] for step in STEPS))
-components.bootstrap._BOOT_LIMIT = BOOT_LIMIT
+plan = halab.components.plan.plan
+halab.components.plan.plan = lambda topology: StepGraph(tuple(plan(topology).by_name[step] for step in STEPS))
+halab.components.bootstrap._BOOT_LIMIT = BOOT_LIMIT
 runpy.run_path({str(ROOT / "__main__.py")!r})
 """
 

@@ -12,12 +12,12 @@ import pulumi
 import pytest
 import yaml
 
-from components.cluster import fencing
-from components.plan import plan
-from components.secrets import NAMED
-from components.steps import StepGraph
-from components.topology import Topology, derive
-from components.variant import Service, Variant, load
+from halab.components.cluster import fencing
+from halab.components.plan import plan
+from halab.components.secrets import NAMED
+from halab.components.steps import StepGraph
+from halab.components.topology import Topology, derive
+from halab.components.variant import Service, Variant, load
 from halab.stack.keys import Keys
 from tests.program.recorder import PROJECT, Recorded, is_secret, record, stack_config
 
@@ -157,7 +157,7 @@ def test_every_host_key_is_verified_and_only_first_boots_are_dialled_without_end
 
 def test_secrets_are_in_the_one_step_that_hands_them_over_and_wrapped(run: Run) -> None:
     # imported at the top of this file it would warn before pytest heeds the mark
-    from components.bootstrap import hands_over_secrets
+    from halab.components.bootstrap import hands_over_secrets
 
     _, graph, recorded = run
     for step in graph.steps:
@@ -315,6 +315,6 @@ def test_fifteen_controllers_and_a_hundred_computes_are_described_within_seconds
 def _fixed_keys(cls: type[Keys], stack: str, state: Path | None = None) -> Keys:
     from datetime import UTC, datetime
 
-    from components.secrets import Secrets
+    from halab.components.secrets import Secrets
 
     return cls(Path("/nonexistent"), Secrets(b"s" * 32, datetime(2026, 1, 1, tzinfo=UTC)))

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from components.secrets import Secrets
-from components.topology import Topology, derive
-from components.variant import Variant, load
+from halab.components.secrets import Secrets
+from halab.components.topology import Topology, derive
+from halab.components.variant import Variant, load
 
 PROJECT = Path(__file__).resolve().parents[2]
 STACKS = sorted(Variant)

@@ -6,10 +6,10 @@ import shutil
 from dataclasses import replace
 from pathlib import Path
 
-from components.cluster import fencing
-from components.services import APIS
-from components.topology import Topology, derive
-from components.variant import ALONE, Membership, Service, load
+from halab.components.cluster import fencing
+from halab.components.services import APIS
+from halab.components.topology import Topology, derive
+from halab.components.variant import ALONE, Membership, Service, load
 from halab.status.answers import NodeAnswer, Reply
 from halab.status.script import MOUNTS, UNITS
 

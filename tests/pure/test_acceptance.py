@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from components.topology import Topology
+from halab.components.topology import Topology
 from halab.embedded.engine.events import Summary
 from halab.snapshot import golden
 from halab.snapshot.store import Place

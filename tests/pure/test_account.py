@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from components.plan import plan
-from components.services import keystone
+from halab.components.plan import plan
+from halab.components.services import keystone
 from halab.errors import RefusedError
 from halab.stack import account
 from halab.stack.keys import Keys

@@ -7,11 +7,11 @@ from ipaddress import IPv4Network
 
 import pytest
 
-from components.services.gateway import GUESTS
-from components.topology import Topology, derive
-from components.variant import Membership, Networks, Role, RoleSpec, Service, Stack, Variant
-from components.variant.keys import role_keys
-from components.variant.values import Whole
+from halab.components.services.gateway import GUESTS
+from halab.components.topology import Topology, derive
+from halab.components.variant import Membership, Networks, Role, RoleSpec, Service, Stack, Variant
+from halab.components.variant.keys import role_keys
+from halab.components.variant.values import Whole
 
 
 def most(role: Role) -> int:

@@ -11,11 +11,11 @@ from typing import Any
 
 import pytest
 
-from components.plan import plan
-from components.secrets import Secrets
-from components.services import cinder_backup, cinder_volume, nova_compute
-from components.topology import Topology
-from components.variant import Service
+from halab.components.plan import plan
+from halab.components.secrets import Secrets
+from halab.components.services import cinder_backup, cinder_volume, nova_compute
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.verify import Finding
 from halab.verify.questions import backups
 from tests.pure.apis import Apis

@@ -14,9 +14,20 @@ from typing import Any
 import pytest
 import yaml
 
-from components.plan import plan
-from components.topology import Topology, derive
-from components.variant import CONFIG_KEY, MANAGEABLE, OPENABLE, Role, Service, Stack, StackError, Variant, load, parse
+from halab.components.plan import plan
+from halab.components.topology import Topology, derive
+from halab.components.variant import (
+    CONFIG_KEY,
+    MANAGEABLE,
+    OPENABLE,
+    Role,
+    Service,
+    Stack,
+    StackError,
+    Variant,
+    load,
+    parse,
+)
 
 PROJECT = Path(__file__).resolve().parents[2]
 STACKS = {name: (PROJECT / "stacks" / f"Pulumi.{name}.yaml").read_text() for name in sorted(Variant)}

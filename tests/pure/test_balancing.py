@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from components.plan import plan
-from components.secrets import Secrets
-from components.services.openstack import NEUTRON, OCTAVIA
-from components.topology import Topology
-from components.variant import Service
+from halab.components.plan import plan
+from halab.components.secrets import Secrets
+from halab.components.services.openstack import NEUTRON, OCTAVIA
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.verify import Finding
 from halab.verify.client import Refused, User
 from halab.verify.context import Response

@@ -15,16 +15,16 @@ from xml.etree import ElementTree as ET
 import pytest
 from rich.console import Console
 
-from components.cluster import cib
-from components.plan import managed, plan
-from components.recipe import Recipe
-from components.topology import Topology, derive
-from components.variant import load, parse
 from halab.bench import builds, cluster, commands, lab, pcs
 from halab.bench.command import NAMES
 from halab.bench.display import screen
 from halab.bench.figures import Figure, Result, interleaved, ratio
 from halab.cli.app import run
+from halab.components.cluster import cib
+from halab.components.plan import managed, plan
+from halab.components.recipe import Recipe
+from halab.components.topology import Topology, derive
+from halab.components.variant import load, parse
 from halab.errors import HalabError, RefusedError
 from halab.status import crm
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from components.plan import plan
-from components.topology import Topology, derive
-from components.variant import Variant, load
+from halab.components.plan import plan
+from halab.components.topology import Topology, derive
+from halab.components.variant import Variant, load
 from halab.embedded.engine.events import Op, PropertyDiff, ResourceFinished
 from halab.errors import HalabError
 from halab.up.boots import Boots, turns

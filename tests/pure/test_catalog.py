@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
-from components.services import keystone, openstack
-from components.services.files.keystone_catalog import MARK, changes, losses
-from components.topology import derive
-from components.variant import load
+from halab.components.services import keystone, openstack
+from halab.components.services.files.keystone_catalog import MARK, changes, losses
+from halab.components.topology import derive
+from halab.components.variant import load
 from tests.pure.test_scale import example
 
 SMALL = json.loads(keystone.catalog(derive(load(Path(__file__).parents[2], "collapsed"))))

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 from openstack.config import OpenStackConfig
 
-from components import clients
-from components.services import keystone
-from components.topology import Topology
-from components.variant import Service
+from halab.components import clients
+from halab.components.services import keystone
+from halab.components.topology import Topology
+from halab.components.variant import Service
 
 CA = "/var/lib/halab/stacks/x/keys/ca.pem"
 PASSWORDS = ["0" * 48, "1e5", "yes", " a'b\"c $HOME `id` \\ #%{x}: ü ", "*" * 200 + " " + "&" * 200]

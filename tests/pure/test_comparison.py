@@ -14,16 +14,17 @@ from xml.etree import ElementTree as ET
 import pytest
 from rich.console import Console, RenderableType
 
-from components.topology import Topology, derive
-from components.variant import Variant, load
+from halab.compare import command as action
+from halab.compare import comparison, figures, headline
+from halab.compare import pages as display
+from halab.compare.comparison import Comparison, baseline, compare, mixed, reason
+from halab.compare.figures import Cost, Figures
+from halab.components.topology import Topology, derive
+from halab.components.variant import Variant, load
 from halab.errors import RefusedError
-from halab.fault import command, comparison, figures, headline, result
-from halab.fault import compare as action
+from halab.fault import command, result
 from halab.fault import display as display_fault
-from halab.fault import pages as display
-from halab.fault.comparison import Comparison, baseline, compare, mixed, reason
 from halab.fault.faults import FAULTS, find
-from halab.fault.figures import Cost, Figures
 from halab.fault.result import Result
 from halab.stack import nodes
 from halab.stack.timing import CpuTime, RunTimes, StepTime

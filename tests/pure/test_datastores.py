@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from components.secrets import Secrets
-from components.services import gateway, messaging
-from components.services.openstack import GLANCE, TROVE
-from components.topology import Topology
-from components.variant import Service
+from halab.components.secrets import Secrets
+from halab.components.services import gateway, messaging
+from halab.components.services.openstack import GLANCE, TROVE
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.verify import Finding
 from halab.verify.questions import datastores
 from tests.pure.apis import Apis

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from components.topology import Topology, derive
-from components.variant import Role, Variant
 from halab.admission import admission, doctor, needs
 from halab.admission.admission import Obstacles
 from halab.cli.app import run
+from halab.components.topology import Topology, derive
+from halab.components.variant import Role, Variant
 from halab.host import budget
 from halab.host import doctor as host
 from halab.host.doctor import Check, Verdict

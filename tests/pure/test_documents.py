@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from components.topology import derive
-from components.variant import load
+from halab.components.topology import derive
+from halab.components.variant import load
 from tests import manual
 
 ROOT = Path(__file__).parents[2]

@@ -13,12 +13,12 @@ from xml.etree import ElementTree as ET
 import pytest
 from rich.console import Console
 
-from components.cluster import cib
-from components.cluster.files import cib_merge
-from components.plan import managed, plan
-from components.steps import StepGraph
-from components.topology import Topology, derive
-from components.variant import load
+from halab.components.cluster import cib
+from halab.components.cluster.files import cib_merge
+from halab.components.plan import managed, plan
+from halab.components.steps import StepGraph
+from halab.components.topology import Topology, derive
+from halab.components.variant import load
 from halab.errors import HalabError, RefusedError
 from halab.stack.remote import Outcome
 from halab.status.drift import Drift, command, compare, facts

@@ -19,7 +19,7 @@ from typing import Any
 
 import pytest
 
-from components.secrets import Secrets
+from halab.components.secrets import Secrets
 from halab.fault.probe import Https, Loop, Password, Ping, Row, StoppedError, Token, echo, reason, replies
 from halab.stack.account import Login
 

@@ -10,14 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from components.topology import Topology, derive
-from components.variant import Service, load
+from halab.compare.figures import MEASURES
+from halab.components.topology import Topology, derive
+from halab.components.variant import Service, load
 from halab.dashboard.rehearsal import rehearse
 from halab.errors import HalabError, RefusedError
 from halab.fault import compute_faults, course, gray_faults
 from halab.fault.course import Conductor, Look
 from halab.fault.faults import FAULTS, active_backend, core, find, only
-from halab.fault.figures import MEASURES
 from halab.fault.messages import counted
 from halab.fault.outage import STEADY
 from halab.fault.probe import Loop, StoppedError

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from components.topology import derive
-from components.variant import load
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.errors import RefusedError
 from halab.stack.workspace import Workspace
 from halab.up import holdings

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from components.services import keystone
+from halab.components.services import keystone
 from halab.image import cache, spec
 from halab.image.kernel import KernelError, zstd_payload
 

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from components.topology import Topology, derive
-from components.variant import load, parse
 from halab.admission.impact import Change, change, lonely, quorum, short_of_votes, too_many, words
+from halab.components.topology import Topology, derive
+from halab.components.variant import load, parse
 from tests.pure.test_scale import example
 
 ROOT = Path(__file__).parents[2]

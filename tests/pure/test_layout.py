@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from components.variant import StackError
-from components.variant.document import tree
-from components.variant.loading import described
 from halab.admission.new import Setting
+from halab.components.variant import StackError
+from halab.components.variant.document import tree
+from halab.components.variant.loading import described
 from halab.errors import RefusedError
 from tests.pure.test_bad_input_files import COLLAPSED
 

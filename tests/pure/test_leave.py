@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from components.topology import derive
-from components.variant import Variant, load
 from halab import children
 from halab.admission.impact import Change, refusal
+from halab.components.topology import derive
+from halab.components.variant import Variant, load
 from halab.errors import HalabError
 from halab.stack import cloud
 from halab.stack.workspace import Workspace

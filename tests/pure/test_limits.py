@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from components.topology import Topology, derive
-from components.variant import CONFIG_KEY, StackError, load, parse
+from halab.components.topology import Topology, derive
+from halab.components.variant import CONFIG_KEY, StackError, load, parse
 from halab.status.limits import limits
 from halab.verify.questions import QUESTIONS, design
 

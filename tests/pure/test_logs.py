@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from components.topology import derive
-from components.variant import load
 from halab.cli.app import run
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.stack import cloud, logs
 from halab.stack.console import log_file, plain
 from halab.stack.keys import Keys

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from components.recipe import Recipe
-from components.secrets import KEYS, Secrets
-from components.steps import Step, StepGraph
+from halab.components.recipe import Recipe
+from halab.components.secrets import KEYS, Secrets
+from halab.components.steps import Step, StepGraph
 from halab.stack.masking import Mask
 
 SECRETS = Secrets(b"s" * 32, datetime(2026, 1, 1, tzinfo=UTC))

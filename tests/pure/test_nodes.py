@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from components.topology import derive
-from components.variant import load
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.embedded.hypervisor import container
 from halab.errors import RefusedError
 from halab.fault.faults import FAULTS

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from components import dot
-from components.plan import plan
-from components.topology import Topology, derive
-from components.variant import Membership, Role, RoleSpec, Service, load
+from halab.components import dot
+from halab.components.plan import plan
+from halab.components.topology import Topology, derive
+from halab.components.variant import Membership, Role, RoleSpec, Service, load
 
 PROJECT = Path(__file__).resolve().parents[2]
 

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 import yaml
 
-from components.topology import Topology, derive
-from components.variant import CONFIG_KEY, Variant, load, parse
+from halab.components.topology import Topology, derive
+from halab.components.variant import CONFIG_KEY, Variant, load, parse
 from policy.rules import RULES
 from tests.pure.conftest import PROJECT
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from components.topology import Topology
-from components.variant import Hypervisor, StackError
 from halab import program
+from halab.components.topology import Topology
+from halab.components.variant import Hypervisor, StackError
 from halab.errors import RefusedError
 from halab.image.cache import FILES
 from halab.stack import hypervisors

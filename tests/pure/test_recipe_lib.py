@@ -18,9 +18,9 @@ from typing import ClassVar
 
 import pytest
 
-from components import recipe as recipe_module
-from components.recipe import File, Recipe
-from components.services import openstack
+from halab.components import recipe as recipe_module
+from halab.components.recipe import File, Recipe
+from halab.components.services import openstack
 
 LIB = Path(__file__).resolve().parents[2] / "components" / "lib.sh"
 SYSTEMCTL = """#!/bin/bash

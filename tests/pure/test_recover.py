@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from halab.fault.recover import Database, Decision, Queue, What, database, facts, galera, queue, rabbitmq
+from halab.recover import Database, Decision, Queue, What, database, facts, galera, queue, rabbitmq
 
 A, B = "11111111-e5b5-11f1-ada6-5308e5dbb746", "22222222-e5b5-11f1-ada6-5308e5dbb746"
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from components.topology import Topology, derive
-from components.variant import load
+from halab.components.topology import Topology, derive
+from halab.components.variant import load
 from halab.errors import HalabError
-from halab.fault.recover import Database, Decision, What, carry_out
+from halab.recover import Database, Decision, What, carry_out
 
 PROJECT = Path(__file__).resolve().parents[2]
 

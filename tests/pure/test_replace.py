@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from components.cluster import fencing
-from components.topology import Topology, derive
-from components.variant import Service, load
-from components.variant.loading import described
 from halab.admission import impact
+from halab.components.cluster import fencing
+from halab.components.topology import Topology, derive
+from halab.components.variant import Service, load
+from halab.components.variant.loading import described
 from halab.embedded.hypervisor import Fence
 from halab.errors import RefusedError
 from halab.stack import cloud

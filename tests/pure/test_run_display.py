@@ -7,8 +7,8 @@ from pathlib import Path
 
 from rich.console import Console
 
-from components.topology import derive
-from components.variant import load
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.embedded.engine.events import (
     Event,
     Failure,

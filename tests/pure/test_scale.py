@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from components.cluster import fencing
-from components.plan import plan
-from components.recipe import File
-from components.topology import Topology, derive
-from components.variant import CONFIG_KEY, TIERS, Membership, Role, Stack, load, parse
+from halab.components.cluster import fencing
+from halab.components.plan import plan
+from halab.components.recipe import File
+from halab.components.topology import Topology, derive
+from halab.components.variant import CONFIG_KEY, TIERS, Membership, Role, Stack, load, parse
 from tests.pure import test_topology as rules
 
 PROJECT = Path(__file__).resolve().parents[2]

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import yaml
 
-from components.secrets import Secrets
-from components.seed import hosts, merge, seed
-from components.topology import Topology, derive
-from components.variant import Role, Service
+from halab.components.secrets import Secrets
+from halab.components.seed import hosts, merge, seed
+from halab.components.topology import Topology, derive
+from halab.components.variant import Role, Service
 
 PROJECT = Path(__file__).resolve().parents[2]
 #: Which of cloud-init's modules act on a key of user-data; None: read by cloud-init or by several.

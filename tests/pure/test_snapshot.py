@@ -16,9 +16,9 @@ from typing import Any
 import pytest
 import yaml
 
-from components.images import Image, ImageFile
-from components.topology import derive
-from components.variant import CONFIG_KEY, Stack, load, parse
+from halab.components.images import Image, ImageFile
+from halab.components.topology import derive
+from halab.components.variant import CONFIG_KEY, Stack, load, parse
 from halab.embedded.engine import state as engine_state
 from halab.embedded.engine.checkpoint import Loaded
 from halab.embedded.engine.references import check_integrity
@@ -54,7 +54,7 @@ def test_the_key_is_the_same_in_every_process(stack: Stack) -> None:
     code = (
         "from pathlib import Path\nimport sys\nsys.path[:0] = sys.argv[1:]\n"
         "from tests.pure.test_snapshot import HERE, IMAGES, ROOT\n"
-        "from components.variant import load\nfrom halab.snapshot.key import key\n"
+        "from halab.components.variant import load\nfrom halab.snapshot.key import key\n"
         "print(key(load(ROOT, 'collapsed'), IMAGES, HERE))"
     )
     done = subprocess.run(
@@ -91,7 +91,7 @@ def test_another_image_emulator_or_kind_of_vm_is_another_key(stack: Stack) -> No
 
 def test_a_changed_recipe_is_another_key(stack: Stack, monkeypatch: pytest.MonkeyPatch) -> None:
     known = key(stack, IMAGES, HERE)
-    monkeypatch.setattr("components.recipe._text", lambda path: path.read_text() + "\n# changed\n")
+    monkeypatch.setattr("halab.components.recipe._text", lambda path: path.read_text() + "\n# changed\n")
     assert key(stack, IMAGES, HERE) != known
 
 

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from components.topology import derive
-from components.variant import load
 from halab import children
-from halab.fault.result import versions
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.stack import ssh
 from halab.stack.keys import Keys
 from halab.stack.power import Power
+from halab.stack.provenance import versions
 from halab.stack.workspace import Workspace
 
 ROOT = Path(__file__).parents[2]
@@ -70,7 +70,7 @@ def test_a_python_that_halab_starts_finds_halab_and_not_the_caller_s_modules(
 ) -> None:
     (tmp_path / "yaml.py").write_text("raise SystemExit('another yaml')")
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
-    command = [sys.executable, "-c", "import yaml, halab.children, components.plan"]
+    command = [sys.executable, "-c", "import yaml, halab.children, halab.components.plan"]
     done = children.ask(command, env=children.environment(**children.modules()))
     assert (done.returncode, done.stderr) == (0, "")
 

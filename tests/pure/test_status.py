@@ -16,9 +16,9 @@ from types import SimpleNamespace
 import pytest
 from rich.console import Console
 
-from components.topology import Topology, derive
-from components.variant import Service, load
 from halab import status
+from halab.components.topology import Topology, derive
+from halab.components.variant import Service, load
 from halab.stack.remote import RemoteError
 from halab.status import Health, NodeAnswer, Reason, Report, ServiceLine, Trouble, clusters, crm, failures
 from halab.status.advice import next_command

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from components.topology import derive
-from components.variant import load
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.errors import HalabError
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from components.recipe import File, Recipe
-from components.steps import GraphError, Step, StepGraph, merge, on
+from halab.components.recipe import File, Recipe
+from halab.components.steps import GraphError, Step, StepGraph, merge, on
 
 RECIPE = Recipe(Path("/nowhere/disk.sh"))
 

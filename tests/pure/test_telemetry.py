@@ -13,12 +13,12 @@ from typing import Any
 import pytest
 import yaml
 
-from components.plan import plan
-from components.secrets import Secrets
-from components.services import messaging
-from components.services.openstack import AODH, GLANCE, GNOCCHI, KEYSTONE
-from components.topology import Topology, derive
-from components.variant import CONFIG_KEY, Service, Variant, parse
+from halab.components.plan import plan
+from halab.components.secrets import Secrets
+from halab.components.services import messaging
+from halab.components.services.openstack import AODH, GLANCE, GNOCCHI, KEYSTONE
+from halab.components.topology import Topology, derive
+from halab.components.variant import CONFIG_KEY, Service, Variant, parse
 from halab.verify import Finding
 from halab.verify.questions import telemetry
 from tests.pure.apis import Apis

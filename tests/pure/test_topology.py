@@ -8,8 +8,8 @@ from uuid import UUID
 
 import pytest
 
-from components.topology import Topology, derive
-from components.variant import Role, Stack, load
+from halab.components.topology import Topology, derive
+from halab.components.variant import Role, Stack, load
 
 PROJECT = Path(__file__).resolve().parents[2]
 
@@ -132,14 +132,14 @@ def test_every_vip_can_be_held_by_somebody_and_every_proxied_service_has_one(top
 
 
 def test_a_service_without_a_vip_is_a_key_error(collapsed: Topology) -> None:
-    from components.variant import Service
+    from halab.components.variant import Service
 
     with pytest.raises(KeyError):
         collapsed.vip(Service.RABBITMQ)
 
 
 def test_a_third_vote_is_one_node_s_and_counts_for_its_service_alone() -> None:
-    from components.variant import Service
+    from halab.components.variant import Service
 
     topology = derive(load(PROJECT, "endpoint"))
     names = ["controller-1", "controller-2", "endpoint-1"]
@@ -150,7 +150,7 @@ def test_a_third_vote_is_one_node_s_and_counts_for_its_service_alone() -> None:
 
 
 def test_the_image_of_a_node_has_what_it_runs(topology: Topology) -> None:
-    from components.variant import CARRIES
+    from halab.components.variant import CARRIES
 
     for node in topology.nodes:
         assert CARRIES[node.image].issuperset(node.services), node.name

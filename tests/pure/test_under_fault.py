@@ -16,9 +16,9 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from components.variant import Service
 from halab.admission import admission
 from halab.cli.app import run
+from halab.components.variant import Service
 from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import Lock
 from halab.errors import HalabError

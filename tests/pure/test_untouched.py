@@ -10,8 +10,8 @@ from types import SimpleNamespace
 import pytest
 from rich.console import Console
 
-from components.topology import Topology
 from halab.admission import admission, tags
+from halab.components.topology import Topology
 from halab.snapshot import golden, save, site
 from halab.snapshot.store import Place
 from halab.stack import cloud, console, env, ssh

@@ -10,12 +10,12 @@ from xml.etree import ElementTree
 import pytest
 import yaml
 
-from components.cluster import cib
-from components.cluster.fencing import DEVICES
-from components.plan import managed
-from components.services import PARTS
-from components.topology import Topology, derive
-from components.variant import (
+from halab.components.cluster import cib
+from halab.components.cluster.fencing import DEVICES
+from halab.components.plan import managed
+from halab.components.services import PARTS
+from halab.components.topology import Topology, derive
+from halab.components.variant import (
     HOMES,
     MANAGEABLE,
     Membership,
@@ -27,9 +27,9 @@ from components.variant import (
     load,
     parse,
 )
-from components.variant.keys import AGENT_LIMIT, LEAST_DISK, SECTIONS, TOP, role_keys
-from components.variant.model import MEMBERS
-from components.variant.reference import PAGE, renewed
+from halab.components.variant.keys import AGENT_LIMIT, LEAST_DISK, SECTIONS, TOP, role_keys
+from halab.components.variant.model import MEMBERS
+from halab.components.variant.reference import PAGE, renewed
 from halab.image.spec import ROOT_SIZE, packages
 
 PROJECT = Path(__file__).resolve().parents[2]
@@ -69,7 +69,7 @@ def test_every_key_has_a_rule_that_is_tried() -> None:
 
 def test_the_page_of_the_keys_is_the_keys_of_today() -> None:
     page = PAGE.read_text()
-    assert page == renewed(page), "run python -m components.variant.reference"
+    assert page == renewed(page), "run python -m halab.components.variant.reference"
 
 
 def test_every_rule_takes_its_own_default() -> None:

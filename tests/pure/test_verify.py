@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
-from components.cluster.fencing import targets
-from components.secrets import Secrets
-from components.topology import Topology, derive
-from components.variant import load
+from halab.components.cluster.fencing import targets
+from halab.components.secrets import Secrets
+from halab.components.topology import Topology, derive
+from halab.components.variant import load
 from halab.errors import RefusedError
 from halab.verify import Context, Finding, Report, questions, run
 from halab.verify.command import line

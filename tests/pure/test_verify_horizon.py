@@ -14,10 +14,10 @@ from urllib.parse import parse_qs
 
 import pytest
 
-from components.secrets import Secrets
-from components.services import horizon
-from components.topology import Topology
-from components.variant import Service
+from halab.components.secrets import Secrets
+from halab.components.services import horizon
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.verify import Context, Finding
 from halab.verify.context import Response
 from halab.verify.questions.dashboard import login

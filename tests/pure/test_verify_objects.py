@@ -13,9 +13,9 @@ from typing import Any
 
 import pytest
 
-from components.secrets import Secrets
-from components.services.openstack import KEYSTONE
-from components.variant import Service
+from halab.components.secrets import Secrets
+from halab.components.services.openstack import KEYSTONE
+from halab.components.variant import Service
 from halab.verify import Context, Finding
 from halab.verify.context import Response
 from halab.verify.questions import objects

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from components.secrets import Secrets
+from halab.components.secrets import Secrets
 from halab.errors import HalabError
 from halab.fault.witness import Witness
 from halab.stack.power import Vm

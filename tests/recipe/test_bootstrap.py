@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from components.services import galera
+from halab.components.services import galera
 from tests.recipe.stand_in import answering
 
 

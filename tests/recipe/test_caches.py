@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from components.cluster import constraints
-from components.plan import managed, plan
-from components.services import openstack
-from components.topology import Topology, derive
-from components.variant import CacheScope, Service, load
+from halab.components.cluster import constraints
+from halab.components.plan import managed, plan
+from halab.components.services import openstack
+from halab.components.topology import Topology, derive
+from halab.components.variant import CacheScope, Service, load
 
 PROJECT = Path(__file__).resolve().parents[2]
 FILES = {

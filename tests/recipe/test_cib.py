@@ -13,10 +13,10 @@ from xml.etree import ElementTree as ET
 import pytest
 import yaml
 
-from components.cluster import cib, corosync, fencing
-from components.plan import managed, plan
-from components.topology import Cluster, Topology, derive
-from components.variant import CONFIG_KEY, Role, Service, Stack, Variant, load, parse
+from halab.components.cluster import cib, corosync, fencing
+from halab.components.plan import managed, plan
+from halab.components.topology import Cluster, Topology, derive
+from halab.components.variant import CONFIG_KEY, Role, Service, Stack, Variant, load, parse
 from tests.pure.test_scale import example
 
 PROJECT = Path(__file__).resolve().parents[2]

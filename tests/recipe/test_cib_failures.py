@@ -10,10 +10,10 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from components.cluster import cib
-from components.plan import managed
-from components.topology import Cluster, Topology, derive
-from components.variant import Service, load
+from halab.components.cluster import cib
+from halab.components.plan import managed
+from halab.components.topology import Cluster, Topology, derive
+from halab.components.variant import Service, load
 from halab.up.fence_proof import IDLE
 from tests.recipe.simulator import Simulation
 from tests.recipe.test_cib import PROJECT, SIMULATE, needs_pacemaker

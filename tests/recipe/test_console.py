@@ -18,7 +18,7 @@ from typing import Any
 
 import pytest
 
-from components.secrets import CONSOLE_PEM, OVN_PEM, Secrets
+from halab.components.secrets import CONSOLE_PEM, OVN_PEM, Secrets
 from halab.verify import Context
 from halab.verify.context import Response
 from halab.verify.questions.screens import screen

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from components.cluster import corosync
-from components.topology import derive
-from components.variant import Variant, load
+from halab.components.cluster import corosync
+from halab.components.topology import derive
+from halab.components.variant import Variant, load
 
 PROJECT = Path(__file__).resolve().parents[2]
 COROSYNC = shutil.which("corosync", path=f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin")

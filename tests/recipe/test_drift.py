@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from components.recipe import File, Recipe
-from components.steps import Step, StepGraph
-from components.topology import Topology, derive
-from components.variant import load
+from halab.components.recipe import File, Recipe
+from halab.components.steps import Step, StepGraph
+from halab.components.topology import Topology, derive
+from halab.components.variant import load
 from halab.status.drift import Difference, compare, facts
 from halab.status.drift.facts import Facts
 from halab.up import repair, repair_plan

@@ -17,9 +17,9 @@ from typing import Any
 
 import pytest
 
-from components.secrets import Secrets
-from components.services import evacuator as service
-from components.services.files import evacuator
+from halab.components.secrets import Secrets
+from halab.components.services import evacuator as service
+from halab.components.services.files import evacuator
 from tests.recipe.test_cib import needs_pacemaker
 
 FILES = Path(service.__file__).parent / "files"

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from components.services import galera
+from halab.components.services import galera
 from tests.recipe.stand_in import reserved
 
 SCRIPT = Path(galera.__file__).parent / "files" / "galera_check.py"

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from components.services import glance, swift_storage
+from halab.components.services import glance, swift_storage
 from halab.up import holdings
 
 

@@ -17,11 +17,11 @@ from typing import Any
 import pytest
 import yaml
 
-from components.plan import plan
-from components.recipe import File
-from components.services import gateway, horizon
-from components.topology import Topology, derive
-from components.variant import CONFIG_KEY, Role, Service, Variant, VipLayout, load, parse
+from halab.components.plan import plan
+from halab.components.recipe import File
+from halab.components.services import gateway, horizon
+from halab.components.topology import Topology, derive
+from halab.components.variant import CONFIG_KEY, Role, Service, Variant, VipLayout, load, parse
 
 PROJECT = Path(__file__).resolve().parents[2]
 

@@ -13,11 +13,11 @@ from pathlib import Path
 import pytest
 from cryptography.fernet import Fernet
 
-from components.bootstrap import secrets_file
-from components.plan import plan
-from components.secrets import Secrets
-from components.topology import derive
-from components.variant import Service, load
+from halab.components.bootstrap import secrets_file
+from halab.components.plan import plan
+from halab.components.secrets import Secrets
+from halab.components.topology import derive
+from halab.components.variant import Service, load
 from tests.recipe.test_rebuild import PROJECT, Witness
 
 TOPOLOGY = derive(load(PROJECT, "collapsed"))

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from components.plan import plan
-from components.topology import derive
-from components.variant import Service, Variant, load
+from halab.components.plan import plan
+from halab.components.topology import derive
+from halab.components.variant import Service, Variant, load
 
 PROJECT = Path(__file__).resolve().parents[2]
 STACKS = sorted(Variant)

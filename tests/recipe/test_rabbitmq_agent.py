@@ -12,9 +12,9 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from components.services import rabbitmq
-from components.topology import derive
-from components.variant import load
+from halab.components.services import rabbitmq
+from halab.components.topology import derive
+from halab.components.variant import load
 from tests.recipe.stand_in import answering
 from tests.recipe.test_rebuild import silent_port
 

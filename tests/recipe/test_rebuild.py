@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from components.plan import plan
-from components.topology import Topology, derive
-from components.variant import load
+from halab.components.plan import plan
+from halab.components.topology import Topology, derive
+from halab.components.variant import load
 from tests.recipe.stand_in import answering, reserved
 
 PROJECT = Path(__file__).resolve().parents[2]

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.fault.recover import RECIPE, Database, Queue, carry_out, database, facts, queue
+from halab.recover import RECIPE, Database, Queue, carry_out, database, facts, queue
 
 UUID = "ada047ca-e5b5-11f1-ada6-5308e5dbb746"
 STATE = f"# GALERA saved state\nversion: 2.1\nuuid:    {UUID}\nseqno:   {{seqno}}\nsafe_to_bootstrap: {{last}}\n"

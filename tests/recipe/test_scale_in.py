@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from components.plan import managed, plan
-from components.services import galera, rabbitmq
-from components.topology import Topology, derive
-from components.variant import Service, Variant, load
+from halab.components.plan import managed, plan
+from halab.components.services import galera, rabbitmq
+from halab.components.topology import Topology, derive
+from halab.components.variant import Service, Variant, load
 from tests.recipe.simulator import Simulation
 from tests.recipe.test_cib import PROJECT, live, needs_pacemaker, sized
 from tests.recipe.test_rebuild import Witness, amqp_port, node, silent_port

@@ -7,9 +7,9 @@ import subprocess
 import time
 from pathlib import Path
 
-from components.cluster import shutdown
-from components.topology import derive
-from components.variant import load
+from halab.components.cluster import shutdown
+from halab.components.topology import derive
+from halab.components.variant import load
 
 PROJECT = Path(__file__).resolve().parents[2]
 SCRIPT = Path(shutdown.__file__).parent / "files" / "shutdown.sh"

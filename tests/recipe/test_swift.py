@@ -15,10 +15,10 @@ from typing import Any
 
 import pytest
 
-from components.plan import plan
-from components.services import swift_storage
-from components.topology import Topology, derive
-from components.variant import Role, Service
+from halab.components.plan import plan
+from halab.components.services import swift_storage
+from halab.components.topology import Topology, derive
+from halab.components.variant import Role, Service
 from tests.pure.test_scale import example
 
 PROJECT = Path(__file__).resolve().parents[2]

@@ -19,9 +19,9 @@ from typing import TypeVar
 
 import pytest
 
-from components.services import haproxy, keepalived
-from components.topology import derive
-from components.variant import load
+from halab.components.services import haproxy, keepalived
+from halab.components.topology import derive
+from halab.components.variant import load
 
 pytestmark = pytest.mark.thorough
 

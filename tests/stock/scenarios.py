@@ -16,14 +16,14 @@ from typing import Any
 
 from rich.console import Console
 
-from components.definition import POOLS, define
-from components.identity import object_uuid
-from components.images import Image, ImageFile, Tree
-from components.seed import seed
-from components.stylesheet import stylesheet
-from components.topology import derive
-from components.variant import load
 from halab import children
+from halab.components.definition import POOLS, define
+from halab.components.identity import object_uuid
+from halab.components.images import Image, ImageFile, Tree
+from halab.components.seed import seed
+from halab.components.stylesheet import stylesheet
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.embedded.hypervisor import Hypervisor, state_folder
 from halab.embedded.providers.libvirt import LibvirtProvider
 from halab.host import probe

@@ -5,8 +5,8 @@ A finding that rests on a key that is itself wrong is left out; all others are t
 
 from __future__ import annotations
 
-from components.variant.checks import cluster, room, services
-from components.variant.checks.finding import Check
+from halab.components.variant.checks import cluster, room, services
+from halab.components.variant.checks.finding import Check
 
 CHECKS: tuple[Check, ...] = (
     cluster.membership,

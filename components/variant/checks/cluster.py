@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from components.variant.checks.finding import SERVICES, Finding, key, named, running
-from components.variant.model import (
+from halab.components.variant.checks.finding import SERVICES, Finding, key, named, running
+from halab.components.variant.model import (
     MEMBERS,
     REMOTE_IMAGES,
     Fencing,

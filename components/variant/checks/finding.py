@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Set
 from dataclasses import dataclass
 
-from components.variant.model import TIERS, Role, RoleSpec, Service, Stack
+from halab.components.variant.model import TIERS, Role, RoleSpec, Service, Stack
 
 #: Of any role.
 SERVICES = "roles.*.services"

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from components.variant.checks.finding import Finding, key, running
-from components.variant.keys import role_keys
-from components.variant.model import Membership, Service, Stack
+from halab.components.variant.checks.finding import Finding, key, running
+from halab.components.variant.keys import role_keys
+from halab.components.variant.model import Membership, Service, Stack
 
 #: MiB that an idle node has in use without its services, and what a cluster's member has more.
 _BASE, _MEMBER = 195, 205

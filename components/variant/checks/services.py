@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import asdict
 
-from components.variant.checks.finding import SERVICES, Finding, first, key, named, running
-from components.variant.model import HOMES, CacheScope, Evacuation, Membership, Networks, Service, Stack
+from halab.components.variant.checks.finding import SERVICES, Finding, first, key, named, running
+from halab.components.variant.model import HOMES, CacheScope, Evacuation, Membership, Networks, Service, Stack
 
 #: What every cloud needs.
 _NEEDED = (Service.GALERA, Service.RABBITMQ, Service.HAPROXY, Service.KEYSTONE)

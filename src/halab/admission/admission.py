@@ -11,11 +11,11 @@ from pathlib import Path
 
 import yaml
 
-from components.topology import Topology
-from components.variant import CONFIG_KEY
 from halab.admission import routes, tags
 from halab.admission.known import Known, known
 from halab.admission.machines import Running, running
+from halab.components.topology import Topology
+from halab.components.variant import CONFIG_KEY
 from halab.embedded.engine.lock import Lock, held_above
 from halab.embedded.hypervisor.paths import INSIDE_POOL
 from halab.errors import RefusedError

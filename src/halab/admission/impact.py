@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from components.services import swift
-from components.topology import Cluster, Topology, Vip
-from components.variant import Membership, Service
+from halab.components.services import swift
+from halab.components.topology import Cluster, Topology, Vip
+from halab.components.variant import Membership, Service
 from halab.labels import name_of, type_of
 from halab.stack.deployed import DOMAIN, VOLUME
 

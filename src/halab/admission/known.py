@@ -10,10 +10,10 @@ from enum import StrEnum
 from functools import cached_property
 from pathlib import Path
 
-from components.topology import Topology
-from components.variant import StackError
-from components.variant.keys import STACK_NAME
 from halab.admission.machines import Running
+from halab.components.topology import Topology
+from halab.components.variant import StackError
+from halab.components.variant.keys import STACK_NAME
 from halab.embedded.engine.lock import cli_locks, held
 from halab.embedded.hypervisor.paths import HypervisorError, state_folder
 from halab.stack.claims import EMBEDDED, Claim

@@ -8,10 +8,10 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby
 from pathlib import Path
 
-from components.cluster import fencing
-from components.services import gateway
-from components.topology import Topology
-from components.variant import Service
+from halab.components.cluster import fencing
+from halab.components.services import gateway
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.embedded.hypervisor.fence import MULTICAST
 from halab.errors import RefusedError
 from halab.host import budget, rootless

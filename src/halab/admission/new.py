@@ -8,12 +8,12 @@ from pathlib import Path
 
 import yaml
 
-from components.topology import Topology, derive
-from components.variant import CONFIG_KEY, Variant, document, layout, load, parse, stack_file
-from components.variant.problems import Odd
 from halab.admission import admission, edit, routes
 from halab.admission.known import known
 from halab.admission.machines import running
+from halab.components.topology import Topology, derive
+from halab.components.variant import CONFIG_KEY, Variant, document, layout, load, parse, stack_file
+from halab.components.variant.problems import Odd
 from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE, RefusedError
 from halab.host import budget, owner

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import IPv4Network
 from typing import Any
 
-from components.variant.values import PRIVATE
 from halab import children
+from halab.components.variant.values import PRIVATE
 from halab.stack.claims import Taken
 
 #: How a clash names a route.

@@ -9,7 +9,7 @@ import socket
 from collections.abc import Iterator
 from pathlib import Path
 
-from components.cluster import fencing
+from halab.components.cluster import fencing
 from halab.embedded.hypervisor.fence import MULTICAST, Fence
 from halab.errors import RefusedError
 from halab.host import doctor, firewall

@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from components.variant import Variant
 from halab.admission import ages
 from halab.admission.admission import pool_folder
 from halab.admission.known import Condition, Known, condition, known
 from halab.admission.machines import running
+from halab.components.variant import Variant
 from halab.embedded.hypervisor.paths import Paths
 from halab.host import budget
 from halab.host.capacity import occupied

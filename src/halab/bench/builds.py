@@ -7,9 +7,9 @@ import time
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Literal
 
-from components.variant import CARRIES, Service
 from halab.bench.figures import Figure, Result
 from halab.bench.lab import Lab
+from halab.components.variant import CARRIES, Service
 from halab.errors import RefusedError
 from halab.project import own
 

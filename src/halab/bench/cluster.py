@@ -8,14 +8,14 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from xml.etree import ElementTree as ET
 
-from components.cluster import cib, corosync
-from components.plan import managed, plan
-from components.recipe import File, Recipe
-from components.steps import Step, StepGraph
-from components.topology import Cluster
 from halab.bench import pcs
 from halab.bench.figures import Figure, Result
 from halab.bench.lab import Lab, Run
+from halab.components.cluster import cib, corosync
+from halab.components.plan import managed, plan
+from halab.components.recipe import File, Recipe
+from halab.components.steps import Step, StepGraph
+from halab.components.topology import Cluster
 from halab.errors import HalabError
 from halab.status import crm
 

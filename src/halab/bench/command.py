@@ -10,12 +10,12 @@ from typing import Any
 
 from rich.console import Console
 
-from components.variant import stack_file
 from halab.bench import builds, cluster, commands, life
 from halab.bench.display import screen
 from halab.bench.figures import Result
 from halab.bench.host import describe
 from halab.bench.lab import Lab, described
+from halab.components.variant import stack_file
 from halab.errors import DONE, RefusedError
 from halab.project import own
 from halab.screen import text

@@ -15,9 +15,9 @@ from halab.errors import HalabError
 _PLAN = """
 import sys
 from pathlib import Path
-from components.plan import plan
-from components.topology import derive
-from components.variant import load
+from halab.components.plan import plan
+from halab.components.topology import derive
+from halab.components.variant import load
 plan(derive(load(Path(sys.argv[1]), sys.argv[2])))
 """
 _PYTHON = "an empty Python (python -c pass)"

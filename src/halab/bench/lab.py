@@ -14,11 +14,11 @@ from typing import Any
 
 import yaml
 
-from components.topology import Topology, derive
-from components.variant import CONFIG_KEY, parse
-from components.variant.document import tree
 from halab import children
 from halab.admission import machines
+from halab.components.topology import Topology, derive
+from halab.components.variant import CONFIG_KEY, parse
+from halab.components.variant.document import tree
 from halab.errors import HalabError, RefusedError
 from halab.host.budget import QEMU_OVERHEAD
 from halab.host.machine import meminfo

@@ -9,8 +9,8 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 from xml.etree import ElementTree as ET
 
-from components.cluster import constraints
-from components.topology import Cluster
+from halab.components.cluster import constraints
+from halab.components.topology import Cluster
 
 #: Set by Pacemaker from corosync's; pcs lets nobody set it.
 _READ_ONLY = frozenset({"cluster-name"})

@@ -9,7 +9,6 @@ from typing import Annotated
 
 import typer
 
-from components.variant import StackError
 from halab.cli import (
     bench,
     compare,
@@ -40,6 +39,7 @@ from halab.cli import (
     verify,
 )
 from halab.cli import list as list_
+from halab.components.variant import StackError
 from halab.errors import DONE, FAILED, REFUSED, HalabError
 from halab.project import VERSION
 

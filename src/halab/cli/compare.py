@@ -42,8 +42,8 @@ def compare(
     write: Annotated[bool, typer.Option("--write", help="Write docs/comparison.* and docs/headline.svg.")] = False,
     as_json: options.Json = False,
 ) -> int:
-    from components.variant import Variant
-    from halab.fault.compare import run
+    from halab.compare.command import run
+    from halab.components.variant import Variant
 
     chosen = stack or list(Variant)
     found = {name: options.workspace(name) for name in dict.fromkeys([*Variant, *chosen] if write else chosen)}

@@ -6,8 +6,8 @@ from typing import Annotated
 
 import typer
 
-from components.variant import StackError
 from halab.cli import options
+from halab.components.variant import StackError
 from halab.errors import REFUSED
 
 HELP = options.prose(

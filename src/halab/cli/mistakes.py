@@ -7,7 +7,7 @@ import json
 from rich.console import Console
 from rich.text import Text
 
-from components.variant import StackError
+from halab.components.variant import StackError
 from halab.screen.model import table
 from halab.screen.text import console, counted
 

@@ -6,9 +6,9 @@ from typing import Annotated
 
 import typer
 
-from components.variant import Variant
 from halab import project
 from halab.cli import options
+from halab.components.variant import Variant
 
 HELP = options.prose(
     """Write the file of a stack of your own: stacks/Pulumi.NAME.yaml, from a variant's, its comments kept.

@@ -28,7 +28,7 @@ def _writable(context: typer.Context, parameter: typer.CallbackParam, value: Pat
     """Raises RefusedError for what no file can be written to, before the work whose result it is for."""
     if value is None:
         return None
-    from components.variant.problems import shown
+    from halab.components.variant.problems import shown
     from halab.errors import RefusedError
 
     folder = value.absolute().parent

@@ -45,6 +45,6 @@ def recover(
     as_json: options.Json = False,
 ) -> int:
     found = options.standing(stack)
-    from halab.fault.recover.command import run
+    from halab.recover.command import run
 
     return run(found, trust=trust, dry_run=dry_run, as_json=as_json)

@@ -7,8 +7,8 @@ import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from components.variant.keys import DOMAIN_TYPES
-from components.variant.problems import Problem, shown
+from halab.components.variant.keys import DOMAIN_TYPES
+from halab.components.variant.problems import Problem, shown
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
 
 #: What a path may have in it: it goes into URIs, sockets' names and the configuration of libvirt's and fencing daemons.

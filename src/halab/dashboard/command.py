@@ -18,9 +18,9 @@ from typing import Any
 
 from werkzeug.serving import WSGIRequestHandler, make_server
 
-from components import dot
-from components.variant import StackError
 from halab import children
+from halab.components import dot
+from halab.components.variant import StackError
 from halab.dashboard.site import HOSTS, Site
 from halab.dashboard.watched import Watched
 from halab.embedded.hypervisor.paths import HypervisorError

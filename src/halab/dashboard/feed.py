@@ -18,9 +18,9 @@ from dataclasses import astuple
 from http.client import HTTPException
 from typing import Any
 
-from components.topology import Topology
-from components.variant import Service
 from halab import status
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.dashboard.rehearsal import rehearse
 from halab.errors import DONE, HalabError, RefusedError
 from halab.fault import clients

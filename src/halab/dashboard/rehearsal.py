@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from components.topology import Topology
+from halab.components.topology import Topology
 from halab.fault.scene import Fault, Run, Scene
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from components import services
-from components.topology import Topology
-from components.variant import Service
+from halab.components import services
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.fault.probe import Https, Password, Ping, Token
 from halab.stack.account import Login
 from halab.stack.nodes import EMULATED

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import asyncio
 
-from components.cluster import fencing
-from components.topology import Topology
-from components.variant import Membership, Service
+from halab.components.cluster import fencing
+from halab.components.topology import Topology
+from halab.components.variant import Membership, Service
 from halab.fault.scene import Fault, Goals, Run, Scene, kill_unit, off, unfenced
 
 #: Seconds for which the storage is away, and for which no machine can be fenced.

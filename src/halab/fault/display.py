@@ -5,11 +5,10 @@ from __future__ import annotations
 from rich.console import Group, RenderableType
 from rich.text import Text
 
-from components.topology import Topology
+from halab.components.topology import Topology
 from halab.fault import messages
 from halab.fault.faults import FAULTS
-from halab.fault.figures import label
-from halab.fault.result import Result
+from halab.fault.result import Result, label
 from halab.screen.model import table
 from halab.screen.text import duration
 from halab.stack.nodes import WORDS

@@ -13,8 +13,8 @@ from http.client import HTTPException
 
 from rich.console import Console
 
-from components.variant import Service
 from halab import children, status
+from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.fault import clients, course, faults, result, witness
 from halab.fault.boots import Boots
@@ -25,7 +25,7 @@ from halab.fault.probe import Loop, Probe, Row
 from halab.fault.result import Result
 from halab.fault.scene import Fault, Scene
 from halab.fault.witness import Witness
-from halab.stack import account, cloud, hypervisors
+from halab.stack import account, cloud, hypervisors, provenance
 from halab.stack.keys import Keys
 from halab.stack.nodes import CONTAINERS, EMULATED
 from halab.stack.power import Power
@@ -140,8 +140,8 @@ class Experiment:
             checks=checks,
             probe_limit=self._limit,
             accelerator=self._accelerator,
-            host=result.host(),
-            versions=result.versions(self._workspace),
+            host=provenance.host(),
+            versions=provenance.versions(self._workspace),
             key=self._key[:12],
             limitation=fault.limitation(self._accelerator),
         )

@@ -11,9 +11,9 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
-from components.services import openstack
-from components.topology import Node, Topology
-from components.variant import Role, Service, VipManager
+from halab.components.services import openstack
+from halab.components.topology import Node, Topology
+from halab.components.variant import Role, Service, VipManager
 from halab.errors import RefusedError
 from halab.fault import compute_faults, gray_faults, maintenance_faults
 from halab.fault.scene import Fault, Goals, Inject, Scene, fenced, kill_unit, off, unfenced

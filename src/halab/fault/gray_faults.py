@@ -7,9 +7,9 @@ import secrets
 from contextlib import suppress
 from pathlib import Path
 
-from components.services import messaging, openstack
-from components.topology import Topology
-from components.variant import Service
+from halab.components.services import messaging, openstack
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.fault import lossy
 from halab.fault.scene import Fault, Scene

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from components.topology import Topology
-from components.variant import Service, VipManager
+from halab.components.topology import Topology
+from halab.components.variant import Service, VipManager
 from halab.fault.gray_faults import LASTS, for_a_while
 from halab.fault.scene import Fault, Goals, Scene
 

@@ -9,7 +9,7 @@ from itertools import count, cycle
 
 import amqp  # type: ignore[import-untyped]
 
-from components.topology import Node
+from halab.components.topology import Node
 from halab.errors import HalabError
 from halab.fault.probe import reason
 from halab.verify.questions.messaging import USER, connect

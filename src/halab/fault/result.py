@@ -3,18 +3,13 @@
 from __future__ import annotations
 
 import json
-import os
-import platform
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-from halab import children
 from halab.fault.course import Course
 from halab.fault.outage import ProbeSummary
-from halab.host.machine import cpu_model, meminfo
-from halab.stack import pinned
 from halab.stack.workspace import Workspace, write_json
 
 #: Raised when the meaning of a key changes.
@@ -98,6 +93,11 @@ def _rounded(value: Any) -> Any:
     return [_rounded(one) for one in value] if isinstance(value, list | tuple) else value
 
 
+def label(measure: str) -> str:
+    """A measure's name for people. Stored files keep the released key."""
+    return "healthy" if measure == "well" else measure
+
+
 def folder(state: Path, stack: str) -> Path:
     """Where a stack's results are kept, a file each; it need not exist."""
     return state / "faults" / stack
@@ -127,24 +127,3 @@ def read_all(state: Path, stacks: Iterable[str]) -> list[Result]:
     paths = [path for stack in stacks for path in folder(state, stack).glob("*.json")]
     found = [result for path in paths if (result := read(path)) is not None]
     return sorted(found, key=lambda result: result.began)
-
-
-def host() -> dict[str, Any]:
-    """The machine this process runs on: CPU model, cores that it may use, memory in GiB, kernel."""
-    return {
-        "cpu": cpu_model(),
-        "cores": len(os.sched_getaffinity(0)),
-        "memory_gib": round(meminfo("MemTotal") / 1024, 1),
-        "kernel": platform.release(),
-    }
-
-
-def versions(workspace: Workspace) -> dict[str, str]:
-    """halab's commit ("" outside a checkout and without git), the suite, and the key of each image."""
-    done = children.git(workspace.project, "rev-parse", "--short=12", "HEAD")
-    kept = pinned.recorded(workspace)
-    return {
-        "halab": done.stdout.strip(),
-        "suite": workspace.topology.stack.suite,
-        **{f"image {name}": pinned.label(name, kept.get(name)) for name in pinned.names(workspace.topology)},
-    }

@@ -7,9 +7,9 @@ from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol, TypeAlias
 
-from components.cluster import fencing
-from components.topology import Topology
-from components.variant import Service
+from halab.components.cluster import fencing
+from halab.components.topology import Topology
+from halab.components.variant import Service
 
 Goals = Mapping[str, float]
 Run: TypeAlias = "Callable[[str, str], Awaitable[str]]"

@@ -8,9 +8,9 @@ from collections.abc import AsyncIterator, Callable, Collection, Mapping
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 
-from components.services import cloud
-from components.services.openstack import NOVA
-from components.variant import Service
+from halab.components.services import cloud
+from halab.components.services.openstack import NOVA
+from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.fault.compute_faults import busiest
 from halab.fault.probe import Page

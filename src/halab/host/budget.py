@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from components.topology import Node, Topology
+from halab.components.topology import Node, Topology
 
 #: MiB that the host itself needs: its kernel, halab, the daemons.
 RESERVE = 2048

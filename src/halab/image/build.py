@@ -18,8 +18,8 @@ from pathlib import Path
 from threading import Event, Semaphore
 from typing import TextIO
 
-from components.variant.problems import shown
 from halab import children
+from halab.components.variant.problems import shown
 from halab.errors import RefusedError
 from halab.host import rootless
 from halab.image import archives, cache, spec

@@ -13,8 +13,8 @@ from dataclasses import dataclass, field
 from itertools import chain
 from pathlib import Path
 
-from components.variant import Service
 from halab import project
+from halab.components.variant import Service
 
 SOURCES = project.ROOT / "images"
 NAMES = ("controller", "compute", "storage", "gateway", "controller-full", "compute-full", "compute-apis")
@@ -109,7 +109,7 @@ def root(name: str, sources: Path = SOURCES) -> Layer:
         below["GUEST"] = Layer("guest", "layer-guest.sh", ("tree.sh", "guest"), below={"BELOW": toolchain})
     settings = {"NAME": name}
     if "controller" in layers(name):
-        from components.services.openstack import apis
+        from halab.components.services.openstack import apis
 
         settings["CATALOG"] = " ".join(f"{api.user}:{kind}" for api in apis() for kind in api.paths)
     return Layer(f"{name}-root", "assemble.sh", (*_ROOT_SOURCES, *own), settings, below)

@@ -10,9 +10,9 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from components.images import Image, Tree
-from components.topology import Topology
-from components.variant import StackError
+from halab.components.images import Image, Tree
+from halab.components.topology import Topology
+from halab.components.variant import StackError
 from halab.embedded.hypervisor.paths import HypervisorError, state_folder
 from halab.errors import HalabError, RefusedError
 from halab.project import ROOT

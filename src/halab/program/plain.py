@@ -8,12 +8,12 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from components import invocation
-from components.definition import define
-from components.seed import seed
-from components.topology import digest
-from components.variant import load, stack_file
 from halab.admission import admission, impact, sharing
+from halab.components import invocation
+from halab.components.definition import define
+from halab.components.seed import seed
+from halab.components.topology import digest
+from halab.components.variant import load, stack_file
 from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import ancestors
 from halab.errors import HalabError, RefusedError

@@ -8,11 +8,11 @@ from rich.console import Group, RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from components.cluster.constraints import Constraints
-from components.dot import NO_CLUSTER
-from components.steps import StepGraph
-from components.topology import Topology
-from components.variant import Membership
+from halab.components.cluster.constraints import Constraints
+from halab.components.dot import NO_CLUSTER
+from halab.components.steps import StepGraph
+from halab.components.topology import Topology
+from halab.components.variant import Membership
 from halab.screen.text import counted, duration
 
 

@@ -13,8 +13,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from components.variant import Variant
 from halab import children
+from halab.components.variant import Variant
 from halab.errors import DONE, FAILED, RefusedError
 from halab.host import capacity, doctor, install, owner
 from halab.host.requirements import Need, Packages, missing, packages_for
@@ -199,7 +199,7 @@ def linters(project: Path) -> Iterator[tuple[str, list[str]]]:
     yaml = [name for name in files if name.endswith((".yaml", ".yml"))]
     yield "ruff check", [str(tools / "ruff"), "check", "."]
     yield "ruff format", [str(tools / "ruff"), "format", "--check", "."]
-    yield "mypy", [str(tools / "mypy"), "components", "src/halab", "__main__.py"]
+    yield "mypy", [str(tools / "mypy"), "src/halab", "__main__.py"]
     yield "import contracts", [str(tools / "lint-imports")]
     yield "shellcheck", [str(tools / "shellcheck"), "--external-sources", *shell]
     yield "yamllint", [str(tools / "yamllint"), "--strict", *yaml]

@@ -16,11 +16,11 @@ def tracked(project: Path) -> list[str]:
         names = [name for name in found if not name.startswith(".")]
     else:
         names = listed.stdout.split("\0")
-    return [name for name in names if name and (project / name).is_file()]
+    return [name for name in names if name and ((project / name).is_file() or (project / name).is_symlink())]
 
 
 def copy_checkout(project: Path, target: Path) -> None:
     """The checkout's files as they are now."""
     for name in tracked(project):
         (target / name).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(project / name, target / name)
+        shutil.copy(project / name, target / name, follow_symlinks=False)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from components.variant import Service
+from halab.components.variant import Service
 from halab.snapshot.site import Site
 
 #: A statement that every member notes its position with. After a CREATE TABLE ... SELECT its own member has not:

@@ -10,11 +10,11 @@ from typing import Any
 import yaml
 from rich.text import Text
 
-from components.topology import derive
-from components.variant import CONFIG_KEY, parse, stack_file
-from components.variant.document import tree
-from components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.admission import admission
+from halab.components.topology import derive
+from halab.components.variant import CONFIG_KEY, parse, stack_file
+from halab.components.variant.document import tree
+from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.errors import DONE, RefusedError
 from halab.host import owner
 from halab.screen import text

@@ -6,7 +6,7 @@ import asyncio
 import time
 from collections.abc import Collection
 
-from components.topology import Cluster, Topology
+from halab.components.topology import Cluster, Topology
 from halab.errors import HalabError
 from halab.stack.remote import Remote, RemoteError
 from halab.status import crm

@@ -14,15 +14,15 @@ from enum import Enum
 from pathlib import Path
 from typing import Any
 
-import components
-from components.cmdline import EMULATED, GUEST
-from components.images import Image, Tree
-from components.plan import plan
-from components.secrets import Secrets
-from components.seed import seed
-from components.steps import Step
-from components.topology import Topology, derive
-from components.variant import Stack
+from halab import components
+from halab.components.cmdline import EMULATED, GUEST
+from halab.components.images import Image, Tree
+from halab.components.plan import plan
+from halab.components.secrets import Secrets
+from halab.components.seed import seed
+from halab.components.steps import Step
+from halab.components.topology import Topology, derive
+from halab.components.variant import Stack
 from halab.snapshot.manifest import FORMAT, Host
 
 _SECRETS = Secrets(bytes(32), datetime(2000, 1, 1, tzinfo=UTC))

@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 
 from lxml import etree
 
-from components.variant import Role
+from halab.components.variant import Role
 from halab.embedded.hypervisor import INSIDE_POOL, Paths
 from halab.embedded.hypervisor.links import links
 from halab.embedded.providers.libvirt.domain import remove, switch_off

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from components.services import keystone
+from halab.components.services import keystone
 from halab.errors import RefusedError
 from halab.labels import name_of
 from halab.stack.deployed import Deployed, properties

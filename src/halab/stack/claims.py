@@ -8,7 +8,7 @@ from ipaddress import IPv4Network
 from itertools import chain
 from urllib.parse import urlsplit
 
-from components.topology import Network, Topology
+from halab.components.topology import Network, Topology
 
 EMBEDDED = "embedded"
 

@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from components.topology import Node
+from halab.components.topology import Node
 from halab.errors import DONE, RefusedError
 from halab.stack import cloud, hypervisors, ssh
 from halab.stack.workspace import Workspace

@@ -11,10 +11,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NoReturn
 
-from components import clients
-from components.services import keystone
-from components.variant.problems import shown
 from halab import project
+from halab.components import clients
+from halab.components.services import keystone
+from halab.components.variant.problems import shown
 from halab.embedded.hypervisor.hypervisor import Hypervisor
 from halab.errors import DONE, RefusedError
 from halab.stack import cloud

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from components.secrets import Secrets
-from components.topology import Topology
+from halab.components.secrets import Secrets
+from halab.components.topology import Topology
 from halab.embedded.hypervisor.paths import Paths
 from halab.errors import HalabError
 

@@ -6,8 +6,8 @@ import base64
 import re
 from collections.abc import Iterable
 
-from components.secrets import FERNET, KEYS, NAMED, Secrets
-from components.steps import StepGraph
+from halab.components.secrets import FERNET, KEYS, NAMED, Secrets
+from halab.components.steps import StepGraph
 
 _REPLACEMENT = b"[secret]"
 #: What is secret by its form, whoever made it.

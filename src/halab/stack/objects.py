@@ -17,8 +17,8 @@ from typing import Any
 
 from lxml import etree
 
-from components.topology import Topology, node_uuid
-from components.variant import Role
+from halab.components.topology import Topology, node_uuid
+from halab.components.variant import Role
 from halab.embedded.hypervisor.paths import INSIDE_POOL
 from halab.embedded.providers.libvirt import LibvirtProvider
 from halab.embedded.providers.libvirt.host import Host, api, find

@@ -10,7 +10,7 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import dataclass
 
-from components.identity import object_uuid
+from halab.components.identity import object_uuid
 from halab.stack.deployed import NETWORK, POOL, Deployed
 from halab.stack.keys import Keys, KeysError
 from halab.stack.workspace import Record, Workspace

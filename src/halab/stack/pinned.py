@@ -13,8 +13,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from components.images import Image, ImageFile, Tree
-from components.topology import Topology
+from halab.components.images import Image, ImageFile, Tree
+from halab.components.topology import Topology
 from halab.embedded.hypervisor.paths import INSIDE_POOL
 from halab.errors import RefusedError
 from halab.image import cache, spec

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
-from components.plugins import OWN
+from halab.components.plugins import OWN
 from halab.embedded import plugin
 from halab.embedded.hypervisor import Hypervisor, HypervisorError
 from halab.embedded.providers.command.provider import REMOTE, CommandProvider

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from contextlib import closing
 from dataclasses import dataclass
 
-from components.topology import Topology
 from halab import children
+from halab.components.topology import Topology
 from halab.embedded.providers.libvirt.domain import switch_off
 from halab.embedded.providers.libvirt.host import Host, api
 from halab.errors import HalabError, RefusedError

@@ -6,9 +6,9 @@ import os
 import shutil
 from pathlib import Path
 
-from components.topology import Node
-from components.variant import Role
-from components.variant.problems import did_you_mean, shown
+from halab.components.topology import Node
+from halab.components.variant import Role
+from halab.components.variant.problems import did_you_mean, shown
 from halab.errors import RefusedError
 from halab.stack import cloud
 from halab.stack.workspace import Workspace

@@ -12,9 +12,9 @@ from dataclasses import asdict, dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
-from components.steps import StepGraph
-from components.topology import Topology, derive
-from components.variant import StackError, load, stack_file, standing
+from halab.components.steps import StepGraph
+from halab.components.topology import Topology, derive
+from halab.components.variant import StackError, load, stack_file, standing
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import RefusedError
 from halab.stack.record import FILE, UNTOUCHED, checkpoint, emptied, known_record
@@ -86,7 +86,7 @@ class Workspace:
 
     @cached_property
     def plan(self) -> StepGraph:
-        from components.plan import plan
+        from halab.components.plan import plan
 
         return plan(self.topology)
 

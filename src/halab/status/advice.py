@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from components.topology import Topology
-from components.variant import Service
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.status.model import Reason, Report, Trouble
 
 _DEFAULT_STACK = "collapsed"

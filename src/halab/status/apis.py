@@ -9,11 +9,11 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
-from components.services import APIS, horizon
-from components.services.files.evacuator import FINISH
-from components.services.openstack import KEYSTONE, NOVA, Api
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.services import APIS, horizon
+from halab.components.services.files.evacuator import FINISH
+from halab.components.services.openstack import KEYSTONE, NOVA, Api
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 from halab.stack.account import Login
 from halab.status import clients
 from halab.status.answers import Reply

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from components.topology import Topology
-from components.variant import Service
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.status import clusters, proxies, services
 from halab.status.answers import CloudAnswer, NodeAnswer
 from halab.status.limits import limits

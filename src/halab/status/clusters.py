@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
-from components.cluster import fencing
-from components.topology import Cluster, Node, Topology
-from components.variant import Membership
+from halab.components.cluster import fencing
+from halab.components.topology import Cluster, Node, Topology
+from halab.components.variant import Membership
 from halab.status import crm
 from halab.status.answers import NodeAnswer
 from halab.status.model import FenceLine, Health, NodeLine, Reason, Trouble

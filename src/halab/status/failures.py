@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterable
 
-from components.topology import Cluster, Topology
+from halab.components.topology import Cluster, Topology
 from halab.stack import cloud
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace

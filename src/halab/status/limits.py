@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from components.topology import TIE_BREAKERS, Topology
-from components.variant import CacheScope, Role, Service, VipManager
+from halab.components.topology import TIE_BREAKERS, Topology
+from halab.components.variant import CacheScope, Role, Service, VipManager
 
 _PACEMAKER, _KEEPALIVED = "Highly Available Openstack Deployments", "osp-ha-deploy, HA-keepalived"
 _PLUMGRID, _MIRANTIS = "OpenStack Service High Availability", "Towards a highly available (HA) open cloud"

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from components.services import ovn
-from components.topology import Node, Topology
-from components.variant import Membership, Service
+from halab.components.services import ovn
+from halab.components.topology import Node, Topology
+from halab.components.variant import Membership, Service
 from halab.status import crm, proxies
 from halab.status.answers import CloudAnswer, NodeAnswer, Reply
 from halab.status.model import Health, Member, Reason

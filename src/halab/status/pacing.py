@@ -7,7 +7,7 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass
 
-from components.services.openstack import START_LIMIT
+from halab.components.services.openstack import START_LIMIT
 from halab.status.answers import NodeAnswer
 from halab.status.model import Reason, Report
 

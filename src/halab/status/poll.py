@@ -10,10 +10,10 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from statistics import median_low
 
-from components.services import PARTS, galera, horizon, memcached, nova_novncproxy, rabbitmq, redis, swift_storage
-from components.services.openstack import CHECK_PATH, HEAT, KEYSTONE, Api
-from components.topology import Node, Topology
-from components.variant import Service
+from halab.components.services import PARTS, galera, horizon, memcached, nova_novncproxy, rabbitmq, redis, swift_storage
+from halab.components.services.openstack import CHECK_PATH, HEAT, KEYSTONE, Api
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 from halab.stack.keys import Keys
 from halab.stack.remote import Remote, RemoteError
 from halab.status import clients

@@ -6,8 +6,8 @@ import csv
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from components.topology import Topology, Vip
-from components.variant import Service
+from halab.components.topology import Topology, Vip
+from halab.components.variant import Service
 from halab.status.answers import CloudAnswer, NodeAnswer
 from halab.status.model import Health, Reason, VipLine
 

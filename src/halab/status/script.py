@@ -6,9 +6,9 @@ import shlex
 from collections.abc import Mapping
 from pathlib import Path
 
-from components.services import APIS, glance, nova_compute, ovn
-from components.topology import Node
-from components.variant import Membership, Service
+from halab.components.services import APIS, glance, nova_compute, ovn
+from halab.components.topology import Node
+from halab.components.variant import Membership, Service
 
 _SCRIPT = Path(__file__).with_name("gather.sh")
 #: The systemd units of each service.

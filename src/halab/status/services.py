@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from components.topology import TIE_BREAKERS, Topology
-from components.variant import ALONE, Service
+from halab.components.topology import TIE_BREAKERS, Topology
+from halab.components.variant import ALONE, Service
 from halab.status import crm, proxies
 from halab.status.answers import CloudAnswer, NodeAnswer
 from halab.status.members import Evidence

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Mapping
 
-from components.topology import Topology
+from halab.components.topology import Topology
 from halab.stack import cloud, hypervisors, nodes
 from halab.stack.workspace import Workspace
 from halab.status import NodeAnswer, Reason, Report, pacing

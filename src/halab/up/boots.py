@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, suppress
 from types import TracebackType
 from typing import Protocol
 
-from components.steps import BOOT, StepGraph
+from halab.components.steps import BOOT, StepGraph
 from halab.embedded.engine.events import Event, Op, PropertyDiff, ResourceFinished
 from halab.errors import HalabError
 from halab.labels import name_of, type_of

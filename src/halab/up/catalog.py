@@ -6,10 +6,10 @@ import json
 import shlex
 from collections.abc import Iterable
 
-from components.services import keystone
-from components.services.files import keystone_catalog
-from components.topology import Topology
-from components.variant import Service
+from halab.components.services import keystone
+from halab.components.services.files import keystone_catalog
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.stack.remote import Remote, RemoteError
 
 #: Seconds for a login, and for the answer.

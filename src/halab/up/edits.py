@@ -8,7 +8,7 @@ from typing import Any
 from rich.console import Console
 from rich.text import Text
 
-from components.topology import Topology
+from halab.components.topology import Topology
 from halab.embedded.engine.events import Summary
 from halab.errors import HalabError, RefusedError
 from halab.stack import cloud

@@ -17,9 +17,9 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
-from components.cluster import fencing
-from components.services import APIS
-from components.topology import Cluster, Node, Topology
+from halab.components.cluster import fencing
+from halab.components.services import APIS
+from halab.components.topology import Cluster, Node, Topology
 from halab.errors import HalabError
 from halab.status import crm
 

@@ -13,7 +13,7 @@ from xml.etree import ElementTree as ET
 from rich.console import Group, RenderableType
 from rich.text import Text
 
-from components.steps import BOOT
+from halab.components.steps import BOOT
 from halab.screen.model import table
 from halab.screen.text import duration
 

@@ -10,10 +10,10 @@ from typing import Any, Literal
 
 from rich.console import RenderableType
 
-from components import dot
-from components.cluster import constraints
-from components.plan import managed
 from halab import children
+from halab.components import dot
+from halab.components.cluster import constraints
+from halab.components.plan import managed
 from halab.errors import DONE, HalabError, RefusedError
 from halab.screen import model, text
 from halab.stack.timing import History

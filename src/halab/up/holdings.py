@@ -11,10 +11,10 @@ from pathlib import Path
 from rich.console import Console
 from rich.text import Text
 
-from components.services import glance, nova_compute, swift_storage
-from components.topology import Node, Topology
-from components.variant import Service
 from halab.admission import impact
+from halab.components.services import glance, nova_compute, swift_storage
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
 from halab.errors import RefusedError
 from halab.screen import text
 from halab.stack import cloud, hypervisors

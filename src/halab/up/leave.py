@@ -8,10 +8,10 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from components.recipe import Recipe
-from components.services import APIS, galera
-from components.topology import Node, Topology, derive
-from components.variant import Service
+from halab.components.recipe import Recipe
+from halab.components.services import APIS, galera
+from halab.components.topology import Node, Topology, derive
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: In the order in which they are stopped: the addresses go first; then the APIs, since a load balancer sends a request

@@ -10,11 +10,11 @@ import typer
 from rich.console import Console
 from rich.text import Text
 
-from components.variant import StackError
 from halab.admission import ages
 from halab.admission.display import stacks
 from halab.admission.known import Condition
 from halab.admission.survey import Row, survey, workspace
+from halab.components.variant import StackError
 from halab.embedded.engine.errors import EngineError
 from halab.embedded.hypervisor.paths import HypervisorError, state_folder
 from halab.errors import DONE, FAILED, HalabError

@@ -12,12 +12,12 @@ from pathlib import Path
 from rich.console import Console
 from rich.text import Text
 
-from components.cluster import pacemaker
-from components.recipe import File, Recipe
-from components.steps import Step
-from components.topology import Cluster
-from components.variant import Service
 from halab.admission import impact
+from halab.components.cluster import pacemaker
+from halab.components.recipe import File, Recipe
+from halab.components.steps import Step
+from halab.components.topology import Cluster
+from halab.components.variant import Service
 from halab.errors import HalabError, RefusedError
 from halab.stack import cloud
 from halab.stack.remote import Remote, RemoteError

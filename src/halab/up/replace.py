@@ -13,12 +13,12 @@ import typer
 from rich.console import Console
 from rich.text import Text
 
-from components.cluster import fencing
-from components.images import Image
-from components.topology import TIE_BREAKERS, Node, Topology
-from components.variant import Service
 from halab import children
 from halab.admission import impact
+from halab.components.cluster import fencing
+from halab.components.images import Image
+from halab.components.topology import TIE_BREAKERS, Node, Topology
+from halab.components.variant import Service
 from halab.embedded.hypervisor import Fence
 from halab.errors import DONE, FAILED, HalabError, RefusedError
 from halab.labels import label

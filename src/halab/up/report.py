@@ -15,11 +15,10 @@ from rich.console import Console
 from rich.text import Text
 
 from halab.embedded.engine.events import Summary
-from halab.fault import result
 from halab.labels import label, readable
 from halab.screen import text
 from halab.snapshot.store import Place
-from halab.stack import engines
+from halab.stack import engines, provenance
 from halab.stack.timing import RunTimes, whole
 from halab.stack.workspace import Workspace, write_json
 from halab.status import Report
@@ -102,7 +101,7 @@ def note_times(workspace: Workspace, found: RunTimes, accelerator: str, parts: P
     write_json(workspace.times, noted)
     if ok and whole(noted, workspace.plan.by_name):
         began = datetime.now(UTC) - timedelta(seconds=parts.total)
-        machine = {"host": result.host(), "accelerator": accelerator, "versions": result.versions(workspace)}
+        machine = {"host": provenance.host(), "accelerator": accelerator, "versions": provenance.versions(workspace)}
         write_json(workspace.build, {**noted, "began": f"{began:%Y-%m-%dT%H:%M:%SZ}", **machine})
 
 

@@ -10,11 +10,11 @@ from xml.etree import ElementTree as ET
 from rich.console import Console
 from rich.text import Text
 
-from components.cluster import cib, pacemaker
-from components.cluster.files import cib_merge
-from components.plan import managed
-from components.steps import on
-from components.topology import Cluster, Topology
+from halab.components.cluster import cib, pacemaker
+from halab.components.cluster.files import cib_merge
+from halab.components.plan import managed
+from halab.components.steps import on
+from halab.components.topology import Cluster, Topology
 from halab.embedded.engine.events import Summary
 from halab.errors import HalabError
 from halab.labels import name_of

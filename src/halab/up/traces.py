@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from components.topology import node_uuid
+from halab.components.topology import node_uuid
 from halab.host import apparmor
 from halab.stack import claims, objects
 from halab.stack.console import SYSTEM_LOGS

@@ -10,9 +10,9 @@ from dataclasses import replace
 from rich.console import Console
 from rich.text import Text
 
-from components.topology import Topology
-from components.variant.problems import did_you_mean, shown
 from halab.admission import admission, doctor, impact, sharing
+from halab.components.topology import Topology
+from halab.components.variant.problems import did_you_mean, shown
 from halab.embedded.engine.events import Event
 from halab.errors import DONE, FAILED, RefusedError
 from halab.screen import text

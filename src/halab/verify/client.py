@@ -7,11 +7,11 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from components.services import openstack
-from components.services.openstack import Api
-from components.services.swift import SWIFT
-from components.topology import Node
-from components.variant import Service
+from halab.components.services import openstack
+from halab.components.services.openstack import Api
+from halab.components.services.swift import SWIFT
+from halab.components.topology import Node
+from halab.components.variant import Service
 from halab.verify.context import Context, Response
 
 #: Seconds for something to go, and between two questions.

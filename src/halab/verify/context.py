@@ -16,9 +16,9 @@ from functools import wraps
 from pathlib import Path
 from typing import Any, TypeVar
 
-from components.secrets import Secrets
-from components.services import keystone
-from components.topology import Topology
+from halab.components.secrets import Secrets
+from halab.components.services import keystone
+from halab.components.topology import Topology
 from halab.stack.account import Login
 from halab.status.model import Report as HealthReport
 from halab.verify.report import Finding, reason

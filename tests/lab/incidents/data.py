@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from components.variant import Service
 from halab import children
+from halab.components.variant import Service
 from halab.host.waiting import wait_for
 from tests.lab.cloud import ROOT, Cloud
 

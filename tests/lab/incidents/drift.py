@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
-from components.services import keystone
+from halab.components.services import keystone
 from tests.lab.cloud import Cloud
 
 UP = ("up", "--overcommit", "--no-golden", "--no-fence-proof", "--no-verify")

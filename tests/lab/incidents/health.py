@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
-from components.services.openstack import KEYSTONE
 from halab import children
+from halab.components.services.openstack import KEYSTONE
 from halab.host.waiting import wait_for
 from tests.lab.cloud import LIMIT, ROOT, Cloud
 

@@ -16,10 +16,10 @@ from typing import Any, TypeVar
 
 import pytest
 
-from components.services import keystone, memcached
-from components.services.openstack import GLANCE, KEYSTONE
-from components.variant import Service
 from halab import children
+from halab.components.services import keystone, memcached
+from halab.components.services.openstack import GLANCE, KEYSTONE
+from halab.components.variant import Service
 from halab.host.waiting import wait_for
 from halab.labels import name_of
 from halab.stack import account

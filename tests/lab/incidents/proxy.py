@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from components.variant import Service
+from halab.components.variant import Service
 from halab.host.waiting import wait_for
 from tests.lab.cloud import Cloud
 

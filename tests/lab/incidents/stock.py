@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from components.services.openstack import KEYSTONE
+from halab.components.services.openstack import KEYSTONE
 from tests.lab.cloud import Cloud
 
 NODE = "controller-3"

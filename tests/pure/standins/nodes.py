@@ -8,10 +8,10 @@ import shlex
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from components.cluster.fencing import targets
-from components.services import galera, gateway
-from components.topology import Topology
-from components.variant import Service
+from halab.components.cluster.fencing import targets
+from halab.components.services import galera, gateway
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.status import model
 
 Answer = str | Callable[[], str]

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import parse_qs
 
-from components.services import horizon
-from components.services.openstack import GNOCCHI, HEAT, KEYSTONE, TROVE
-from components.services.swift import SWIFT
-from components.variant import Service
+from halab.components.services import horizon
+from halab.components.services.openstack import GNOCCHI, HEAT, KEYSTONE, TROVE
+from halab.components.services.swift import SWIFT
+from halab.components.variant import Service
 from halab.stack.account import Login
 from halab.verify.context import Response
 from tests.pure.standins.nodes import BOOT_ID, Nodes

@@ -18,7 +18,15 @@ from halab.embedded.hypervisor.daemons import START_LIMIT, answers, lay_out, qem
 from halab.embedded.hypervisor.fence import Fence, FenceConfig
 from halab.embedded.hypervisor.leftovers import drop_groups, files, mounts
 from halab.embedded.hypervisor.links import links
-from halab.embedded.hypervisor.namespaces import enter_network, hold, in_network, inside, move_thread, tail
+from halab.embedded.hypervisor.namespaces import (
+    enter_network,
+    hold,
+    in_network,
+    inside,
+    move_thread,
+    open_network,
+    tail,
+)
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
 from halab.host import apparmor
 from halab.host.probe import virt_type
@@ -168,6 +176,10 @@ class Hypervisor:
     def enter_thread(self) -> None:
         """The same for the calling thread alone, and the threads that it starts afterwards."""
         move_thread(self._holder())
+
+    def open_network(self) -> int:
+        """A file descriptor of the stack's network namespace. Raises HypervisorError when the stack does not run."""
+        return open_network(self._holder().pid)
 
     def inside(self) -> list[str]:
         """What to put before a command to run it in the stack's mount and network namespaces."""

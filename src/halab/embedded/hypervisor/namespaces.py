@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import ctypes
 import os
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from halab import children
@@ -74,11 +76,30 @@ def enter_network(process: Process) -> None:
 
 def move_thread(process: Process) -> None:
     """Move the calling thread alone into the network namespace of `process`. Raises HypervisorError."""
-    fd = os.open(f"/proc/{process.pid}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+    namespace = open_network(process.pid)
     try:
-        libc = ctypes.CDLL(None, use_errno=True)
-        if libc.setns(fd, _CLONE_NEWNET) != 0:
-            code = ctypes.get_errno()
-            raise HypervisorError(f"setns into the network namespace of pid {process.pid}: {os.strerror(code)}")
+        _setns(namespace)
     finally:
-        os.close(fd)
+        os.close(namespace)
+
+
+def open_network(pid: int | str) -> int:
+    """A file descriptor of the process's network namespace, which exists at least until that is closed."""
+    return os.open(f"/proc/{pid}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+
+
+@contextmanager
+def visiting(namespace: int) -> Iterator[None]:
+    """Within the block, the calling thread is in the network namespace of that file descriptor."""
+    own = open_network("thread-self")
+    try:
+        _setns(namespace)
+        yield
+    finally:
+        _setns(own)
+        os.close(own)
+
+
+def _setns(namespace: int) -> None:
+    if ctypes.CDLL(None, use_errno=True).setns(namespace, _CLONE_NEWNET) != 0:
+        raise HypervisorError(f"cannot enter the stack's network namespace: {os.strerror(ctypes.get_errno())}")

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from components import plugins
+from halab.components import plugins
 from halab.errors import RefusedError
 from halab.host import pulumi_cli
 from halab.stack.engines.interface import PARALLEL as PARALLEL

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from components.variant import CONFIG_KEY, document, warnings
+from halab.components.variant import CONFIG_KEY, document, warnings
 
 
 def needed(file: Path) -> dict[str, Any]:

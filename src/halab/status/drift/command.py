@@ -9,7 +9,7 @@ from typing import Any
 
 from rich.text import Text
 
-from components.topology import Node, Topology
+from halab.components.topology import Node, Topology
 from halab.errors import DONE, FAILED
 from halab.screen import text
 from halab.stack import cloud

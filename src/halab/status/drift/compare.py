@@ -6,10 +6,10 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from xml.etree import ElementTree as ET
 
-from components.cluster.files import cib_merge
-from components.steps import StepGraph
-from components.topology import Cluster, Topology
-from components.variant import Service
+from halab.components.cluster.files import cib_merge
+from halab.components.steps import StepGraph
+from halab.components.topology import Cluster, Topology
+from halab.components.variant import Service
 from halab.status.drift import Difference, Drift, Fix, Kind, Unknown, facts
 from halab.status.drift.facts import Facts
 

@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from components.parts import Resource
-from components.plan import managed
-from components.steps import StepGraph
-from components.topology import Node, Topology
-from components.variant import Membership, Service
+from halab.components.parts import Resource
+from halab.components.plan import managed
+from halab.components.steps import StepGraph
+from halab.components.topology import Node, Topology
+from halab.components.variant import Membership, Service
 from halab.status.script import sections
 
 _SCRIPT = Path(__file__).with_name("gather.sh")

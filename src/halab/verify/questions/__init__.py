@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from importlib import import_module
 from pathlib import Path
 
-from components.variant.problems import did_you_mean, shown
+from halab.components.variant.problems import did_you_mean, shown
 from halab.errors import RefusedError
 from halab.verify.context import Question
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import secrets as random
 
-from components import services
-from components.parts import Listener
-from components.topology import Node
-from components.variant import Service
+from halab.components import services
+from halab.components.parts import Listener
+from halab.components.topology import Node
+from halab.components.variant import Service
 from halab.verify.client import get_token
 from halab.verify.context import Context
 from halab.verify.report import Finding, all_of

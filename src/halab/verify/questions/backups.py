@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import secrets as random
 
-from components.services import cinder_volume
-from components.services.openstack import CINDER
-from components.variant import Service
+from halab.components.services import cinder_volume
+from halab.components.services.openstack import CINDER
+from halab.components.variant import Service
 from halab.verify.client import Refused, User
 from halab.verify.context import Context, script
 from halab.verify.report import Finding

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from components.cluster.fencing import DEVICES, targets
-from components.topology import Cluster
+from halab.components.cluster.fencing import DEVICES, targets
+from halab.components.topology import Cluster
 from halab.verify.context import Context, converging
 from halab.verify.report import Finding, all_of
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from components.services import redis
-from components.variant import Service
+from halab.components.services import redis
+from halab.components.variant import Service
 from halab.verify.context import Context, converging, script
 from halab.verify.report import Finding, all_of
 

@@ -14,8 +14,8 @@ from urllib.parse import urlencode
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-from components.services import horizon
-from components.variant import Service
+from halab.components.services import horizon
+from halab.components.variant import Service
 from halab.verify.browser import PROGRAM, Browser, BrowserError
 from halab.verify.client import get_token
 from halab.verify.context import Context, Response, aside

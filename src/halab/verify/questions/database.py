@@ -7,8 +7,8 @@ from collections import Counter
 
 import pymysql
 
-from components.services import galera
-from components.variant import Service
+from halab.components.services import galera
+from halab.components.variant import Service
 from halab.screen.text import counted
 from halab.verify.context import Context, aside, converging, script
 from halab.verify.copies import ssh

@@ -7,9 +7,9 @@ from contextlib import suppress
 
 import amqp  # type: ignore[import-untyped]
 
-from components.services import cloud, messaging
-from components.services.openstack import GLANCE, TROVE
-from components.variant import Service
+from halab.components.services import cloud, messaging
+from halab.components.services.openstack import GLANCE, TROVE
+from halab.components.variant import Service
 from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context, aside
 from halab.verify.questions.messaging import connect

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from ipaddress import IPv4Address
 
-from components.services import gateway
-from components.topology import Node
-from components.variant import Service
+from halab.components.services import gateway
+from halab.components.topology import Node
+from halab.components.variant import Service
 from halab.verify.context import Context, script
 from halab.verify.report import Finding, all_of
 

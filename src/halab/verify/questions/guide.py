@@ -9,9 +9,9 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from components.services.openstack import BODY_LIMIT, apis
-from components.topology import Node
-from components.variant import Service
+from halab.components.services.openstack import BODY_LIMIT, apis
+from halab.components.topology import Node
+from halab.components.variant import Service
 from halab.verify.context import Context, script
 from halab.verify.report import Finding, all_of
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import secrets as random
 from typing import Any
 
-from components.services import cinder_volume, cloud, gateway, nova_novncproxy, openstack, provider
-from components.variant import Service
+from halab.components.services import cinder_volume, cloud, gateway, nova_novncproxy, openstack, provider
+from halab.components.variant import Service
 from halab.verify.client import Refused, User, until
 from halab.verify.context import Context, script
 from halab.verify.questions.screens import screen

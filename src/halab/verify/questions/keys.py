@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from components.variant import Service
+from halab.components.variant import Service
 from halab.verify.context import Context, script
 from halab.verify.copies import Copy, compare, ssh
 from halab.verify.report import Finding, all_of

@@ -7,9 +7,9 @@ import secrets as random
 
 import amqp  # type: ignore[import-untyped]
 
-from components.services.messaging import PORT
-from components.topology import Node
-from components.variant import Service
+from halab.components.services.messaging import PORT
+from halab.components.topology import Node
+from halab.components.variant import Service
 from halab.verify.context import Context, aside, converging
 from halab.verify.report import Finding, all_of
 

@@ -6,9 +6,9 @@ import asyncio
 import hashlib
 import secrets as random
 
-from components.services import swift, swift_storage
-from components.services.swift import SWIFT
-from components.variant import Service
+from halab.components.services import swift, swift_storage
+from halab.components.services.swift import SWIFT
+from halab.components.variant import Service
 from halab.verify.client import admin
 from halab.verify.context import Context, script
 from halab.verify.report import Finding

@@ -7,9 +7,9 @@ import secrets as random
 from typing import Any
 from urllib.parse import urlsplit
 
-from components.services.openstack import HEAT
-from components.topology import Topology
-from components.variant import Service
+from halab.components.services.openstack import HEAT
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context
 from halab.verify.report import Finding, all_of

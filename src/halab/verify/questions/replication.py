@@ -9,7 +9,7 @@ import hashlib
 from collections import defaultdict
 from pathlib import Path
 
-from components.variant import Service
+from halab.components.variant import Service
 from halab.verify.context import Context, script
 from halab.verify.copies import Comparison, Copy, compare, listed, ssh
 from halab.verify.report import Finding, all_of

@@ -10,7 +10,7 @@ from websockets.exceptions import WebSocketException
 from websockets.sync.client import ClientConnection, connect
 from websockets.typing import Origin, Subprotocol
 
-from components.services import nova_novncproxy
+from halab.components.services import nova_novncproxy
 from halab.verify.context import Context, aside
 from halab.verify.report import Finding, reason
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import secrets as random
 from typing import Any
 
-from components.services.openstack import AODH, GLANCE, GNOCCHI
-from components.variant import Service
+from halab.components.services.openstack import AODH, GLANCE, GNOCCHI
+from halab.components.variant import Service
 from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context
 from halab.verify.report import Finding

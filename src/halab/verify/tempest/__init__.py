@@ -14,10 +14,10 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from components.services import cloud, openstack
-from components.topology import Topology
-from components.variant import Service
 from halab import children
+from halab.components.services import cloud, openstack
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.image import SOURCES, namespaces
 from halab.stack.account import Login
 from halab.verify.client import User, get_token

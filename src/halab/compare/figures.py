@@ -13,7 +13,7 @@ from dataclasses import MISSING, asdict, dataclass, field, fields
 from types import NoneType
 from typing import Annotated, Any, get_args, get_origin, get_type_hints
 
-from components.variant.problems import shown
+from halab.components.variant.problems import shown
 from halab.fault.faults import FAULTS
 
 #: What a row is about, in the order of rows within a fault: the probes, then the cluster.
@@ -85,11 +85,6 @@ class Figures:
 
     ups: Mapping[str, Up] = field(default_factory=dict)
     faults: Mapping[str, Mapping[FaultName, Series]] = field(default_factory=dict)
-
-
-def label(measure: str) -> str:
-    """A measure's name for people. Stored files keep the released key."""
-    return "healthy" if measure == "well" else measure
 
 
 def write(figures: Figures) -> str:

@@ -6,10 +6,10 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, replace
 
-from components.topology import Topology
-from components.variant import Service
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.errors import HalabError
-from halab.fault.recover import RECIPE, Database, Decision, Queue, What, database, facts, queue
+from halab.recover import RECIPE, Database, Decision, Queue, What, database, facts, queue
 
 #: run(node, bash script) -> stdout; raises OSError or HalabError where the node cannot be reached or the script fails.
 Run = Callable[[str, str], Awaitable[str]]

@@ -9,8 +9,9 @@ from xml.etree import ElementTree as ET
 from rich.console import Group, RenderableType
 from rich.text import Text
 
-from halab.fault.comparison import EMULATED, Cell, Comparison, Row, baseline, dates, mixed, reasons, sources
-from halab.fault.figures import Series, label
+from halab.compare.comparison import EMULATED, Cell, Comparison, Row, baseline, dates, mixed, reasons, sources
+from halab.compare.figures import Series
+from halab.fault.result import label
 from halab.screen.model import table
 from halab.screen.text import duration
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from xml.sax.saxutils import escape
 
-from halab.fault.comparison import Comparison
+from halab.compare.comparison import Comparison
 
 FAULT = "vip-owner-off"
 _WIDTH, _LEFT, _TOP, _STEP = 760, 130, 66, 30

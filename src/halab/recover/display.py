@@ -6,10 +6,10 @@ from rich.console import Group, RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from components.topology import Topology
-from components.variant import Service
-from halab.fault.recover import Database, Decision, Queue, What
-from halab.fault.recover.carry_out import Seen
+from halab.components.topology import Topology
+from halab.components.variant import Service
+from halab.recover import Database, Decision, Queue, What
+from halab.recover.carry_out import Seen
 from halab.screen.model import table
 from halab.status import Reason, Report
 

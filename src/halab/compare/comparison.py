@@ -8,9 +8,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypeVar
 
-from components.topology import Topology
+from halab.compare.figures import MEASURES, Cost, Figures, Series
+from halab.components.topology import Topology
 from halab.fault.faults import FAULTS
-from halab.fault.figures import MEASURES, Cost, Figures, Series
 from halab.fault.result import Result
 
 #: Seconds by which a stage must be longer or shorter on the critical path to be named as a reason.

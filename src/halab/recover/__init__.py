@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
-from components.recipe import Recipe
+from halab.components.recipe import Recipe
 
 RECIPE = Recipe(Path(__file__).with_name("recover.sh"))
 _NO_UUID = "00000000-0000-0000-0000-000000000000"

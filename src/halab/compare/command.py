@@ -13,12 +13,13 @@ from typing import Any
 from rich.console import Console
 
 from halab import children
+from halab.compare import comparison, figures, headline
+from halab.compare import pages as display
+from halab.compare.comparison import Comparison
+from halab.compare.figures import Figures
 from halab.errors import DONE, FAILED, RefusedError
-from halab.fault import comparison, figures, headline, result
-from halab.fault import pages as display
-from halab.fault.comparison import Comparison
+from halab.fault import result
 from halab.fault.faults import FAULTS, find
-from halab.fault.figures import Figures
 from halab.fault.result import Result
 from halab.host import owner
 from halab.screen import text

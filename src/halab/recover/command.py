@@ -11,12 +11,12 @@ from dataclasses import asdict
 from rich.console import Console
 from rich.text import Text
 
-from components.variant import Service
+from halab import recover
 from halab.admission import admission
+from halab.components.variant import Service
 from halab.errors import DONE, FAILED, HalabError, RefusedError
-from halab.fault import recover
-from halab.fault.recover import Decision, What, carry_out
-from halab.fault.recover.display import awaited, decision_lines, seen_table
+from halab.recover import Decision, What, carry_out
+from halab.recover.display import awaited, decision_lines, seen_table
 from halab.screen import text
 from halab.stack import cloud
 from halab.stack.workspace import Workspace

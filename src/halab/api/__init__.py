@@ -1,0 +1,1 @@
+"""The Python API: `halab.Cloud` and its nodes."""

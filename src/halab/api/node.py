@@ -1,0 +1,60 @@
+"""One node of a running cloud: its shell, its power and its network links."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, field
+
+from halab.stack.connection import Connection
+from halab.stack.power import Vm
+from halab.stack.remote import Outcome, RemoteError
+
+
+@dataclass(frozen=True, slots=True)
+class Node:
+    """`name` is its hostname, and `address` its IP address in the cloud's network."""
+
+    name: str
+    role: str
+    address: str
+    services: tuple[str, ...]
+    _connect: Callable[[], Connection] = field(repr=False, compare=False)
+
+    def __str__(self) -> str:
+        return self.name
+
+    def run(self, script: str, *, check: bool = True, timeout: float | None = None) -> Outcome:
+        """Run a bash script as root. It is sent on standard input, so it may contain secrets.
+
+        Raises RemoteError if the node does not answer within `timeout` seconds, or with `check` if the script fails.
+        """
+        connection = self._connect()
+        outcome = connection.wait(connection.remote.execute(self.name, script, limit=timeout))
+        if check and outcome.status:
+            lines = (outcome.stderr.strip() or outcome.stdout.strip() or "no output").splitlines()
+            raise RemoteError(self.name, f"exit {outcome.status}: {' | '.join(lines[-3:])}", outcome.status)
+        return outcome
+
+    def power_state(self) -> Vm:
+        """The node as its hypervisor sees it."""
+        return self._connect().power.vms()[self.name]
+
+    def power_off(self) -> None:
+        """Cut the power, without a shutdown."""
+        with (connection := self._connect()).inside():
+            connection.power.off(self.name)
+
+    def power_on(self) -> None:
+        self._connect().power.on(self.name)
+
+    def pause(self) -> None:
+        """Stop all of the node's processes; their memory and connections stay."""
+        self._connect().power.freeze(self.name)
+
+    def resume(self) -> None:
+        self._connect().power.thaw(self.name)
+
+    def set_link(self, *, up: bool) -> None:
+        """Bring all of the node's network links up or down. They are up again after a restart."""
+        with (connection := self._connect()).inside():
+            connection.power.link(self.name, up=up)

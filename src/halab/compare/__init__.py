@@ -1,0 +1,1 @@
+"""The architectures side by side, from stored fault results and build times."""
