@@ -26,7 +26,7 @@ from halab.components.services import horizon
 from halab.components.topology import Topology
 from halab.verify import Context, Finding
 from halab.verify.browser import PROGRAM
-from halab.verify.questions.dashboard import seen
+from halab.verify.checks.dashboard import seen
 from tests.recipe.test_horizon import with_horizon
 
 pytestmark = [
@@ -77,7 +77,7 @@ def topology(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Topolo
         monkeypatch.setattr(horizon, "PORT", server.server_port)
         here = SimpleNamespace(ip=IPv4Address("127.0.0.1"), name="horizon")
         monkeypatch.setattr(Topology, "vip", lambda topology, service: here)
-        monkeypatch.setattr("halab.verify.questions.dashboard.get_token", AsyncMock(return_value="a token"))
+        monkeypatch.setattr("halab.verify.checks.dashboard.get_token", AsyncMock(return_value="a token"))
         yield found
         server.shutdown()
 

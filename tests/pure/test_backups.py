@@ -17,7 +17,7 @@ from halab.components.services import cinder_backup, cinder_volume, nova_compute
 from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.verify import Finding
-from halab.verify.questions import backups
+from halab.verify.checks import backups
 from tests.pure.apis import Apis
 from tests.pure.test_scale import example
 

@@ -15,9 +15,9 @@ from halab.components.services.openstack import NEUTRON, OCTAVIA
 from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.verify import Finding
+from halab.verify.checks import instances
 from halab.verify.client import Refused, User
 from halab.verify.context import Response
-from halab.verify.questions import instances
 from tests.pure.apis import Apis
 from tests.pure.test_scale import example
 

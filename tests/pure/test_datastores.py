@@ -16,7 +16,7 @@ from halab.components.services.openstack import GLANCE, TROVE
 from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.verify import Finding
-from halab.verify.questions import datastores
+from halab.verify.checks import datastores
 from tests.pure.apis import Apis
 from tests.pure.test_scale import example
 

@@ -22,7 +22,7 @@ from halab.components.variant import CONFIG_KEY, Service, StackError, parse
 from halab.errors import HalabError
 from halab.host import budget
 from halab.image import spec
-from halab.verify.questions import instances
+from halab.verify.checks import instances
 from tests.pure.apis import Apis
 from tests.pure.test_scale import example
 

@@ -11,7 +11,7 @@ import yaml
 from halab.components.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, StackError, load, parse
 from halab.status.limits import limits
-from halab.verify.questions import QUESTIONS, design
+from halab.verify.checks import CHECKS, design
 
 PROJECT = Path(__file__).resolve().parents[2]
 
@@ -59,4 +59,4 @@ def test_verify_tells_each_with_its_source_and_the_manual_names_it(name: str) ->
     page = (PROJECT / "docs" / "architectures.md").read_text()
     assert [one.by_design for one in found] == [one.source for one in limits(Asked.topology)]
     assert all(one.name in page for one in limits(Asked.topology))
-    assert design.design in QUESTIONS
+    assert design.design in CHECKS

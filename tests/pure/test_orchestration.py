@@ -20,8 +20,8 @@ from halab.components.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, Service, Variant, parse
 from halab.errors import HalabError
 from halab.verify import Context, Finding
+from halab.verify.checks import orchestration
 from halab.verify.context import Response
-from halab.verify.questions import orchestration
 from tests.pure.test_scale import PROJECT, example
 
 SIGNAL = "/cfn/v1/waitcondition/arn?Signature=s%3D"

@@ -20,7 +20,7 @@ from halab.components.services.openstack import AODH, GLANCE, GNOCCHI, KEYSTONE
 from halab.components.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, Service, Variant, parse
 from halab.verify import Finding
-from halab.verify.questions import telemetry
+from halab.verify.checks import telemetry
 from tests.pure.apis import Apis
 from tests.pure.test_scale import PROJECT, example
 

@@ -18,11 +18,11 @@ from halab.components.secrets import Secrets
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
 from halab.errors import RefusedError
-from halab.verify import Context, Finding, Report, questions, run
+from halab.verify import Context, Finding, Report, checks, run
+from halab.verify.checks.cluster import fencing
+from halab.verify.checks.guide import checklists
 from halab.verify.command import line
-from halab.verify.context import Question
-from halab.verify.questions.cluster import fencing
-from halab.verify.questions.guide import checklists
+from halab.verify.context import Check
 
 ROOT = Path(__file__).parents[2]
 
@@ -179,7 +179,7 @@ def test_what_has_the_cloud_make_things_is_asked_alone_when_all_else_is_answered
 ) -> None:
     events: list[str] = []
 
-    def asking(name: str) -> Question:
+    def asking(name: str) -> Check:
         async def question(_: Context) -> list[Finding]:
             events.append(f"{name} begins")
             await asyncio.sleep(0)
@@ -189,22 +189,22 @@ def test_what_has_the_cloud_make_things_is_asked_alone_when_all_else_is_answered
         return question
 
     first, second, looks = asking("first"), asking("second"), asking("looks")
-    monkeypatch.setattr(questions, "MAKING", (first, second))
+    monkeypatch.setattr(checks, "CREATING", (first, second))
     report = asyncio.run(run(context(topology, tmp_path), (first, looks, second)))
     assert events == [f"{name} {what}" for name in ("looks", "first", "second") for what in ("begins", "ends")]
     assert [finding.check for finding in report.findings] == ["first", "looks", "second"]
 
 
 def test_a_subject_alone_can_be_asked_about_and_an_unknown_one_is_refused_by_name() -> None:
-    assert [question.__name__ for question in questions.about(["gateway"])] == ["ports", "names"]
-    assert questions.about([]) == questions.QUESTIONS
+    assert [question.__name__ for question in checks.about(["gateway"])] == ["ports", "names"]
+    assert checks.about([]) == checks.CHECKS
     with pytest.raises(RefusedError, match="--only: 'gatway': did you mean gateway"):
-        questions.about(["gatway"])
+        checks.about(["gatway"])
 
 
 @pytest.mark.parametrize("subject", ["addresses", "cluster"])
 def test_the_subjects_that_the_health_model_covers_select_it(subject: str) -> None:
-    assert questions.subject(questions.about([subject])[0]) == "health"
+    assert checks.subject(checks.about([subject])[0]) == "health"
 
 
 def test_who_interrupts_a_question_does_not_wait_for_its_answer() -> None:

@@ -19,9 +19,8 @@ from halab.components.variant import load
 from halab.status.model import Health, Member, Reason
 from halab.status.model import Report as HealthReport
 from halab.verify import LOGIN, Context, Finding, Report, tempest
-from halab.verify.context import Question
-from halab.verify.questions import (
-    QUESTIONS,
+from halab.verify.checks import (
+    CHECKS,
     apis,
     backups,
     barbican,
@@ -42,6 +41,7 @@ from halab.verify.questions import (
     secrecy,
     telemetry,
 )
+from halab.verify.context import Check
 from tests.pure.standins import nodes
 from tests.pure.standins.cloud import RFB, Answers, Cloud, Prints, check, context
 from tests.pure.standins.openstack import FORM
@@ -84,7 +84,7 @@ ALARM = member("rabbitmq", "memory alarm", Reason.ALARM, Health.FAILED)
 class Case:
     """`check`: its name, with * for a cluster or a node. `cloud`: how the stand-in differs from a healthy one."""
 
-    question: Question
+    question: Check
     check: str
     evidence: str
     cloud: dict[str, Any] = field(default_factory=dict)
@@ -93,7 +93,7 @@ class Case:
         return bool(re.fullmatch(re.escape(self.check).replace(r"\*", r"[\w-]+"), name))
 
 
-def case(question: Question, name: str, evidence: str, *wrong: Prints | Answers, **cloud: Any) -> Case:
+def case(question: Check, name: str, evidence: str, *wrong: Prints | Answers, **cloud: Any) -> Case:
     return Case(question, name, evidence, {"wrong": wrong, **cloud})
 
 
@@ -269,7 +269,7 @@ def test_every_check_of_a_stack_passes_on_a_healthy_cloud_and_has_a_failing_case
 
 
 def test_every_question_has_a_failing_case_even_if_no_stack_asks_it() -> None:
-    assert {one.__name__ for one in set(QUESTIONS) - {one.question for one in CASES}} == {"design"}
+    assert {one.__name__ for one in set(CHECKS) - {one.question for one in CASES}} == {"design"}
 
 
 def test_a_new_check_without_a_failing_case_is_noticed() -> None:
@@ -287,7 +287,7 @@ def test_after_one_401_no_check_logs_in_again_and_one_finding_names_the_cause(co
 
 
 @pytest.mark.parametrize("question", [dashboard.login, dashboard.seen, SMOKE], ids=["form", "browser", "tempest"])
-def test_horizon_and_tempest_get_no_password_that_keystone_has_rejected(question: Question, connect: Connect) -> None:
+def test_horizon_and_tempest_get_no_password_that_keystone_has_rejected(question: Check, connect: Connect) -> None:
     cloud = Cloud(stack("full"))
     cloud.openstack.password = "changed by the user"
     assert [finding.check for finding in check(connect(cloud), question).findings] == [LOGIN]
@@ -337,7 +337,7 @@ def test_a_backend_that_has_just_started_gets_a_moment_to_become_healthy(connect
     assert "(at first: memcached on controller-2" in report.findings[1].evidence
 
 
-def failure(connect: Connect, question: Question, *wrong: Prints, name: str = "collapsed") -> Finding:
+def failure(connect: Connect, question: Check, *wrong: Prints, name: str = "collapsed") -> Finding:
     (found,) = check(connect(Cloud(stack(name), wrong)), question).failed
     return found
 
@@ -371,7 +371,7 @@ def test_the_writer_is_the_member_with_the_sessions_and_only_other_members_lose_
 
 @pytest.mark.parametrize(("question", "kind"), [(replication.schemas, "table"), (replication.accounts, "loaded")])
 def test_ddl_that_is_under_way_during_every_reading_is_no_difference(
-    question: Question, kind: str, connect: Connect
+    question: Check, kind: str, connect: Connect
 ) -> None:
     cloud, readings = Cloud(stack("collapsed")), iter(range(100))
 

@@ -19,8 +19,8 @@ from halab.components.services import horizon
 from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.verify import Context, Finding
+from halab.verify.checks.dashboard import login
 from halab.verify.context import Response
-from halab.verify.questions.dashboard import login
 from tests.recipe.test_horizon import with_horizon
 
 FORM = b'<input type="hidden" name="csrfmiddlewaretoken" value="abc123">'

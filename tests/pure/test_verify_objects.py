@@ -17,8 +17,8 @@ from halab.components.secrets import Secrets
 from halab.components.services.openstack import KEYSTONE
 from halab.components.variant import Service
 from halab.verify import Context, Finding
+from halab.verify.checks import objects
 from halab.verify.context import Response
-from halab.verify.questions import objects
 from tests.pure.test_scale import example
 
 TOPOLOGY = example("instances")

@@ -20,8 +20,8 @@ import pytest
 
 from halab.components.secrets import CONSOLE_PEM, OVN_PEM, Secrets
 from halab.verify import Context
+from halab.verify.checks.screens import screen
 from halab.verify.context import Response
-from halab.verify.questions.screens import screen
 from tests.pure.test_scale import example
 
 PROJECT = Path(__file__).resolve().parents[2]

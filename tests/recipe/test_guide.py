@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from halab.verify.checks import guide
 from halab.verify.context import script
-from halab.verify.questions import guide
 
 _CONFIG = """[DEFAULT]
 insecure_debug = false

@@ -34,8 +34,8 @@ from halab.stack.workspace import Workspace, now
 from halab.status import command as status_action
 from halab.status import failures
 from halab.status.advice import next_command
+from halab.verify.checks.messaging import SECRET
 from halab.verify.context import Context, script
-from halab.verify.questions.messaging import SECRET
 from halab.verify.report import Finding
 
 #: The longest that a service's own monitor waits between two looks (components/services/*.py), seconds.
@@ -286,7 +286,7 @@ class Experiment:
         """`found`, and what is too dear to ask every half second: a quorum queue through each RabbitMQ, Galera on each
         node."""
         from halab import verify
-        from halab.verify.questions import database, messaging
+        from halab.verify.checks import database, messaging
 
         report = await verify.run(self._context(remote), (database.component, messaging.quorum_queue))
         return tuple({"check": f.check, "ok": f.ok, "evidence": f.evidence} for f in (*found, *report.findings))

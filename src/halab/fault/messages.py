@@ -12,7 +12,7 @@ import amqp  # type: ignore[import-untyped]
 from halab.components.topology import Node
 from halab.errors import HalabError
 from halab.fault.probe import reason
-from halab.verify.questions.messaging import USER, connect
+from halab.verify.checks.messaging import USER, connect
 from halab.verify.report import Finding
 
 _QUEUE = "halab-fault"

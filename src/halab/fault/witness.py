@@ -15,9 +15,9 @@ from halab.errors import HalabError
 from halab.fault.compute_faults import busiest
 from halab.fault.probe import Page
 from halab.stack.power import Vm
+from halab.verify.checks import instances
 from halab.verify.client import Refused, User
 from halab.verify.context import Context, script
-from halab.verify.questions import instances
 from halab.verify.report import Finding
 
 #: Seconds between two looks at who runs it.

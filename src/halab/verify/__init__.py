@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
-from halab.verify.context import Context, Question
+from halab.verify.context import Check, Context
 from halab.verify.report import Finding, Report, reason
 
 __all__ = ["Context", "Finding", "Report", "run"]
@@ -21,37 +21,37 @@ LOGIN = "keystone: accepts the password of halab's checks"
 
 @dataclass
 class _Run:
-    """`errors`: why a question has no answer yet."""
+    """`errors`: why a check has no answer yet."""
 
     context: Context
     on_finding: Callable[[Finding], None]
-    answers: dict[Question, tuple[Finding, ...]] = field(default_factory=dict)
-    errors: dict[Question, str] = field(default_factory=dict)
+    answers: dict[Check, tuple[Finding, ...]] = field(default_factory=dict)
+    errors: dict[Check, str] = field(default_factory=dict)
 
     def failed(self, check: str) -> bool:
         return any(one.check == check and not one.ok for found in self.answers.values() for one in found)
 
-    def record(self, question: Question, findings: Sequence[Finding]) -> None:
-        self.answers[question] = tuple(findings)
+    def record(self, check: Check, findings: Sequence[Finding]) -> None:
+        self.answers[check] = tuple(findings)
         for finding in findings:
             self.on_finding(finding)
 
-    async def attempt(self, question: Question) -> None:
+    async def attempt(self, check: Check) -> None:
         start = time.monotonic()
         try:
-            findings = await question(self.context)
+            findings = await check(self.context)
         except Exception as error:
-            self.errors[question] = f"did not complete: {reason(error)}"
+            self.errors[check] = f"did not complete: {reason(error)}"
             return
         # After a rejected login, a failure says nothing about the service that was checked.
         if all(finding.ok for finding in findings) or not self.context.logins.rejection:
             seconds = round(time.monotonic() - start, 2)
-            self.record(question, [replace(finding, seconds=seconds) for finding in findings])
+            self.record(check, [replace(finding, seconds=seconds) for finding in findings])
 
-    async def together(self, questions: Sequence[Question], hopeless: Callable[[], bool]) -> None:
+    async def together(self, checks: Sequence[Check], hopeless: Callable[[], bool]) -> None:
         """Once waiting is `hopeless`, the open checks get a moment to finish, and another to remove what they made."""
         start, grace = time.monotonic(), self.context.lag / 4
-        tasks = {asyncio.create_task(self.attempt(question)): question for question in questions}
+        tasks = {asyncio.create_task(self.attempt(check)): check for check in checks}
         pending = set(tasks)
         try:
             while pending and not hopeless():
@@ -68,44 +68,44 @@ class _Run:
 
 async def run(
     context: Context,
-    questions: Sequence[Question] | None = None,
+    checks: Sequence[Check] | None = None,
     on_finding: Callable[[Finding], None] = lambda finding: None,
 ) -> Report:
     """Run the checks that only observe concurrently; then, one by one, those that create things, and the retries.
 
-    The report keeps the order of the questions. Never raises for a broken cloud.
+    The report keeps the order of the checks. Never raises for a broken cloud.
     """
-    from halab.verify.questions import MAKING, QUESTIONS, health
+    from halab.verify.checks import CHECKS, CREATING, health
 
-    asked, logins = tuple(questions if questions is not None else QUESTIONS), context.logins
+    asked, logins = tuple(checks if checks is not None else CHECKS), context.logins
     state = _Run(context, on_finding)
 
     def cause_known() -> bool:
         return bool(logins.rejection) or state.failed(health.HEALTHY)
 
-    await state.together([question for question in asked if question not in MAKING], cause_known)
-    for question in asked:
-        if question in MAKING and not logins.rejection and not state.failed(health.SERVES):
-            await state.attempt(question)
+    await state.together([check for check in asked if check not in CREATING], cause_known)
+    for check in asked:
+        if check in CREATING and not logins.rejection and not state.failed(health.SERVES):
+            await state.attempt(check)
     for _ in range(_RETRIES):
-        for question in asked:
-            if question not in state.answers and not cause_known():
-                await state.attempt(question)
+        for check in asked:
+            if check not in state.answers and not cause_known():
+                await state.attempt(check)
     rejected: tuple[Finding, ...] = ()
     if logins.rejection:
         rejected = (_rejected(context),)
         on_finding(*rejected)
     else:
-        for question, error in state.errors.items():
-            if question not in state.answers:
-                state.record(question, [Finding(_title(question), False, error)])
-    found = (finding for question in asked for finding in state.answers.get(question, ()))
-    complete = all(question in state.answers for question in asked)
+        for check, error in state.errors.items():
+            if check not in state.answers:
+                state.record(check, [Finding(_title(check), False, error)])
+    found = (finding for check in asked for finding in state.answers.get(check, ()))
+    complete = all(check in state.answers for check in asked)
     return Report(context.topology.stack.name, (*rejected, *found), complete)
 
 
-def _title(question: Question) -> str:
-    return (question.__doc__ or question.__name__).partition("\n")[0].rstrip(".")
+def _title(check: Check) -> str:
+    return (check.__doc__ or check.__name__).partition("\n")[0].rstrip(".")
 
 
 def _rejected(context: Context) -> Finding:

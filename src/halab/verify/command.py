@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from halab.stack.remote import Remote
     from halab.status.model import Report as HealthReport
     from halab.verify import Context, Finding, Report
-    from halab.verify.context import Question
+    from halab.verify.context import Check
 
 #: Seconds for one answer, and for a state to converge.
 _NATIVE, _EMULATED = (60.0, 20.0), (890.0, 400.0)
@@ -38,16 +38,16 @@ def run(workspace: Workspace, *, only: Sequence[str], junit: Path | None, tempes
 
     Raises RefusedError for one that is none.
     """
-    from halab.verify.questions import about
+    from halab.verify.checks import about
 
-    questions = about(only)
+    checks = about(only)
     if tempest:
         _compiles(tempest)
     console = text.console(error=as_json)
     # Its packages come from where this host is, not from where the cloud is.
     tree = image.tree("tempest", console) if tempest else None
     cloud.reach(workspace)
-    report = ask(workspace, console, tree, questions, tempest or ".", settling=0.0)
+    report = ask(workspace, console, tree, checks, tempest or ".", settling=0.0)
     if junit:
         report.write_junit(junit)
         owner.hand_back(junit)
@@ -69,7 +69,7 @@ def ask(
     workspace: Workspace,
     console: Console,
     tree: Path | None = None,
-    questions: Sequence[Question] | None = None,
+    checks: Sequence[Check] | None = None,
     tests: str = ".",
     *,
     settling: float = _SETTLING,
@@ -79,12 +79,12 @@ def ask(
     `tree`: a folder with tempest, whose `tests` (a regular expression) are run when all else is answered.
     `settling`: seconds by which a state may converge later than usual.
     """
-    from halab.verify.questions import QUESTIONS
+    from halab.verify.checks import CHECKS
 
-    questions = QUESTIONS if questions is None else questions
-    report = asyncio.run(_ask(workspace, console, tree, questions, tests, settling))
+    checks = CHECKS if checks is None else checks
+    report = asyncio.run(_ask(workspace, console, tree, checks, tests, settling))
     # a down may have come meanwhile
-    if workspace.record() is not None and (len(questions) == len(QUESTIONS) or not report.ok):
+    if workspace.record() is not None and (len(checks) == len(CHECKS) or not report.ok):
         workspace.note(verified=now() if report.ok else "")
     console.print(Text(f"verify: {report.summary}", "bold green" if report.ok else "bold red"))
     for command in report.next_commands:
@@ -136,7 +136,7 @@ async def _ask(
     workspace: Workspace,
     console: Console,
     tree: Path | None,
-    questions: Sequence[Question],
+    checks: Sequence[Check],
     tests: str,
     settling: float,
 ) -> Report:
@@ -148,7 +148,7 @@ async def _ask(
 
     async with cloud.remote(workspace) as remote:
         context = _context(workspace, remote, settling)
-        report = await verify.run(context, questions, told)
+        report = await verify.run(context, checks, told)
         if tree is None or not report.complete:
             return report
         log = workspace.new_log("tempest")

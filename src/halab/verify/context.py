@@ -1,4 +1,4 @@
-"""What a question may use: the topology, a way to run scripts on nodes, and HTTP from the hypervisor's side."""
+"""What a check may use: the topology, a way to run scripts on nodes, and HTTP from the hypervisor's side."""
 
 from __future__ import annotations
 
@@ -152,22 +152,22 @@ def script(body: str, **values: str) -> str:
     return "".join(f"{name}={shlex.quote(value)}\n" for name, value in values.items()) + body
 
 
-Question = Callable[[Context], Awaitable[list[Finding]]]
+Check = Callable[[Context], Awaitable[list[Finding]]]
 
 
-def converging(question: Question) -> Question:
+def converging(check: Check) -> Check:
     """Asks again, for the context's `lag`, about a state that members learn by heartbeats or health checks.
 
-    Not for a question about data: what was lost once is lost.
+    Not for a check about data: what was lost once is lost.
     """
 
-    @wraps(question)
+    @wraps(check)
     async def ask(context: Context) -> list[Finding]:
-        found = await question(context)
+        found = await check(context)
         first, deadline = {one.check: one.evidence for one in found if not one.ok}, time.monotonic() + context.lag
         while not all(one.ok for one in found) and time.monotonic() < deadline:
             await asyncio.sleep(min(context.lag / 20, 5.0))
-            found = await question(context)
+            found = await check(context)
         return [
             replace(one, evidence=f"{one.evidence} (at first: {first[one.check]})")
             if one.ok and one.check in first

@@ -14,7 +14,7 @@ import pytest
 
 from halab import children
 from halab.verify import LOGIN
-from halab.verify.questions.health import HEALTHY
+from halab.verify.checks.health import HEALTHY
 from tests.lab.cloud import ROOT, Cloud
 
 CONTROLLERS = FIRST, SECOND, THIRD = ("controller-1", "controller-2", "controller-3")

@@ -22,8 +22,8 @@ from halab.components.variant import Service
 from halab.status import model
 from halab.verify import Context, Report, client, tempest
 from halab.verify.browser import BrowserError
-from halab.verify.context import Question, Response
-from halab.verify.questions import backups, dashboard, datastores, instances, objects, orchestration, telemetry
+from halab.verify.checks import backups, dashboard, datastores, instances, objects, orchestration, telemetry
+from halab.verify.context import Check, Response
 from tests.pure.standins.nodes import Nodes, healthy
 from tests.pure.standins.openstack import LOGIN, OpenStack, Request, response
 
@@ -183,7 +183,7 @@ def context(cloud: Cloud, secrets: Secrets, folder: Path, patch: pytest.MonkeyPa
     socket = SimpleNamespace(recv=lambda limit: cloud.screen, send=lambda data: None)
     patch.setattr("pymysql.connect", cloud.database)
     patch.setattr("amqp.Connection", lambda host, **_: _Broker(cloud, host))
-    patch.setattr("halab.verify.questions.screens.connect", lambda *_, **__: nullcontext(socket))
+    patch.setattr("halab.verify.checks.screens.connect", lambda *_, **__: nullcontext(socket))
     patch.setattr(asyncio, "open_connection", cloud.port)
     patch.setattr(dashboard, "PROGRAM", "chromium")
     patch.setattr(dashboard, "Browser", lambda *_: nullcontext(_Browser(cloud.page)))
@@ -209,5 +209,5 @@ def context(cloud: Cloud, secrets: Secrets, folder: Path, patch: pytest.MonkeyPa
     )
 
 
-def check(connected: Context, *questions: Question) -> Report:
-    return asyncio.run(verify.run(connected, questions or None))
+def check(connected: Context, *checks: Check) -> Report:
+    return asyncio.run(verify.run(connected, checks or None))

@@ -21,7 +21,7 @@ from halab.components.variant import Service
 from halab.image import SOURCES, namespaces
 from halab.stack.account import Login
 from halab.verify.client import User, get_token
-from halab.verify.context import Context, Question
+from halab.verify.context import Check, Context
 from halab.verify.report import Finding
 
 _SCRIPTS = Path(__file__).parent
@@ -219,7 +219,7 @@ async def _run(
     return results, code
 
 
-def smoke(tree: Path, log: Path, tests: str, on_result: Callable[[Result], None]) -> Question:
+def smoke(tree: Path, log: Path, tests: str, on_result: Callable[[Result], None]) -> Check:
     """The question whether smoke tests pass, those that `tests` (a regular expression) finds.
 
     `tree`: the archive of images/tempest.list, `log`: a file.

@@ -122,4 +122,4 @@ async def seen(context: Context) -> list[Finding]:
     return [Finding(check, True, f"{context.account.user} sees {title!r} in {Path(PROGRAM).name}")]
 
 
-QUESTIONS = (login, seen)
+CHECKS = (login, seen)

@@ -107,4 +107,4 @@ async def image(context: Context) -> list[Finding]:
     return [all_of(_IMAGE, problems, evidence)]
 
 
-QUESTIONS = (tokens, vips, image)
+CHECKS = (tokens, vips, image)

@@ -76,4 +76,4 @@ async def metric(context: Context) -> list[Finding]:
     return [*found, Finding("telemetry: nothing of it is left", not left, "; ".join(left) or "all removed")]
 
 
-QUESTIONS = (metric,)
+CHECKS = (metric,)

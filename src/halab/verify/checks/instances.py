@@ -7,9 +7,9 @@ from typing import Any
 
 from halab.components.services import cinder_volume, cloud, gateway, nova_novncproxy, openstack, provider
 from halab.components.variant import Service
+from halab.verify.checks.screens import screen
 from halab.verify.client import Refused, User, until
 from halab.verify.context import Context, script
-from halab.verify.questions.screens import screen
 from halab.verify.report import Finding, all_of
 
 #: Seconds. An instance on an emulated compute is emulated twice: it takes minutes to boot.
@@ -181,4 +181,4 @@ async def instance(context: Context) -> list[Finding]:
     ]
 
 
-QUESTIONS = (instance,)
+CHECKS = (instance,)

@@ -50,4 +50,4 @@ async def backends(context: Context) -> list[Finding]:
     ]
 
 
-QUESTIONS = (backends,)
+CHECKS = (backends,)

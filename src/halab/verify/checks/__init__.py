@@ -1,4 +1,4 @@
-"""The questions of a verification, in the order of the report."""
+"""The checks of a verification, in the order of the report."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 
 from halab.components.variant.problems import did_you_mean, shown
 from halab.errors import RefusedError
-from halab.verify.context import Question
+from halab.verify.context import Check
 
 #: Subjects that only look at the cloud, before and after those that make things.
 _FIRST = (
@@ -19,15 +19,15 @@ _LAST = ("secrecy", "guide", "design")
 _OTHER = sorted({path.stem for path in Path(__file__).parent.glob("[a-z]*.py")} - {*_FIRST, *_LAST})
 
 
-def _of(subjects: Sequence[str]) -> list[Question]:
+def _of(subjects: Sequence[str]) -> list[Check]:
     modules = (import_module(f"{__name__}.{name}") for name in subjects)
-    return [question for module in modules for question in getattr(module, "QUESTIONS", ())]
+    return [check for module in modules for check in getattr(module, "CHECKS", ())]
 
 
 #: Those of every other module of this folder. They have the cloud make things, which takes all that an emulated one
 #: has: each is asked alone.
-MAKING: Sequence[Question] = _of(_OTHER)
-QUESTIONS: Sequence[Question] = (*_of(_FIRST), *MAKING, *_of(_LAST))
+CREATING: Sequence[Check] = _of(_OTHER)
+CHECKS: Sequence[Check] = (*_of(_FIRST), *CREATING, *_of(_LAST))
 #: Subjects of `--only` that select more than the module of their name. Quorum, placement and VIPs are part of health.
 _SELECTS = {
     "addresses": ("health",),
@@ -37,16 +37,16 @@ _SELECTS = {
 }
 
 
-def subject(question: Question) -> str:
-    """What a question is about: the name of its module."""
-    return question.__module__.rpartition(".")[2]
+def subject(check: Check) -> str:
+    """What a check is about: the name of its module."""
+    return check.__module__.rpartition(".")[2]
 
 
-def about(subjects: Sequence[str]) -> Sequence[Question]:
-    """The questions about these subjects, all where none is named. Raises RefusedError for one that there is not."""
-    known = sorted({subject(question) for question in QUESTIONS} | _SELECTS.keys())
+def about(subjects: Sequence[str]) -> Sequence[Check]:
+    """The checks about these subjects, all where none is named. Raises RefusedError for one that there is not."""
+    known = sorted({subject(check) for check in CHECKS} | _SELECTS.keys())
     for name in subjects:
         if name not in known:
             raise RefusedError(f"--only: {shown(name)}: {did_you_mean(name, known)}known: {', '.join(known)}")
     modules = {module for name in subjects for module in _SELECTS.get(name, (name,))}
-    return tuple(question for question in QUESTIONS if not subjects or subject(question) in modules)
+    return tuple(check for check in CHECKS if not subjects or subject(check) in modules)

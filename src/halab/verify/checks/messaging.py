@@ -95,4 +95,4 @@ async def replicas(context: Context) -> list[Finding]:
     return [all_of("rabbitmq: every queue has a replica on every member", problems, f"{len(counts)} queues")]
 
 
-QUESTIONS = (quorum_queue, replicas)
+CHECKS = (quorum_queue, replicas)

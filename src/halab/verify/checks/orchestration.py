@@ -117,4 +117,4 @@ async def stack(context: Context) -> list[Finding]:
     return [found, Finding("heat: a stack is deleted", True, name)]
 
 
-QUESTIONS = (engines, stack)
+CHECKS = (engines, stack)

@@ -57,4 +57,4 @@ async def backup(context: Context) -> list[Finding]:
     return [found, Finding("cinder: nothing of the backup is left", not left, "; ".join(left) or "all removed")]
 
 
-QUESTIONS = (backup,)
+CHECKS = (backup,)

@@ -10,9 +10,9 @@ import amqp  # type: ignore[import-untyped]
 from halab.components.services import cloud, messaging
 from halab.components.services.openstack import GLANCE, TROVE
 from halab.components.variant import Service
+from halab.verify.checks.messaging import connect
 from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context, aside
-from halab.verify.questions.messaging import connect
 from halab.verify.report import Finding, all_of
 
 #: Seconds in which the workers, which start after the API, are to listen.
@@ -84,4 +84,4 @@ async def datastore(context: Context) -> list[Finding]:
     return [all_of("trove: a datastore is registered, offered, and removed", problems, evidence)]
 
 
-QUESTIONS = (workers, datastore)
+CHECKS = (workers, datastore)

@@ -53,4 +53,4 @@ async def state(context: Context) -> list[Finding]:
     return [all_of("secrets: none in the clear in state and logs", (str(path) for path in found), evidence)]
 
 
-QUESTIONS = (nodes, state)
+CHECKS = (nodes, state)

@@ -41,4 +41,4 @@ async def sentinels(context: Context) -> list[Finding]:
     return [all_of("redis: one master for all sentinels", problems, evidence)]
 
 
-QUESTIONS = (sentinels,)
+CHECKS = (sentinels,)

@@ -70,4 +70,4 @@ async def checklists(context: Context) -> list[Finding]:
     return [all_of("services: configured as the OpenStack Security Guide asks", problems, evidence)]
 
 
-QUESTIONS = (checklists,)
+CHECKS = (checklists,)

@@ -126,4 +126,4 @@ async def one_writer(context: Context) -> list[Finding]:
     return [Finding(check, False, f"{evidence}; the VIP leads to {writer}", advice=advice)]
 
 
-QUESTIONS = (component, row, one_writer)
+CHECKS = (component, row, one_writer)

@@ -63,4 +63,4 @@ async def keys(context: Context) -> list[Finding]:
     return [*found, Finding("barbican: nothing of the checks is left", not left, "; ".join(left) or "all removed")]
 
 
-QUESTIONS = (keys,)
+CHECKS = (keys,)

@@ -66,4 +66,4 @@ async def stored(context: Context) -> list[Finding]:
     ]
 
 
-QUESTIONS = (stored,)
+CHECKS = (stored,)

@@ -70,4 +70,4 @@ async def _fencing(context: Context, cluster: Cluster) -> list[Finding]:
     return [all_of(f"{cluster.name}: fencing reaches this cluster's VMs only", problems, evidence)]
 
 
-QUESTIONS = (configuration, fencing)
+CHECKS = (configuration, fencing)

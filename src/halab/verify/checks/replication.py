@@ -96,4 +96,4 @@ async def schemas(context: Context) -> list[Finding]:
     return [all_of("galera: the same schemas on every member", found.against(largest[0]), evidence, advice)]
 
 
-QUESTIONS = (accounts, schemas)
+CHECKS = (accounts, schemas)

@@ -51,4 +51,4 @@ async def repositories(context: Context) -> list[Finding]:
     return list(await asyncio.gather(_repository(context, "fernet"), _repository(context, "credential")))
 
 
-QUESTIONS = (repositories,)
+CHECKS = (repositories,)

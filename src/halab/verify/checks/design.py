@@ -13,4 +13,4 @@ async def design(context: Context) -> list[Finding]:
     return [Finding(one.name, True, one.text, by_design=one.source) for one in found]
 
 
-QUESTIONS = (design,)
+CHECKS = (design,)

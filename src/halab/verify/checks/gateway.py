@@ -71,4 +71,4 @@ async def names(context: Context) -> list[Finding]:
     return found
 
 
-QUESTIONS = (ports, names)
+CHECKS = (ports, names)
