@@ -49,12 +49,13 @@ class Pair:
     def append(self, file: str, text: str) -> None:
         """To a file of the program, which is the pair's own from then on."""
         for stack in (self.cli, self.embedded):
-            main, top = stack.project / "__main__.py", stack.project / file.partition("/")[0]
+            main = stack.project / "__main__.py"
             # a program runs with what lies beside it
             if main.is_symlink():
                 main.write_text(_own(main).read_text())
-            if top.is_symlink():
-                shutil.copytree(_own(top), top, ignore=shutil.ignore_patterns("__pycache__"))
+            for top in (stack.project / "src", stack.project / "components"):
+                if top.is_symlink():
+                    shutil.copytree(_own(top), top, symlinks=True, ignore=shutil.ignore_patterns("__pycache__"))
             with (stack.project / file).open("a") as out:
                 out.write(text)
 

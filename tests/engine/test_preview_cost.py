@@ -31,7 +31,7 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A checkout whose stacks are the examples too, and some with instances on very many computes."""
     made = tmp_path_factory.mktemp("project")
     for folder in FOLDERS:
-        shutil.copytree(ROOT / folder, made / folder, ignore=shutil.ignore_patterns("__pycache__"))
+        shutil.copytree(ROOT / folder, made / folder, symlinks=True, ignore=shutil.ignore_patterns("__pycache__"))
     for file in ("Pulumi.yaml", "__main__.py", "pyproject.toml"):
         shutil.copy(ROOT / file, made / file)
     for example in (made / "stacks" / "examples").glob("Pulumi.*.yaml"):
