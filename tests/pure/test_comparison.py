@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import io
 import json
-import re
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
-from xml.etree import ElementTree as ET
 
 import pytest
 from rich.console import Console, RenderableType
@@ -17,8 +15,8 @@ from rich.console import Console, RenderableType
 from halab.compare import command as action
 from halab.compare import comparison, figures, headline
 from halab.compare import pages as display
-from halab.compare.comparison import Comparison, baseline, compare, mixed, reason
-from halab.compare.figures import Cost, Figures
+from halab.compare.comparison import Comparison, compare
+from halab.compare.figures import Figures
 from halab.components.topology import Topology, derive
 from halab.components.variant import Variant, load
 from halab.errors import RefusedError
@@ -163,7 +161,7 @@ def cell(found: Comparison, fault: str, measure: str, stack: str) -> Any:
 def test_the_worst_of_all_runs_stands_beside_the_goal(found: Comparison) -> None:
     worst = cell(found, "vip-owner-off", "ping", "collapsed")
     assert (worst.seconds, worst.runs, worst.goal, worst.missed) == (40.5, 2, 25, True)
-    assert display.words(worst) == "40 s ✗ (≤ 25) of 2"
+    assert display.words(worst) == "40 s ✗ (≤ 25), 2 runs"
     other = cell(found, "vip-owner-off", "ping", "keepalived")
     assert (other.seconds, other.goal, other.missed) == (4.0, 5, False)
     assert display.words(other) == "4.0 s (≤ 5)"
@@ -172,7 +170,7 @@ def test_the_worst_of_all_runs_stands_beside_the_goal(found: Comparison) -> None
 def test_a_cloud_that_did_not_come_back_is_no_number(found: Comparison) -> None:
     gone = cell(found, "all-off", "well", "collapsed")
     assert (gone.seconds, gone.missed) == (None, True)
-    assert display.words(gone).startswith("did not come back ✗")
+    assert display.words(gone).startswith("did not recover ✗")
 
 
 def test_what_was_not_run_and_what_cannot_be_are_told_apart(found: Comparison) -> None:
@@ -180,28 +178,21 @@ def test_what_was_not_run_and_what_cannot_be_are_told_apart(found: Comparison) -
     assert display.words(cell(found, "corosync-kill", "well", "keepalived")) == "no corosync anywhere"
 
 
-def test_faults_that_no_stack_has_gone_through_are_a_line_and_no_rows(topologies: dict[str, Topology]) -> None:
+def test_faults_that_no_stack_has_gone_through_have_no_rows(topologies: dict[str, Topology]) -> None:
     found = compare(topologies, [run("keepalived", "vip-owner-off", 4.0)], dict.fromkeys(NAMES, 60), TIMES, Figures())
-    for document in (display.markdown(found), display.page(found)):
-        assert document.count("api-kill") == 1
-        assert document.count("vip-owner-off") >= 1
-    assert "faults that none of these has gone through: member-off, proxy-kill" in display.markdown(found)
+    assert "api-kill" not in display.markdown(found)
+    assert "|vip-owner-off|ping|not run|4.0 s (≤ 5)|" in display.markdown(found)
 
 
-def test_the_reason_for_another_makespan_is_in_numbers(found: Comparison) -> None:
-    first, second = found.costs
-    path = "-10 s critical path (pacemaker -120 s, keystone +90 s, galera +20 s)"
-    assert reason(second, first) == f"-10 s: {path}, -50 CPU s in guests"
-    assert reason(first, first) == ""
-    assert reason(replace(second, vms=second.vms + 9), first).startswith("-10 s: +9 VMs")
-    assert reason(replace(second, machine="another"), first).endswith("on another machine")
-
-
-def test_a_stack_is_held_against_collapsed_wherever_that_stands(topologies: dict[str, Topology]) -> None:
-    turned = dict(reversed(topologies.items()))
-    found = compare(turned, [], dict.fromkeys(NAMES, 60), TIMES, Figures())
-    assert baseline(found) == ("collapsed", found.costs[1])
-    assert "| beside collapsed | -10 s: " in display.markdown(found)
+def test_a_user_s_own_fault_and_probe_are_compared_and_kept(topologies: dict[str, Topology]) -> None:
+    results = [
+        run("keepalived", "flood", 0.0, probes={"ping": probe(1.0)}),
+        run("keepalived", "flood", 0.0, probes={"projects": probe(7.0)}),
+    ]
+    found = compare(topologies, results, dict.fromkeys(NAMES, 60), {}, Figures())
+    assert "|flood|ping|not run|1.0 s, 2 runs|\n||projects|not run|7.0 s, 2 runs|" in display.markdown(found)
+    kept = figures.read(figures.write(comparison.to_keep(found, Figures())))
+    assert compare(topologies, [], dict.fromkeys(NAMES, 60), {}, kept) == found
 
 
 def test_what_was_measured_on_several_days_is_said_to_be(topologies: dict[str, Topology]) -> None:
@@ -212,20 +203,15 @@ def test_what_was_measured_on_several_days_is_said_to_be(topologies: dict[str, T
         run("collapsed", "api-kill", 2.0, began="2026-11-20T15:00:00Z", versions={"halab": "def"}, key="4567"),
     ]
     found = compare(topologies, results, dict.fromkeys(NAMES, 60), TIMES, Figures())
-    (line,) = mixed(found)
-    assert line == (
-        "mixed for collapsed: runs 1 of 2026-11-20, 1 of 2026-11-21; built 2026-11-20, 2 states of halab, "
-        "2 different clouds"
-    )
-    for document in (display.markdown(found), display.page(found)):
-        assert line in document
-        assert "2, 2026-11-20 to 2026-11-21" in document
+    machine = "Some CPU, 2 cores, 23.5 GiB, Linux 6.1, guests emulated (TCG)"
+    assert f"- api-kill (collapsed): 2026-11-20, {machine}, commit def" in display.markdown(found)
+    assert f"- vip-owner-off, api-kill (keepalived): 2026-11-21, {machine}, commit abc" in display.markdown(found)
 
 
 def test_what_is_there_is_written_without_a_run(topologies: dict[str, Topology], tmp_path: Path) -> None:
     (tmp_path / "project" / "docs").mkdir(parents=True)
     workspaces = [Workspace(tmp_path / "project", topology, tmp_path / "state") for topology in topologies.values()]
-    with pytest.raises(RefusedError, match="no fault was carried out"):
+    with pytest.raises(RefusedError, match="no fault has run"):
         action.run(workspaces, [], carry_out=False, written=workspaces, as_json=False)
     for workspace in workspaces:
         write_json(workspace.build, up("2026-11-20", 400.0, names=step_names(workspace), galera=100))
@@ -234,9 +220,9 @@ def test_what_is_there_is_written_without_a_run(topologies: dict[str, Topology],
     assert action.run(workspaces, [], carry_out=False, written=workspaces, as_json=False) == 0
     docs = tmp_path / "project" / "docs"
     text = (docs / "comparison.md").read_text()
-    assert "| makespan | 1 min 40 s | 1 min 40 s |" in text, "a later up that did a part is none to compare"
+    assert "|build time|1 min 40 s|1 min 40 s|" in text, "a later up that did a part is none to compare"
     assert "12 s (≤ 25)" in text
-    assert sorted(path.suffix for path in docs.glob("comparison.*")) == [".html", ".json", ".md", ".svg"]
+    assert sorted(path.suffix for path in docs.glob("comparison.*")) == [".json", ".md"]
 
 
 @pytest.mark.parametrize("wrong", ["a step failed", "a step is missing", "nothing is known of a step's end"])
@@ -282,41 +268,17 @@ def test_an_up_that_did_only_a_part_is_no_makespan(topologies: dict[str, Topolog
     assert [cost.seconds for cost in found.costs] == [None, None]
 
 
-def test_markdown_html_and_chart_hold_the_same_numbers(found: Comparison) -> None:
-    text, page, chart = display.markdown(found), display.page(found), display.chart(found)
-    for document in (text, page, chart):
-        assert "40 s" in document
-        assert "4.0 s" in document
-    assert "999" not in text + page + chart, "a stack that is not compared"
-    columns = {line.count("|") for line in text.split("![chart]")[0].splitlines() if line.startswith("|")}
-    assert columns == {5}
-    for document in (text, page):
-        assert "Some CPU, 2 cores, 23.5 GiB, Linux 6.1, guests emulated (TCG)" in document
-        assert "2026-11-21" in document
-        assert "no quorum" in document
-    assert chart == display.chart(found)
-
-
-def test_the_chart_has_a_bar_for_each_measured_cell_within_its_width(found: Comparison) -> None:
-    root = ET.fromstring(display.chart(found))
-    _, _, width, height = (float(part) for part in root.attrib["viewBox"].split())
-    space = "{http://www.w3.org/2000/svg}"
-    bars = [one for one in root.iter(f"{space}rect") if one.get("height") == "9.0"]
-    assert len(bars) == sum(bool(cell.runs) for row in found.rows if row.measure != "well" for cell in row.cells)
-    for one in root.iter(f"{space}rect"):
-        assert float(one.attrib["x"]) + float(one.attrib["width"]) <= width
-        assert float(one.attrib["y"]) + float(one.attrib["height"]) <= height
-
-
-def test_the_page_is_well_formed(found: Comparison) -> None:
-    body = re.sub(r"<!doctype html>\n|<meta[^>]*>", "", display.page(found))
-    ET.fromstring(body)
+def test_the_screen_and_the_markdown_show_the_same_figures(found: Comparison) -> None:
+    for text in (display.markdown(found), printed(display.screen(found))):
+        for part in ("40 s", "4.0 s", "Linux 6.1, guests emulated (TCG)", "2026-11-21", "no quorum", "times slower"):
+            assert part in text
+        assert "999" not in text, "that stack is not compared"
 
 
 def test_without_a_run_the_screen_says_what_to_do(topologies: dict[str, Topology]) -> None:
     console = Console(width=200, record=True, file=io.StringIO())
     console.print(display.screen(compare(topologies, [], dict.fromkeys(NAMES, 60), {}, Figures())))
-    assert "no run yet: ./halab fault run NAME" in console.export_text()
+    assert "No fault has run yet: use ./halab fault run NAME" in console.export_text()
 
 
 def test_a_result_is_read_as_it_was_written_and_nothing_else_is(tmp_path: Path) -> None:
@@ -416,7 +378,7 @@ def test_a_machine_without_results_writes_the_same_documents_again(
     project: Path, topologies: dict[str, Topology]
 ) -> None:
     before = documents(project)
-    assert sorted(before) == ["comparison.html", "comparison.json", "comparison.md", "comparison.svg"]
+    assert sorted(before) == ["comparison.json", "comparison.md"]
     assert "40 s" in before["comparison.md"]
     assert "2 min 13 s" in before["comparison.md"]
     workspaces = on(project, "second", topologies)
@@ -429,9 +391,7 @@ def test_the_table_and_the_chart_in_docs_are_those_of_the_figures_kept_there() -
     kept = figures.read((docs / "comparison.json").read_text())
     topologies = {str(name): derive(load(ROOT, name)) for name in Variant}
     found = compare(topologies, [], dict.fromkeys(topologies, 0), {}, kept)
-    table = display.markdown(found).partition("![chart]")[0]
-    assert (docs / "comparison.md").read_text().startswith(table), "./halab compare --write"
-    assert (docs / "comparison.svg").read_text() == display.chart(found) + "\n"
+    assert (docs / "comparison.md").read_text() == display.markdown(found), "./halab compare --write"
     assert (docs / "headline.svg").read_text() == headline.chart(found)
     assert figures.write(comparison.to_keep(found, kept)) == (docs / "comparison.json").read_text()
 
@@ -449,13 +409,13 @@ def test_newer_runs_take_the_place_of_kept_ones_and_older_ones_do_not(
     result.write(workspaces[1], run("keepalived", "vip-owner-off", 1.0, began="2026-11-01T08:00:00Z"))
     assert action.run(workspaces, [], carry_out=False, written=workspaces, as_json=False) == 0
     text = documents(project)["comparison.md"]
-    assert "| vip-owner-off | ping | 3.0 s (≤ 25) | 41 s ✗ (≤ 5) of 2 |" in text
+    assert "|vip-owner-off|ping|3.0 s (≤ 25)|41 s ✗ (≤ 5), 2 runs|" in text
     first = "Some CPU, 2 cores, 23.5 GiB, Linux 6.1, guests emulated (TCG)"
     assert [line for line in text.splitlines() if " CPU, " in line] == [
-        f"- 2026-11-20, {first}: collapsed (up), keepalived (up)",
-        f"- 2026-11-21 to 2026-11-22, {first}: keepalived (vip-owner-off)",
-        f"- 2026-11-21, {first}: collapsed (all-off), keepalived (all-off)",
-        "- 2026-12-17, Other CPU, 2 cores, 23.5 GiB, Linux 6.1, KVM: collapsed (vip-owner-off)",
+        f"- up: 2026-11-20, {first}",
+        f"- vip-owner-off (keepalived): 2026-11-21 to 2026-11-22, {first}, commit abc",
+        f"- all-off: 2026-11-21, {first}, commit abc",
+        "- vip-owner-off (collapsed): 2026-12-17, Other CPU, 2 cores, 23.5 GiB, Linux 6.1, KVM, commit abc",
     ]
 
 
@@ -481,13 +441,16 @@ def test_stacks_that_are_not_compared_keep_their_figures(project: Path, topologi
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("{", "line 1 column 2"),
-        ("[]", "all of it: a list: a mapping is needed"),
-        ('{"faults": {"collapsed": {"flood": {}}}}', "faults.collapsed.flood: 'flood': one of vip-owner-off, "),
-        ('{"faults": {"collapsed": {"all-off": {"seconds": {"well": "long"}}}}}', "seconds.well: 'long': a number is"),
-        ('{"faults": {"collapsed": {"all-off": {"seconds": {}, "runs": {}}}}}', "all-off.runs: a mapping: a run at"),
-        ('{"ups": {"collapsed": {"vms": 6, "memory": 1}}}', "ups.collapsed.steps: nothing: a whole number is needed"),
-        ('{"ups": {"collapsed": {"vms": 6, "cores": 1}}}', "ups.collapsed.cores: unknown key; known here: vms, "),
+        ("{", "Invalid JSON"),
+        ("[]", "Input should be an object"),
+        (
+            '{"faults": {"a": {"b": {"seconds": {"well": "long"}}}}}',
+            "b.seconds.well: 'long': Input should be a valid n",
+        ),
+        ('{"faults": {"a": {"b": {"seconds": {"well": -1}}}}}', "b.seconds.well: -1: Input should be greater than"),
+        ('{"faults": {"a": {"b": {"seconds": {}, "runs": {}}}}}', "b.runs: a mapping: Dictionary should have"),
+        ('{"ups": {"a": {"vms": 6, "memory": 1}}}', "ups.a.steps: a mapping: Field required"),
+        ('{"ups": {"a": {"vms": 6, "memory": 1, "steps": 1, "cores": 1}}}', "ups.a.cores: 1: Unexpected"),
     ],
 )
 def test_a_damaged_file_of_figures_is_refused_in_a_line_before_anything_is_carried_out(
@@ -503,17 +466,3 @@ def test_a_damaged_file_of_figures_is_refused_in_a_line_before_anything_is_carri
     assert said in str(refused.value)
     assert "\n" not in str(refused.value)
     assert file.read_text() == text
-
-
-def test_what_was_said_of_two_ups_holds_as_long_as_both_are_the_same(topologies: dict[str, Topology]) -> None:
-    ups = {
-        "collapsed": Cost(6, 11136, 73, seconds=482, critical=468, built="2026-11-21", machine="a"),
-        "keepalived": Cost(
-            6, 11136, 89, 603, 596, built="2026-11-21", machine="a", beside={"collapsed 2026-11-21": "+121 s: glance"}
-        ),
-    }
-    found = compare(topologies, [], dict.fromkeys(NAMES, 60), {}, Figures(ups))
-    assert comparison.reasons(found) == ("", "+121 s: glance")
-    anew = {"collapsed": up("2026-12-17", 500.0, galera=400)}
-    found = compare(topologies, [], dict.fromkeys(NAMES, 60), anew, Figures(ups))
-    assert comparison.reasons(found) == ("", "+203 s: +29 steps, +196 s critical path, on another machine")

@@ -10,7 +10,6 @@ from pathlib import Path
 
 import pytest
 
-from halab.compare.figures import MEASURES
 from halab.components.topology import Topology, derive
 from halab.components.variant import Service, load
 from halab.dashboard.rehearsal import rehearse
@@ -208,8 +207,9 @@ def test_a_vip_is_moved_by_the_software_that_manages_it(topology: Topology) -> N
 
 
 def test_goals_name_probes_or_the_cluster(topology: Topology) -> None:
+    measures = {"ping", "api", "token", "login", "database", "message", "instance", "well"}
     for fault in FAULTS:
-        assert fault.goals(topology).keys() <= {*MEASURES}
+        assert fault.goals(topology).keys() <= measures
 
 
 HEAD = "# pxname,svname,scur,status,act,bck,\n"

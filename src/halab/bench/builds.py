@@ -1,4 +1,4 @@
-"""A whole cloud: built cold, brought back from a snapshot, forked."""
+"""Times a whole cloud's cold build, restore and fork."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ Tell = Callable[[str], None]
 
 #: Cold, neither from a golden cloud nor kept as one; the fence proof is no part of building.
 _UP = ("--fresh", "--no-golden", "--no-fence-proof", "--json")
-#: Seconds in which a cloud that was brought back must give a token.
+#: Seconds in which a restored cloud must issue a token.
 _TOKEN_LIMIT = 300.0
 _WHOLE = "./halab up, cold, images cached, verified; without the fence proof"
-_BUILD = "its build: VMs and steps, in parallel wherever no order is needed"
+_BUILD = "only its build: the nodes and all steps"
 #: What `core` leaves of a stack: the control plane.
 _CORE = (CARRIES["controller"] | {Service.NFS, Service.GATEWAY}) - {Service.EVACUATOR}
-_COLD = "built cold, images cached, until a token"
+_COLD = "a cold build with cached images, until keystone issues a token"
 
 
 def run(lab: Lab, names: Collection[str], baseline: Baseline, repeat: int, tell: Tell) -> list[Result]:
@@ -44,22 +44,19 @@ def run(lab: Lab, names: Collection[str], baseline: Baseline, repeat: int, tell:
 
 
 def _built(lab: Lab, *arguments: str, stack: str | None = None) -> dict[str, Any]:
-    """What a cold up says of itself, and `peak`: MiB of all its VMs."""
+    """The JSON output of a cold up, plus `peak`: the nodes' peak memory in MiB."""
     return lab.run("up", *_UP, *arguments, stack=stack).json() | {"peak": lab.peak()}
 
 
 def core(described: Mapping[str, Any]) -> dict[str, Any]:
-    """A stack file's own part with the services of the control plane alone, and the memory that these need.
-
-    Raises RefusedError where it has no others.
-    """
+    """The stack reduced to its control plane, with default memory. Raises RefusedError if it has nothing else."""
     roles = {
         name: {key: value for key, value in role.items() if key != "memory"}
         | {"services": [one for one in role.get("services", ()) if one in _CORE]}
         for name, role in described["roles"].items()
     }
     if all(roles[name]["services"] == list(role.get("services", ())) for name, role in described["roles"].items()):
-        raise RefusedError("--baseline core: the stack has nothing but its control plane; --stack names another")
+        raise RefusedError("--baseline core: the stack has nothing but its control plane; choose another with --stack")
     kept = {key: value for key, value in described.items() if key != "evacuation"} | {"roles": roles}
     if managed := described.get("cluster", {}).get("manages"):
         kept["cluster"] = {**described["cluster"], "manages": [one for one in managed if one in _CORE]}
@@ -67,7 +64,7 @@ def core(described: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _beside_core(lab: Lab, cold: list[dict[str, Any]], repeat: int, tell: Tell) -> list[Result]:
-    """What all beyond the control plane costs: time, and memory."""
+    """The time and memory that the services beyond the control plane cost."""
     stack, small = f"{lab.stack}-core", list[dict[str, Any]]()
     file = lab.describe(stack, core(lab.described))
     lab.run("down")
@@ -80,9 +77,9 @@ def _beside_core(lab: Lab, cold: list[dict[str, Any]], repeat: int, tell: Tell) 
                 lab.run("down", stack=stack)
     finally:
         file.unlink()
-    alone = "the same of the control plane alone"
+    alone = "the same with only the control plane"
     most, least = (max(one["peak"] for one in found) for found in (cold, small))
-    note = f"its VMs took {most} MiB at most, {most / least:.2f} times the control plane's {least} MiB"
+    note = f"the nodes used {most} MiB at most, {most / least:.2f} times the control plane's {least} MiB"
     return [
         Result("up", Figure(_WHOLE, _seconds(cold, _whole)), (Figure(alone, _seconds(small, _whole)),), (note,)),
         Result("up: build", Figure(_BUILD, _seconds(cold, _build)), (Figure(alone, _seconds(small, _build)),)),
@@ -99,13 +96,11 @@ def _up(lab: Lab, cold: list[dict[str, Any]], baseline: Baseline, repeat: int, t
     notes = (
         f"efficiency {times['efficiency']:.2f}: critical path {times['chained']:.2f} of the build"
         + (f", cores busy {times['busy']:.2f}" if times["busy"] is not None else ""),
-        f"its VMs took {max(one['peak'] for one in cold)} MiB at most",
+        f"the nodes used {max(one['peak'] for one in cold)} MiB at most",
     )
     if baseline == "computed":
-        total = Figure(
-            "the sum of what this run's own steps took", tuple(one["times"]["total"] for one in cold), measured=False
-        )
-        hint = "the sum is no measurement: steps that ran beside others took longer for it; --baseline serial runs it"
+        total = Figure("the sum of this run's step times", tuple(one["times"]["total"] for one in cold), measured=False)
+        hint = "the sum is too high, because parallel steps slow each other down; --baseline serial measures it"
         return [Result("up", whole, ()), Result("up: build", build, (total,), (*notes, hint), details)]
     serial: list[dict[str, Any]] = []
     for turn in range(repeat):
@@ -132,17 +127,17 @@ def _build(document: dict[str, Any]) -> float:
 
 
 def token(lab: Lab, stack: str) -> float:
-    """Seconds that a token through the VIP let itself be waited for."""
+    """Seconds until keystone issues a token through the VIP."""
     return lab.execute([sys.executable, "-m", "halab.bench.token", stack, f"{_TOKEN_LIMIT:.0f}"]).seconds
 
 
 def _back(lab: Lab, names: Collection[str], cold: dict[str, Any], repeat: int, tell: Tell) -> list[Result]:
-    """Of a cloud that is up. What a restore replaces is the build alone: verification is left out of both."""
+    """Times restore and fork of the running cloud against its build. Neither side includes a verification."""
     built = sum(cold["parts"].get(part, 0.0) for part in ("host", "images", "hypervisor", "build"))
     beside = Figure(_COLD, (built + token(lab, lab.stack),))
     snapshot = f"bench-{time.time():.0f}"
     tell("saving the cloud")
-    saved = lab.execute([*lab.group("snapshot", "save"), snapshot, "--json"])
+    saved = lab.run("snapshot save", snapshot, "--json")
     ways = {"restore": _restore, "fork": fork}
     results = []
     try:
@@ -154,28 +149,28 @@ def _back(lab: Lab, names: Collection[str], cold: dict[str, Any], repeat: int, t
                     found.append(ways[name](lab, snapshot))
                 details = {"save": saved.json(), "parts": [document["parts"] for _, document in found]}
                 figure = Figure(_UNTIL[name], tuple(seconds for seconds, _ in found))
-                note = f"the save before took {saved.seconds:.1f} s"
+                note = f"saving the snapshot took {saved.seconds:.1f} s"
                 results.append(Result(name, figure, (beside,), (note,), details))
     finally:
-        lab.execute([*lab.group("snapshot", "rm"), snapshot])
+        lab.run("snapshot rm", snapshot)
     return results
 
 
 _UNTIL = {
-    "restore": "./halab snapshot restore, until a keystone token through the VIP",
-    "fork": "./halab fork, until a token through the copy's VIP, the original running",
+    "restore": "./halab snapshot restore, until keystone issues a token",
+    "fork": "./halab fork while the original runs, until the copy's keystone issues a token",
 }
 
 
 def _restore(lab: Lab, snapshot: str) -> tuple[float, dict[str, Any]]:
-    back = lab.execute([*lab.group("snapshot", "restore"), snapshot, "--json"])
+    back = lab.run("snapshot restore", snapshot, "--json")
     return back.seconds + token(lab, lab.stack), back.json()
 
 
 def fork(lab: Lab, snapshot: str) -> tuple[float, dict[str, Any]]:
     copy = f"{lab.stack}-2"
     file = lab.project / "stacks" / f"Pulumi.{copy}.yaml"
-    # a bench that was killed may have left one
+    # A killed benchmark may have left the file.
     file.unlink(missing_ok=True)
     try:
         made = lab.execute(

@@ -1,5 +1,5 @@
-# Three small VMs whose Pacemaker runs what needs no state: fence devices, VIPs, HAProxy, memcached. Galera, RabbitMQ
-# and keystone belong to every cloud, but the bench goes no further than the cluster.
+# Three small nodes whose Pacemaker runs only stateless resources: fence devices, VIPs, HAProxy, memcached.
+# Every stack must list Galera, RabbitMQ and keystone, but the benchmark stops before they start.
 config:
   halab:stack:
     variant: collapsed

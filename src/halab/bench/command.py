@@ -1,4 +1,4 @@
-"""Take figures, show them, keep them."""
+"""`halab bench`: runs the benchmarks, then prints and stores their results."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import json
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
 
 from rich.console import Console
 
@@ -22,10 +21,10 @@ from halab.screen import text
 from halab.stack import nodes
 from halab.stack.workspace import Workspace, now, write_json
 
-#: What can be asked for, in the order in which it is taken: cheap ones first.
+#: The benchmarks in the order in which they run: cheap ones first.
 NAMES = ("preview", "graph", "cluster", "up", "restore", "fork")
 _CLOUDS = frozenset({"up", "restore", "fork"})
-#: How often each is repeated where nobody says.
+#: The default of --repeat.
 _REPEAT = {"preview": 7, "graph": 7, "cluster": 1, "up": 1, "restore": 3, "fork": 3}
 PREFIX = "bench-"
 
@@ -35,26 +34,27 @@ def run(
 ) -> int:
     for name in names:
         if name not in NAMES:
-            raise RefusedError(f"WHAT: {name!r}: there are {', '.join(NAMES)}")
+            raise RefusedError(f"WHAT: {name!r}: one of {', '.join(NAMES)} is needed")
     asked = [name for name in NAMES if name in (names or ("preview", "graph"))]
     console = text.console(error=True)
     machine = describe(workspace.state) | {"virtualization": nodes.choose(workspace).domain_type}
     results: list[Result] = []
     for part in _parts(asked):
         results += _take(workspace, part, repeat or _REPEAT[part[0]], baseline, console)
-    path = _keep(workspace, asked, results, machine)
-    document = {"machine": machine, "results": [result.as_json() for result in results], "file": str(path)}
+    path = workspace.state / "bench" / f"{time.strftime('%Y%m%dT%H%M%S')}-{'-'.join(asked)}.json"
+    document = {"machine": machine, "results": [result.as_json() for result in results]}
+    write_json(path, {"taken": now(), "stack": workspace.stack, **document})
     if as_json:
-        print(json.dumps(document, indent=1))
+        print(json.dumps({**document, "file": str(path)}, indent=1))
     else:
         shown = text.console()
         shown.print(screen(results, machine))
-        shown.print(f"kept in {path}")
+        shown.print(f"saved in {path}")
     return DONE
 
 
 def _parts(asked: Sequence[str]) -> list[tuple[str, ...]]:
-    """Those that share a cold up together, the others one by one."""
+    """Groups the benchmarks that share a cold up."""
     clouds = tuple(name for name in asked if name in _CLOUDS)
     return [*((name,) for name in asked if name not in _CLOUDS), *([clouds] if clouds else [])]
 
@@ -83,17 +83,3 @@ def _take(
 
 def _lab(workspace: Workspace, file: Path, name: str) -> Lab:
     return Lab(name, described(file), workspace.state / "bench")
-
-
-def _keep(workspace: Workspace, asked: Sequence[str], results: Sequence[Result], machine: dict[str, Any]) -> Path:
-    path = workspace.state / "bench" / f"{time.strftime('%Y%m%dT%H%M%S')}-{'-'.join(asked)}.json"
-    write_json(
-        path,
-        {
-            "taken": now(),
-            "stack": workspace.stack,
-            "machine": machine,
-            "results": [result.as_json() for result in results],
-        },
-    )
-    return path

@@ -1,4 +1,4 @@
-"""Commands that need no VM, in fresh processes: `preview` and `graph`."""
+"""Commands that need no cloud, in fresh processes: `preview` and `graph`."""
 
 from __future__ import annotations
 
@@ -21,12 +21,10 @@ from halab.components.variant import load
 plan(derive(load(Path(sys.argv[1]), sys.argv[2])))
 """
 _PYTHON = "an empty Python (python -c pass)"
-_MODEL = "the plan alone (stack file to step graph, in a Python of its own)"
+_MODEL = "the plan alone (from stack file to step graph, in a new process)"
 
 
-def timed(
-    commands: Mapping[str, Sequence[str]], repeat: int, project: Path, tell: Callable[[str], None]
-) -> dict[str, Figure]:
+def timed(commands: Mapping[str, Sequence[str]], repeat: int, tell: Callable[[str], None]) -> dict[str, Figure]:
     """Each command `repeat` times, turn by turn, after one run of each that does not count (it fills caches).
 
     Raises HalabError when one fails: a failed command's time says nothing.
@@ -47,7 +45,7 @@ def _once(what: str, command: Sequence[str], environment: Mapping[str, str]) -> 
     seconds = time.perf_counter() - began
     if done.returncode:
         last = (done.stderr.strip() or "no output").splitlines()[-1]
-        raise HalabError(f"bench: {what} ended with {done.returncode}: {last}")
+        raise HalabError(f"bench: {what} exited with {done.returncode}: {last}")
     return seconds
 
 
@@ -59,7 +57,7 @@ def preview(halab: Path, project: Path, stack: str, repeat: int, tell: Callable[
     """`halab`: the launcher; `project`: where the stack's file is."""
     what = f"./halab preview --stack {stack}"
     commands = {what: [str(halab), "preview", "--stack", stack], **_beside(project, stack)}
-    found = timed(commands, repeat, halab.parent, tell)
+    found = timed(commands, repeat, tell)
     note = "the whole command: launcher, model, engine and program, diff against the stack's state"
     return [Result("preview", found[what], (found[_MODEL], found[_PYTHON]), (note,))]
 
@@ -71,5 +69,5 @@ def graph(halab: Path, project: Path, stack: str, repeat: int, tell: Callable[[s
         for kind, form in (("topology", "dot"), ("constraints", "dot"), ("steps", "dot"), ("steps", "svg"))
     }
     commands = {what: [str(halab), "graph", "--stack", stack, *options] for what, options in kinds.items()}
-    found = timed({**commands, **_beside(project, stack)}, repeat, halab.parent, tell)
+    found = timed({**commands, **_beside(project, stack)}, repeat, tell)
     return [Result("graph", found[what], (found[_MODEL], found[_PYTHON])) for what in kinds]

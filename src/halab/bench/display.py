@@ -16,13 +16,13 @@ from halab.screen.text import counted
 def screen(results: Iterable[Result], machine: Mapping[str, Any]) -> RenderableType:
     """Each figure, below it what it is compared with; then the notes and the machine."""
     found = tuple(results)
-    shown = table("bench", "what", "median", "lowest", "highest", "", right=("median", "lowest", "highest"))
+    shown = table("benchmark", "timed", "median", "lowest", "highest", "", right=("median", "lowest", "highest"))
     for result in found:
         shown.add_row(Text(result.name, style="bold"), result.figure.what, *_numbers(result.figure), "")
         for baseline in result.baselines:
             factor = ratio(baseline, result.figure)
             shown.add_row(
-                "", f"beside: {baseline.what}", *_numbers(baseline), f"{factor:.2f} times as long" if factor else ""
+                "", f"baseline: {baseline.what}", *_numbers(baseline), f"{factor:.2f} times as long" if factor else ""
             )
     notes = [Text(f"{result.name}: {note}") for result in found for note in result.notes]
     host = (

@@ -21,7 +21,7 @@ class Figure:
 
     def __post_init__(self) -> None:
         if not self.seconds:
-            raise ValueError(f"{self.what}: a figure needs one value at least")
+            raise ValueError(f"{self.what}: a figure needs at least one value")
 
     @property
     def median(self) -> float:

@@ -1,4 +1,4 @@
-"""A cloud's life, command by command, on this host's kind of nodes and on emulated VMs."""
+"""Times each command of a cloud's life cycle, on this host's kind of node and on emulated VMs."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ _WHAT = {
     "up: build": "the same, until its last step",
     "second up": "./halab up with nothing to do",
     "preview": "./halab preview of the running cloud",
-    "fork": "./halab fork beside the running original, until a token",
-    "fault": "./halab fault run vip-owner-off, from the kept cloud until it is healthy again",
+    "fork": "./halab fork while the original runs, until keystone issues a token",
+    "fault": "./halab fault run vip-owner-off, from the golden cloud until it is healthy again",
     "down": "./halab down",
-    "up after down": "./halab up of the kept cloud, until a token",
+    "up after down": "./halab up from the golden cloud, until keystone issues a token",
 }
 
 
@@ -42,7 +42,7 @@ def run(lab: Lab, repeat: int, tell: Callable[[str], None], *, emulated: bool) -
 
 def _once(lab: Lab, tell: Callable[[str], None]) -> dict[str, float]:
     """Seconds by the names of _WHAT; the stack is down before and after."""
-    tell("a cold up")
+    tell("building the cloud")
     built = lab.run("up", "--fresh", *_UP).json()
     parts = built["parts"]
     took = {"up: build": parts["host"] + parts["hypervisor"] + parts["build"]}
@@ -50,16 +50,16 @@ def _once(lab: Lab, tell: Callable[[str], None]) -> dict[str, float]:
     try:
         took["second up"] = lab.run("up", *_UP).seconds
         took["preview"] = lab.run("preview").seconds
-        tell("a fork")
+        tell("forking it")
         took["fork"], _ = fork(lab, "golden")
-        if not lab.topology.stack.trial:  # whose only controller has nobody to take over
-            tell("a fault")
-            took["fault"] = lab.execute([*lab.group("fault", "run"), "vip-owner-off"]).seconds
-        tell("down, and up again")
+        if not lab.topology.stack.trial:  # A single controller cannot fail over.
+            tell("injecting a fault")
+            took["fault"] = lab.run("fault run", "vip-owner-off").seconds
+        tell("taking it down and up again")
         took["down"] = lab.run("down").seconds
         took["up after down"] = lab.run("up", *_UP).seconds + token(lab, lab.stack)
     finally:
         lab.run("down")
         if kept := built["golden"]["kept"]:
-            lab.execute([*lab.group("snapshot", "rm"), kept])
+            lab.run("snapshot rm", kept)
     return took

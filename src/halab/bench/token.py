@@ -19,7 +19,7 @@ from halab.verify.context import Context
 
 
 def main(stack: str, limit: float) -> str:
-    """Why there was none, or ""."""
+    """Why keystone issued no token, or ""."""
     workspace = Workspace.load(Path(os.environ["HALAB_PROJECT"]), stack)
     cloud.reach(workspace)
     own = cloud.keys(workspace)

@@ -9,33 +9,32 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """Take figures on this host, each beside a baseline of the same run: how long a preview, the drawings, a cold up,
-a restore, a fork and the cluster stage take.
+    """Time halab's commands on this host, and compare them with a baseline from the same run.
 
-WHAT is any of preview, graph, cluster, up, restore, fork; preview and graph if none. Those that need VMs build a stack
-of the bench's own, bench-STACK, with its own state, and take it down again: your stacks are left alone, and a host
-without the memory for it beside them is refused."""
+WHAT is any of preview, graph, cluster, up, restore, fork; the default is preview and graph. A benchmark that needs a
+cloud builds a private stack, bench-STACK, and takes it down again. It does not touch your stacks, and is refused if the
+host lacks the memory."""
 )
 
 EPILOG = """Examples:
 
-./halab bench                                 preview and graph: seconds
+./halab bench                                 preview and graph, against computing the plan alone
 
-./halab bench up                              cold up beside the same steps one after another
+./halab bench up                              a cold up, against running its steps one at a time
 
-./halab bench up --baseline emulated          up, preview, fork, a fault, down and up again, each beside emulated VMs
+./halab bench up --baseline emulated          up, preview, fork, a fault, down and up again, against emulated VMs
 
-./halab bench up --baseline computed          without that second run; the sum it prints is no measurement
+./halab bench up --baseline computed          against the sum of its step times, without a second run
 
-./halab bench up --baseline core -s trial     what instances cost: time and memory beside the control plane's
+./halab bench up --baseline core -s trial     time and memory, against the control plane alone
 
-./halab bench restore fork                    beside the cold up they save
+./halab bench restore fork                    against a cold up
 
-./halab bench cluster                         halab's cluster stage beside pcs commands, on three small VMs
+./halab bench cluster                         corosync, Pacemaker and the CIB on three new nodes; no baseline
 
 ./halab bench preview --repeat 20 --json | jq '.results[].figure.median'
 
-Every bench is kept as JSON below $HALAB_STATE/bench. What the figures mean: docs/measured.md."""
+Results and logs are saved in $HALAB_STATE/bench. docs/measured.md explains the figures."""
 
 
 def register(app: typer.Typer) -> None:
@@ -43,15 +42,15 @@ def register(app: typer.Typer) -> None:
 
 
 def bench(
-    what: Annotated[list[str] | None, typer.Argument(metavar="WHAT")] = None,
+    what: Annotated[list[str] | None, typer.Argument(metavar="WHAT", help="The benchmarks to run.")] = None,
     repeat: Annotated[
-        int | None, typer.Option(min=1, max=1000, metavar="N", help="Take each figure N times; the median counts.")
+        int | None, typer.Option(min=1, max=1000, metavar="N", help="Measure N times and report the median.")
     ] = None,
     baseline: Annotated[
         Literal["serial", "computed", "core", "emulated", "none"],
         typer.Option(
-            help="Compare `up` with one step after another, their mere sum, or the control plane alone. With emulated "
-            "or none, time each command of a cloud's life, beside emulated VMs or alone."
+            help="Compare `up` with a serial run, the sum of its steps, or the control plane alone. With emulated or "
+            "none, time each command of a cloud's life cycle, against emulated VMs or without a baseline."
         ),
     ] = "serial",
     stack: options.Stack = options.DEFAULT_STACK,

@@ -9,22 +9,21 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """Put the five architectures side by side: what each fault did to each, beside the goals, and what each takes to
-come up.
+    """Compare the architectures: the outages that each fault causes, and the time to build each cloud.
 
-Shows what was measured so far (./halab fault run keeps every result; docs/comparison.json has those of other machines);
---run measures everything, unattended, one architecture after the other: up, every fault from a restored cloud, down."""
+Shows the results that ./halab fault run has stored on this host, and those in docs/comparison.json. With --run, halab
+first brings each stack up, runs every fault from a restored cloud, and takes the stack down."""
 )
 
 EPILOG = """Examples:
 
 ./halab compare
 
-./halab compare --run --write             hours; then docs/comparison.*
+./halab compare --run --write             takes hours
 
 ./halab compare --run --stack collapsed --stack keepalived --fault vip-owner-off
 
-Exit code 1 when a stack did not come up, or not back after a fault; a goal that was missed is only told."""
+Exit code 1 when a stack did not come up or did not recover from a fault. A missed goal is only reported."""
 
 
 def register(app: typer.Typer) -> None:
@@ -38,8 +37,10 @@ def compare(
     fault: Annotated[
         list[str] | None, typer.Option(metavar="NAME", help="Run only this fault; may be repeated.")
     ] = None,
-    carry_out: Annotated[bool, typer.Option("--run", help="Carry out every fault first.")] = False,
-    write: Annotated[bool, typer.Option("--write", help="Write docs/comparison.* and docs/headline.svg.")] = False,
+    carry_out: Annotated[bool, typer.Option("--run", help="Run the faults first.")] = False,
+    write: Annotated[
+        bool, typer.Option("--write", help="Write comparison.json, comparison.md and headline.svg in docs/.")
+    ] = False,
     as_json: options.Json = False,
 ) -> int:
     from halab.compare.command import run

@@ -1,4 +1,4 @@
-"""Compare the architectures by what the same faults do to them."""
+"""`halab compare`: collects the results, runs faults if asked to, and writes the documents."""
 
 from __future__ import annotations
 
@@ -36,15 +36,16 @@ def run(
     written: Sequence[Workspace],
     as_json: bool,
 ) -> int:
-    """`faults`: those to carry out, all if none; `written`: the stacks that the documents show, none to write nothing.
-    Raises RefusedError, before anything is carried out, for a fault that there is not or a damaged comparison.json.
+    """An empty `faults` means all. `written` lists the stacks that the documents show; if empty, nothing is written.
+
+    Raises RefusedError, before any fault runs, for an unknown fault or a damaged comparison.json.
     """
     console = text.console(error=as_json)
     for name in faults:
         try:
             find(name)
         except KeyError:
-            raise RefusedError(f"--fault {name}: see ./halab fault list") from None
+            raise RefusedError(f"--fault {name}: no such fault; see ./halab fault list") from None
     docs = (workspaces[0].project / "stacks").resolve().with_name("docs")
     kept = _kept(docs / "comparison.json")
     if written:
@@ -63,7 +64,6 @@ def run(
 
 
 def _kept(file: Path) -> Figures:
-    """What earlier comparisons kept; nothing where there is no such file."""
     try:
         return figures.read(file.read_text())
     except FileNotFoundError:
@@ -75,29 +75,22 @@ def _kept(file: Path) -> Figures:
 
 
 def _found(workspaces: Sequence[Workspace], kept: Figures) -> Comparison:
-    times: dict[str, Mapping[str, Any]] = {}
-    for workspace in workspaces:
-        if found := _whole_up(workspace):
-            times[workspace.stack] = found
+    times = {workspace.stack: found for workspace in workspaces if (found := _whole_up(workspace))}
     results = result.read_all(workspaces[0].state, [workspace.stack for workspace in workspaces])
-    return _beside(workspaces, results, times, kept)
+    return _compare(workspaces, results, times, kept)
 
 
-def _beside(
+def _compare(
     workspaces: Sequence[Workspace], results: Sequence[Result], times: Mapping[str, Mapping[str, Any]], kept: Figures
 ) -> Comparison:
-    return comparison.compare(
-        {workspace.stack: workspace.topology for workspace in workspaces},
-        results,
-        {workspace.stack: len(workspace.plan.steps) for workspace in workspaces},
-        times,
-        kept,
-    )
+    topologies = {workspace.stack: workspace.topology for workspace in workspaces}
+    steps = {workspace.stack: len(workspace.plan.steps) for workspace in workspaces}
+    return comparison.compare(topologies, results, steps, times, kept)
 
 
 def _whole_up(workspace: Workspace) -> Mapping[str, Any] | None:
-    """Of the last up that did all steps without a failure; one that does not say when has the day of its file."""
-    # a build was of all steps that there were then
+    """The times of the last `up` that ran all steps successfully. Without a date it gets that of its file."""
+    # The build file covers all steps that existed at the time.
     for path, steps in ((workspace.build, ()), (workspace.times, workspace.plan.by_name)):
         try:
             found: dict[str, Any] = json.loads(path.read_text())
@@ -110,20 +103,17 @@ def _whole_up(workspace: Workspace) -> Mapping[str, Any] | None:
 
 
 def _write(folder: Path, found: Comparison, kept: Figures, written: Sequence[Workspace], console: Console) -> None:
-    """Of stacks that `found` is not about: what was kept. Raises RefusedError without a run: nothing is to tell."""
     if not found.series:
-        raise RefusedError("--write: no fault was carried out on these stacks yet; add --run")
+        raise RefusedError("--write: no fault has run on these stacks yet; add --run")
     keep = comparison.to_keep(found, kept)
-    shown = _beside(written, [], {}, keep)
+    shown = _compare(written, [], {}, keep)
     picture = headline.chart(shown)
     if picture is None:
-        console.print(f"headline.svg stays: it needs {headline.FAULT} on every stack, from one machine and commit")
+        console.print(f"headline.svg is unchanged: it needs {headline.FAULT} on all stacks, on one machine and commit")
     for name, content in (
         *([("headline.svg", picture)] if picture else []),
         ("comparison.json", figures.write(keep)),
         ("comparison.md", display.markdown(shown)),
-        ("comparison.html", display.page(shown)),
-        ("comparison.svg", display.chart(shown) + "\n"),
     ):
         owner.write(folder / name, content)
         console.print(f"written: {folder / name}")

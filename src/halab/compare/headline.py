@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from xml.sax.saxutils import escape
 
-from halab.compare.comparison import Comparison
+from halab.compare.comparison import HEALTHY, Comparison
 
 FAULT = "vip-owner-off"
 _WIDTH, _LEFT, _TOP, _STEP = 760, 130, 66, 30
 
 
 def chart(comparison: Comparison) -> str | None:
-    """As SVG; None unless every stack came through that fault, all on one machine and one commit."""
+    """The SVG, or None unless every stack survived that fault on the same machine and commit."""
     series = {stack: faults[FAULT] for stack, faults in comparison.faults.items() if FAULT in faults}
     origins = {(machine, commit) for runs in series.values() for machine in runs.machines for commit in runs.halab}
     if len(series) < len(comparison.stacks) or len(origins) != 1 or any(runs.problems for runs in series.values()):
         return None
-    ((machine, _),) = origins
+    ((machine, commit),) = origins
     outages = {
-        stack: max(seconds or 0.0 for measure, seconds in runs.seconds.items() if measure != "well")
+        stack: max(seconds or 0.0 for measure, seconds in runs.seconds.items() if measure != HEALTHY)
         for stack, runs in series.items()
     }
     scale, height = (_WIDTH - _LEFT - 70) / max(*outages.values(), 1.0), _TOP + _STEP * len(outages) + 26
@@ -27,7 +27,7 @@ def chart(comparison: Comparison) -> str | None:
         f'<rect width="{_WIDTH}" height="{height}" rx="8" fill="#fff" stroke="#cbd5e1"/>',
         _text(16, 28, 17, "A node is switched off: how long do clients notice?"),
         _text(16, 48, 12, "The node holds the database's VIP. The bar is the longest outage of any service."),
-        _text(16, height - 12, 12, machine),
+        _text(16, height - 12, 12, f"{machine}, commit {commit[:7]}"),
     ]
     for row, (stack, seconds) in enumerate(outages.items()):
         top, width = _TOP + row * _STEP, round(seconds * scale)
