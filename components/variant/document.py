@@ -74,7 +74,7 @@ def read(data: bytes) -> Document:
     except yaml.reader.ReaderError as error:
         line = text.count("\n", 0, error.position) + 1
         character = f"character 0x{ord(text[error.position]):04x}"
-        found.problems.append(Problem((), character, "not YAML: it does not allow this one", line))
+        found.problems.append(Problem((), character, "not YAML: this character is not allowed", line))
     return found
 
 
@@ -85,7 +85,7 @@ def tree(data: bytes) -> dict[str, Any]:
     except yaml.YAMLError as error:
         raise ValueError(error) from None
     if not isinstance(found, dict):
-        raise ValueError("no mapping")
+        raise ValueError("not a mapping")
     return found
 
 
@@ -103,7 +103,7 @@ class _Builder:
             if isinstance(event, yaml.DocumentStartEvent):
                 documents += 1
                 if documents > 1:
-                    self._problem((), "---", "a second document: a stack file is one", line)
+                    self._problem((), "---", "a second YAML document: a stack file has only one", line)
                     return
             elif isinstance(event, yaml.NodeEvent):
                 self._refuse_extras(event, line)
@@ -124,7 +124,9 @@ class _Builder:
         else:
             path = parent.here if parent else ()
             if len(self._open) >= _DEPTH:
-                self._problem(path, "", f"nested more than {_DEPTH} deep, which no key of a stack file is", line)
+                self._problem(
+                    path, "", f"nested more than {_DEPTH} deep, which is deeper than any key of a stack file", line
+                )
                 return False
             made: dict[str, object] | list[object] = {} if isinstance(event, yaml.MappingStartEvent) else []
             self._put(made)
@@ -133,14 +135,14 @@ class _Builder:
 
     def _key(self, parent: _Open, event: yaml.NodeEvent, line: int) -> bool:
         if not isinstance(event, yaml.ScalarEvent):
-            self._problem(parent.path, "", "a key is a word; here it is a mapping, a list or an alias", line)
+            self._problem(parent.path, "", "a key must be a word, not a mapping, a list or an alias", line)
             return False
         parent.key = event.value
         here = parent.here
         if event.value == "<<" and event.style is None:
             self._problem(here, "", "write the keys themselves: a stack file has no merge keys", line)
         elif event.value in parent.lines:
-            self._problem(here, "", f"is there twice, first in line {parent.lines[event.value]}: leave one", line)
+            self._problem(here, "", f"appears twice, first in line {parent.lines[event.value]}: remove one", line)
         parent.lines.setdefault(event.value, line)
         self._found.lines.setdefault(here, line)
         return True
@@ -162,7 +164,7 @@ class _Builder:
         if event.anchor is not None and not isinstance(event, yaml.AliasEvent):
             self._problem(here, shown(f"&{event.anchor}"), "leave the anchor out: nothing may refer to it", line)
         if tag := getattr(event, "tag", None):
-            self._problem(here, shown(tag), "leave the tag out: every key knows its type", line)
+            self._problem(here, shown(tag), "leave the tag out: every key has a fixed type", line)
 
     def _problem(self, path: Path, value: str, rule: str, line: int) -> None:
         self._found.problems.append(Problem(path, value, rule, line))
@@ -182,9 +184,11 @@ def _scalar(event: yaml.ScalarEvent) -> object:
         return float(text)
     tag = str(_RESOLVER.resolve(yaml.ScalarNode, text, (True, False))).rpartition(":")[2]
     if tag == "bool":
-        return Odd(text, "write true or false: to some readers of YAML this is a word")
+        return Odd(text, "write true or false: some YAML parsers read this as a string")
     if tag in ("int", "float") or _NUMBER.fullmatch(text):
-        return Odd(text, "write a number in decimal digits alone, not starting with 0: readers of YAML differ on this")
+        return Odd(
+            text, "write a number in decimal digits only, without a leading 0: YAML parsers disagree about this form"
+        )
     if tag != "str":
-        return Odd(text, "write it in quotes: to some readers of YAML this is no word")
+        return Odd(text, "write it in quotes: some YAML parsers do not read this as a string")
     return text

@@ -61,7 +61,7 @@ def _uri_hint(text: str) -> str:
     if re.search(r"://([^/@]*@)?(?!localhost|127\.0\.0\.1)[^/@]+/", text):
         return "steps and fencing cannot reach the bridges of another host: run halab there"
     if re.search(r"://[^/@]*:[^/@]*@", text):
-        return "without the password: the login is by key or by agent"
+        return "without the password: log in with a key or an agent"
     if "verify" in text:
         return "with the host's key or certificate verified"
     return "the system instance, which can make networks" if "/session" in text else ""
@@ -72,24 +72,24 @@ def _defaults(values: object, keys: Mapping[str, tuple[Rule, str]]) -> tuple[Key
 
 
 TOP: tuple[Key, ...] = (
-    Key("variant", Choice.of(Variant), "the architecture; a label, what differs is in the other keys", required=True),
-    Key("suite", Choice(SUITES), "the guests' Debian release", SUITES[0]),
+    Key("variant", Choice.of(Variant), "a label for the architecture; the other keys define it", required=True),
+    Key("suite", Choice(SUITES), "the nodes' Debian release", SUITES[0]),
     Key(
         "cache",
         Choice.of(CacheScope),
-        "which memcached an API uses: all of them as one cache, or its own node's alone",
+        "whether an API uses every memcached, or only its own node's",
         CacheScope.SHARED,
     ),
     Key(
         "trial",
         Flag(),
-        "whether one controller is enough: for trying what needs no second, like instances and computes",
+        "allows a single controller, for small hosts",
         False,
     ),
     Key(
         "cloud",
         Text(STACK_NAME, "the name of the stack that this one is a fork of"),
-        "set by a fork: names and addresses are those of the stack named here",
+        "set by `fork`, to use its names and addresses",
     ),
 )
 
@@ -112,16 +112,16 @@ def role_keys(role: Role) -> tuple[Key, ...]:
     count, memory, disk, most = _ROLES[role]
     name = "a cluster name of at most 15 of a-z, 0-9 and -, starting with a letter,"
     return (
-        Key("count", Whole(1, most, "nodes"), "how many VMs of this role", count),
-        Key("memory", Whole(256, 1_048_576, "MiB"), "memory of each", memory),
-        Key("vcpus", Whole(1, 64, "virtual CPUs"), "virtual CPUs of each", 1),
-        Key("disk", Whole(LEAST_DISK, 4096, "GiB"), "size of each one's disk, of which only what is written is", disk),
-        Key("services", Choices(tuple(Service), Service), "what runs on each", ()),
-        Key("cluster", Text(_CLUSTER_NAME, name), "the Pacemaker cluster they belong to, together with membership"),
+        Key("count", Whole(1, most, "nodes"), "the number of nodes", count),
+        Key("memory", Whole(256, 1_048_576, "MiB"), "memory per node", memory),
+        Key("vcpus", Whole(1, 64, "virtual CPUs"), "virtual CPUs per node", 1),
+        Key("disk", Whole(LEAST_DISK, 4096, "GiB"), "disk per node, thin-provisioned", disk),
+        Key("services", Choices(tuple(Service), Service), "the services on each node", ()),
+        Key("cluster", Text(_CLUSTER_NAME, name), "their Pacemaker cluster"),
         Key(
             "membership",
             Choice.of(Membership),
-            "how they belong to it: full as corosync members, remote by pacemaker_remote",
+            "full: corosync members; remote: pacemaker_remote nodes",
             Membership.NONE,
         ),
     )
@@ -131,12 +131,11 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
     "networks": _defaults(
         Networks(),
         {
-            "cloud": (Cidr(22, "10.20.0.0/22"), "the network that joins all nodes; it holds every role's addresses"),
-            "outer": (Cidr(28, "172.20.1.0/24"), "the outside, where only gateways have a foot"),
+            "cloud": (Cidr(22, "10.20.0.0/22"), "the internal network of all nodes"),
+            "outer": (Cidr(28, "172.20.1.0/24"), "the external network, which only gateways join"),
             "open": (
                 Choices(OPENABLE, Service),
-                "the services whose APIs and pages the outside reaches, through the gateways; of the default those "
-                "that the stack has",
+                "the services that the gateways expose, if the stack has them",
             ),
         },
     ),
@@ -145,9 +144,9 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
         {
             "manages": (
                 Choices(MANAGEABLE, Service, frozenset),
-                "the services that Pacemaker starts and stops; systemd has the others",
+                "the services that Pacemaker runs instead of systemd",
             ),
-            "fencing": (Choice.of(Fencing), "how nodes are fenced: fence_xvm, or not at all where no cluster is"),
+            "fencing": (Choice.of(Fencing), "fence_xvm, or none in a stack without a cluster"),
         },
     ),
     "evacuation": _defaults(
@@ -155,40 +154,40 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
         {
             "instances": (
                 Choice.of(Evacuees),
-                "which instances the evacuator moves off a lost compute: all, or those whose flavor or image has "
-                "`evacuable=true`",
+                "the instances to move off a lost compute; marked: flavor or image has `evacuable=true`",
             ),
             "computes": (
                 Whole(1, 488, "computes"),
-                "if more are lost within the window, their instances move only when it has passed",
+                "if more are lost within the window, evacuation waits until it has passed",
             ),
-            "window": (Whole(60, 86_400, "seconds"), "for how long a lost compute counts"),
+            "window": (Whole(60, 86_400, "seconds"), "how long a lost compute counts"),
         },
     ),
     "vips": _defaults(
         Vips(),
         {
-            "manager": (Choice.of(VipManager), "who moves the floating addresses"),
-            "layout": (Choice.of(VipLayout), "an address for each proxied service, or one for all"),
-            "spread": (Flag(), "whether each address prefers a node of its own"),
+            "manager": (Choice.of(VipManager), "the software that moves the VIPs"),
+            "layout": (Choice.of(VipLayout), "a VIP for each proxied service, or one for all"),
+            "spread": (Flag(), "whether each VIP prefers a different node"),
         },
     ),
     "timers": _defaults(
         Timers(),
         {
-            "token": (Whole(1_000, 60_000, "milliseconds"), "silence after which corosync counts a member as lost"),
-            "stonith": (Whole(AGENT_LIMIT + 1, 900, "seconds"), "time that fencing has (Pacemaker's stonith-timeout)"),
-            "recheck": (Whole(10, 3600, "seconds"), "how often Pacemaker looks for what time alone changes"),
-            "remote_monitor": (Whole(5, 300, "seconds"), "how often a pacemaker_remote node is asked"),
+            "token": (Whole(1_000, 60_000, "milliseconds"), "silence after which corosync declares a member lost"),
+            "stonith": (Whole(AGENT_LIMIT + 1, 900, "seconds"), "Pacemaker's stonith-timeout"),
+            "recheck": (Whole(10, 3600, "seconds"), "Pacemaker's cluster-recheck-interval"),
+            "remote_monitor": (Whole(5, 300, "seconds"), "the monitor interval of a pacemaker_remote node"),
             "haproxy_check": (
                 Whole(1, 60, "seconds"),
-                "how often HAProxy asks each backend, and each second after a miss; three are down",
+                "HAProxy's check interval (1 s after a failure); three failures exclude a backend",
             ),
             "galera_suspect": (
                 Whole(3, 120, "seconds"),
-                "silence after which Galera suspects a member; twice: lost; under Pacemaker from its next start on",
+                "silence after which Galera suspects a member, and evicts it after twice as long; under "
+                "Pacemaker, applied at Galera's next start",
             ),
-            "vip_monitor": (Whole(1, 300, "seconds"), "how often Pacemaker checks that a VIP is on its node"),
+            "vip_monitor": (Whole(1, 300, "seconds"), "the monitor interval of a VIP"),
         },
     ),
     "hypervisor": _defaults(
@@ -200,15 +199,15 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
                     "auto, embedded, system or the URI of a libvirtd on this host, like qemu:///system,",
                     _uri_hint,
                 ),
-                "where the VMs run: the system's libvirtd, one of the stack's own, or another on this host",
+                "the libvirtd that runs the nodes",
             ),
             "domain_type": (
                 Choice(DOMAIN_TYPES),
-                "what nodes are: VMs on KVM, containers, or emulated VMs; auto takes the first of them that works",
+                "the [kind of node](nodes.md)",
             ),
             "disk_cache": (
                 Choice(DISK_CACHES),
-                "QEMU's cache mode of the disks; unsafe is fast, and forgets only what the host itself loses",
+                "QEMU's disk cache mode; unsafe loses data only if the host crashes",
             ),
         },
     ),

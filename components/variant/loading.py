@@ -87,10 +87,10 @@ def _bytes(path: Path, source: str, name: str) -> bytes:
     try:
         status = path.stat()
         if not stat.S_ISREG(status.st_mode):
-            raise StackError(source, ["is no file but a folder or a device: a stack file is needed there"])
+            raise StackError(source, ["is a folder or a device: a stack file is needed there"])
         if status.st_size > document.LIMIT:
             rule = f"a stack file has at most {document.LIMIT}"
-            raise StackError(source, [f"{status.st_size} bytes: {rule}; stacks/Pulumi.collapsed.yaml has a thousand"])
+            raise StackError(source, [f"{status.st_size} bytes: {rule}; stacks/Pulumi.collapsed.yaml has about 1000"])
         return path.read_bytes()
     except FileNotFoundError:
         raise StackError("--stack", [f"{name!r}: no file {source}; {_instead(path, name)}"]) from None
@@ -103,11 +103,11 @@ def _instead(path: Path, name: str) -> str:
     folder, project = path.parent, path.parent.parent
     for other in (folder / f"Pulumi.{name}.yml", folder / f"{name}.yaml", project / f"Pulumi.{name}.yaml"):
         if other.exists():
-            return f"there is {other.relative_to(project)}: it must be called {path.relative_to(project)}"
+            return f"found {other.relative_to(project)}: rename it to {path.relative_to(project)}"
     names = (one.name.removeprefix("Pulumi.").removesuffix(".yaml") for one in folder.glob("Pulumi.*.yaml"))
     known = sorted(filter(STACK_NAME.fullmatch, names))
     if not known:
-        return f"there is none in {shown(str(folder), 200)}"
+        return f"there is no stack file in {shown(str(folder), 200)}"
     return f"{did_you_mean(name, known)}there are: {', '.join(known)}"
 
 
@@ -129,7 +129,7 @@ def _config_hint(key: str, value: object) -> str:
     if colon and not nearest(namespace, (_NAMESPACE,), _ALIKE):
         return ""
     if key in _PULUMI and key not in ("config", "environment"):
-        return "it belongs to the left margin, beside config"
+        return "it belongs at the top level, next to config"
     # The stack is a mapping, so a text such as `slack: "#lab"` has to be closer to count as a misspelling.
     alike = _ALIKE if isinstance(value, Mapping) else 0.85
     own = {known.partition(":")[2]: known for known in _OWN_KEYS}
@@ -167,11 +167,11 @@ def _absent(found: document.Document, config: object) -> Problem:
     if not isinstance(found.root, Mapping):
         return Problem((), shown(found.root), f"a mapping with the key config is needed; in it, {rule}")
     if CONFIG_KEY in found.root:
-        rule = "it belongs below config: indent it, and all that it has, by two spaces"
+        rule = "it belongs below config: indent it and its contents by two spaces"
         return Problem((CONFIG_KEY,), "", rule, found.lines[(CONFIG_KEY,)])
     if "config" not in found.root:
         near = nearest("config", found.root)
-        hint = f"; did you mean config by {shown(near)}?" if near else ""
+        hint = f"; is {shown(near)} a typo for config?" if near else ""
         return Problem(("config",), "nothing", f"{rule}{hint}", found.lines.get((near,), 0))
     if not isinstance(config, Mapping):
         return Problem(("config",), shown(config), rule, found.lines.get(("config",), 0))

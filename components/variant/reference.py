@@ -1,8 +1,8 @@
-"""The stack file's keys as tables: `python -m halab.components.variant.reference` renews docs/stack-file.md."""
+"""The stack file's keys as tables: `python -m tests.manual` writes them into docs/stack-file.md."""
 
 from __future__ import annotations
 
-import sys
+import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
@@ -10,7 +10,7 @@ from halab.components.variant.keys import SECTIONS, TOP, Key, role_keys
 from halab.components.variant.model import Role
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "stack-file.md"
-BEGIN, END = "<!-- keys: written by python -m halab.components.variant.reference -->", "<!-- keys end -->"
+BEGIN, END = "<!-- keys -->", "<!-- keys end -->"
 
 
 def _default(key: Key) -> str:
@@ -26,51 +26,46 @@ def _default(key: Key) -> str:
 
 
 def _rule(key: Key) -> str:
-    return str(key.rule).rstrip(",")
+    """The values, more briefly than in error messages."""
+    rule = str(key.rule).rstrip(",").removeprefix("a whole number from ").removeprefix("one of ")
+    if rule.startswith("a list of "):
+        return "a list of [services](services.md)"
+    return re.sub(r" \(RFC 1918\)| without host bits| \(there is no other\)", "", rule)
+
+
+def _line(*cells: str) -> str:
+    return f"|{'|'.join(cells)}|"
 
 
 def _table(path: str, rows: Iterable[tuple[Key, str, str]]) -> Iterator[str]:
-    """`rows`: keys with what is said of their rule and default."""
-    yield "| key | meaning | rule | default |"
-    yield "|---|---|---|---|"
-    for key, rule, default in rows:
-        yield f"| `{path}{key.name}` | {key.meaning} | {rule} | {default} |"
-    yield ""
+    """`rows` has each key with its rule and default."""
+    return (_line(f"`{path}{key.name}`", key.meaning, rule, default) for key, rule, default in rows)
 
 
 def _plain(keys: Iterable[Key]) -> Iterator[tuple[Key, str, str]]:
     return ((key, _rule(key), _default(key)) for key in keys)
 
 
-def _roles() -> Iterator[str]:
-    """One table for all roles, and one for what differs between them."""
+def tables() -> str:
+    """One table of all keys, and one of the values that differ between roles."""
     keys = {role: {key.name: key for key in role_keys(role)} for role in Role}
     first = keys[Role.CONTROLLER]
     differing = [name for name in first if len({str(keys[role][name].default) for role in Role}) > 1]
-    rows = []
-    for name, key in first.items():
-        same = len({_rule(keys[role][name]) for role in Role}) == 1
-        rule = _rule(key) if same else "a whole number from 1 to the most that the role's addresses allow, below"
-        rows.append((key, rule, "below" if name in differing else _default(key)))
-    yield from _table("roles.ROLE.", rows)
-    yield f"| role | most nodes | {' | '.join(f'default {name}' for name in differing)} |"
-    yield "|---|---|" + "---|" * len(differing)
-    alike: dict[str, list[str]] = {}
+    of_roles = (
+        (key, "see below" if name == "count" else _rule(key), "see below" if name in differing else _default(key))
+        for name, key in first.items()
+    )
+    lines = [_line("key", "meaning", "values", "default"), _line(*["---"] * 4)]
+    lines += [*_table("", _plain(TOP)), *_table("roles.ROLE.", of_roles)]
+    for section, section_keys in SECTIONS.items():
+        lines += _table(f"{section}.", _plain(section_keys))
+    alike: dict[tuple[str, ...], list[str]] = {}
     for role in Role:
-        most = str(keys[role]["count"].rule).split(" to ")[1].split()[0]
-        alike.setdefault(" | ".join([most, *(_default(keys[role][name]) for name in differing)]), []).append(
-            f"`{role}`"
-        )
-    yield from (f"| {', '.join(roles)} | {values} |" for values, roles in alike.items())
-    yield ""
-
-
-def tables() -> str:
-    """Every key, section by section."""
-    lines = ["## The top", "", *_table("", _plain(TOP)), "## roles", "", *_roles()]
-    for section, keys in SECTIONS.items():
-        lines += [f"## {section}", "", *_table(f"{section}.", _plain(keys))]
-    return "\n".join(lines)
+        most = _rule(keys[role]["count"]).split()[2]
+        alike.setdefault((most, *(_default(keys[role][name]) for name in differing)), []).append(f"`{role}`")
+    lines += ["", _line("role", "most nodes", *(f"default {name}" for name in differing))]
+    lines += [_line(*["---"] * (2 + len(differing))), *(_line(", ".join(alike[row]), *row) for row in alike)]
+    return "\n".join([*lines, ""])
 
 
 def renewed(page: str) -> str:
@@ -80,8 +75,3 @@ def renewed(page: str) -> str:
     if not found:
         raise ValueError(f"{PAGE}: the marks around the tables are missing")
     return f"{before}{BEGIN}\n\n{tables()}\n{END}{after}"
-
-
-if __name__ == "__main__":
-    PAGE.write_text(renewed(PAGE.read_text()))
-    sys.stdout.write(f"{PAGE}\n")

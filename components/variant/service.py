@@ -76,7 +76,7 @@ class Service(StrEnum):
         proxied=True,
         on_computes=True,
         needs={
-            "placement": "nova asks it for room",
+            "placement": "nova schedules instances with it",
             "glance": "instances boot its images",
             "neutron": "instances are on its networks",
             "nova-compute": "instances run there",
@@ -90,7 +90,7 @@ class Service(StrEnum):
         managed=True,
         proxied=True,
         on_computes=True,
-        needs={"ovn": "OVN makes its networks"},
+        needs={"ovn": "OVN implements its networks"},
     )
     CINDER = Facts(
         "cinder",
@@ -100,7 +100,7 @@ class Service(StrEnum):
         managed=True,
         proxied=True,
         on_computes=True,
-        needs={"cinder-volume": "volumes are made there"},
+        needs={"cinder-volume": "it creates the volumes"},
     )
     VOLUME = Facts(
         "cinder-volume",
@@ -110,7 +110,7 @@ class Service(StrEnum):
         managed=True,
         alone=True,
         on_computes=True,
-        needs={"cinder": "it makes what cinder asks for", "nfs": "cinder keeps its volumes there"},
+        needs={"cinder": "it serves cinder's requests", "nfs": "cinder keeps its volumes there"},
     )
     OVN = Facts(
         "ovn",
@@ -119,14 +119,14 @@ class Service(StrEnum):
         45,
         on_computes=True,
         least=3,
-        needs={"neutron": "neutron tells it what networks there are", "gateway": "floating addresses lead through it"},
+        needs={"neutron": "neutron defines its networks", "gateway": "floating IPs are routed through it"},
     )
     COMPUTE = Facts(
         "nova-compute",
         "compute-full",
         "nova-compute nova-compute-kvm neutron-ovn-metadata-agent",
         470,
-        needs={"nova": "it runs what nova asks for"},
+        needs={"nova": "it runs nova's instances"},
     )
     EVACUATOR = Facts(
         "evacuator", _CORE, "", 15, managed=True, alone=True, needs={"nova-compute": "it moves their instances"}
@@ -140,7 +140,7 @@ class Service(StrEnum):
         proxied=True,
         on_computes=True,
         beside="nova",
-        needs={"nova": "it shows the screens of its instances"},
+        needs={"nova": "it proxies the VNC consoles of nova's instances"},
     )
     HEAT = Facts("heat", _FULL, "heat-api heat-engine", 210, managed=True, proxied=True)
     SWIFT_PROXY = Facts(
@@ -158,7 +158,7 @@ class Service(StrEnum):
         "swift-account swift-container swift-object",
         80,
         least=3,
-        needs={"swift-proxy": "it keeps what that is given"},
+        needs={"swift-proxy": "it stores the proxy's objects"},
     )
     BACKUP = Facts(
         "cinder-backup",
@@ -167,7 +167,7 @@ class Service(StrEnum):
         130,
         on_computes=True,
         beside="cinder",
-        needs={"cinder": "it makes copies of its volumes"},
+        needs={"cinder": "it backs up cinder's volumes"},
     )
     GNOCCHI = Facts(
         "gnocchi", _FULL, "gnocchi-common", 135, managed=True, proxied=True, needs={"redis": "measures are kept there"}
@@ -178,14 +178,14 @@ class Service(StrEnum):
         "ceilometer-common",
         90,
         managed=True,
-        needs={"gnocchi": "it keeps what ceilometer measures", "glance": "images are the least that it measures"},
+        needs={"gnocchi": "it stores ceilometer's measures", "glance": "it always measures images"},
     )
     CEILOMETER_COMPUTE = Facts(
         "ceilometer-compute",
         "compute-full",
         "ceilometer-agent-compute",
         90,
-        needs={"ceilometer": "it passes on what is measured", "nova-compute": "it measures the instances there"},
+        needs={"ceilometer": "it forwards the measures", "nova-compute": "it measures the instances there"},
     )
     AODH = Facts(
         "aodh",
@@ -194,7 +194,7 @@ class Service(StrEnum):
         110,
         managed=True,
         proxied=True,
-        needs={"ceilometer": "alarms are about what that measures and hears"},
+        needs={"ceilometer": "alarms evaluate ceilometer's measures and events"},
     )
     OCTAVIA = Facts(
         "octavia",
@@ -205,7 +205,7 @@ class Service(StrEnum):
         proxied=True,
         on_computes=True,
         beside="neutron",
-        needs={"neutron": "it balances on its networks"},
+        needs={"neutron": "load balancers use neutron's networks"},
     )
     TROVE = Facts(
         "trove",
@@ -215,6 +215,6 @@ class Service(StrEnum):
         managed=True,
         proxied=True,
         on_computes=True,
-        needs={"nova": "databases are in its instances", "cinder": "databases are on its volumes"},
+        needs={"nova": "databases run in instances", "cinder": "databases are stored on volumes"},
     )
     BARBICAN = Facts("barbican", _FULL, "barbican-common", 190, managed=True, proxied=True)

@@ -76,7 +76,7 @@ class Whole:
         if found is None:
             return ""
         meant = int(found[1]) * (1024 if found[2] and self.unit == "MiB" else 1)
-        return f"the number alone: {meant}, without quotes or unit" if self.low <= meant <= self.high else ""
+        return f"write only the number: {meant}, without quotes or unit" if self.low <= meant <= self.high else ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -111,7 +111,7 @@ def test_new_fills_a_file_that_pulumi_stack_init_wrote_and_keeps_its_salt(caller
     caller.run("new dev --variant keepalived")
     written = yaml.safe_load(file.read_text())
     assert (written["encryptionsalt"], written["config"]["halab:stack"]["variant"]) == ("v1:a:v1:b:c", "keepalived")
-    assert "is there already" in caller.run("new dev", 2)
+    assert "already exists" in caller.run("new dev", 2)
 
 
 def test_a_tilde_that_no_shell_has_expanded_is_the_home(caller: Caller) -> None:
@@ -159,7 +159,7 @@ def test_another_system_is_one_row(caller: Caller) -> None:
 @pytest.mark.parametrize("ten", ["10.0.0.0/8", "10.0.0.0/9 10.128.0.0/9"])
 def test_a_new_stack_has_networks_whatever_a_vpn_routes(caller: Caller, ten: str) -> None:
     routes = f'for to in {ten} 172.16.0.0/12 192.168.0.0/16; do ip route add blackhole $to; done; exec "$@"'
-    assert "no other is free" not in caller.run(
+    assert "no other network is free" not in caller.run(
         f"new vpn{len(ten)}", 0, ("unshare", "--net", "sh", "-ec", routes, "sh")
     )
 

@@ -182,7 +182,7 @@ def test_a_failure_shows_the_output_but_not_the_command(provider: CommandProvide
 
 def test_a_timeout_ends_the_command_and_its_children(provider: CommandProvider, tmp_path: Path) -> None:
     inputs = {"create": "sleep 600 & wait", "environment": {"HALAB_MARK": str(tmp_path)}}
-    with pytest.raises(ProviderError, match="longer than its limit of 1 s"):
+    with pytest.raises(ProviderError, match="timed out after 1 s"):
         create(provider, LOCAL, inputs, call(timeout=1))
     until(lambda: not marked(tmp_path), "the end of both processes")
 
@@ -312,7 +312,7 @@ def test_a_connection_lost_in_the_middle_fails_and_runs_nothing_twice(
 def test_a_timeout_ends_the_remote_command(provider: CommandProvider, server: Server, tmp_path: Path) -> None:
     create(provider, REMOTE, {"connection": to(server), "create": "true"})
     inputs = {"connection": to(server), "create": f"HALAB_MARK={tmp_path} sleep 600 & wait"}
-    with pytest.raises(ProviderError, match="the command did not end: gave up at the limit"):
+    with pytest.raises(ProviderError, match="the command did not end: timed out"):
         create(provider, REMOTE, inputs, call(timeout=5))
     until(lambda: not marked(tmp_path), "the end of the remote processes")
     assert create(provider, REMOTE, {"connection": to(server), "create": "echo on"})["stdout"] == "on"
@@ -348,19 +348,19 @@ def test_a_vm_that_never_answers_is_an_error_that_says_what_was_tried(provider: 
     with reserved() as closed:
         connection = {"host": "127.0.0.1", "port": closed, "dialErrorLimit": 3}
         message = (
-            r"^ssh root@127\.0\.0\.1:\d+: awaited an SSH login, gave up after \d+ s and 4 dials, last error: .*111"
+            r"^ssh root@127\.0\.0\.1:\d+: awaited an SSH login, gave up after \d+ s and 4 attempts, last error: .*111"
         )
         with pytest.raises(ProviderError, match=message):
             create(provider, REMOTE, {"connection": connection, "create": "true"})
         forever = connection | {"dialErrorLimit": -1}
-        with pytest.raises(ProviderError, match=r"gave up at the limit after \d+ s and [1-9]\d* dials"):
+        with pytest.raises(ProviderError, match=r"timed out after \d+ s and [1-9]\d* attempts"):
             create(provider, REMOTE, {"connection": forever, "create": "true"}, call(timeout=1))
 
 
 def test_a_peer_that_accepts_and_says_nothing_is_given_up_at_the_limit(provider: CommandProvider) -> None:
     with socket.create_server(("127.0.0.1", 0)) as mute:
         connection = {"host": "127.0.0.1", "port": mute.getsockname()[1], "dialErrorLimit": -1}
-        with pytest.raises(ProviderError, match=r"awaited an SSH login, gave up at the limit after \d+ s and 1 dials"):
+        with pytest.raises(ProviderError, match=r"awaited an SSH login, timed out after \d+ s and 1 attempts"):
             create(provider, REMOTE, {"connection": connection, "create": "true"}, call(timeout=1))
 
 
@@ -386,7 +386,7 @@ def test_a_vm_that_comes_up_late_is_reached(provider: CommandProvider) -> None:
 
 def test_the_wrong_host_key_is_refused(provider: CommandProvider, server: Server) -> None:
     wrong = to(server, hostKey=CLIENT.export_public_key().decode(), dialErrorLimit=0)
-    with pytest.raises(ProviderError, match=r"1 dials, last error: .*not trusted"):
+    with pytest.raises(ProviderError, match=r"1 attempts, last error: .*not trusted"):
         create(provider, REMOTE, {"connection": wrong, "create": "true"})
 
 

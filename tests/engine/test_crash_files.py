@@ -125,7 +125,7 @@ def test_a_full_disk_and_ctrl_c_are_one_line(
 ) -> None:
     for raised, words in (
         (OSError(errno.ENOSPC, "No space left on device", "/x/halab.json"), "/x/halab.json: No space left on device"),
-        (KeyboardInterrupt(), "interrupted: run it again to go on, or ./halab down"),
+        (KeyboardInterrupt(), "interrupted: run the command again to continue, or ./halab down"),
     ):
 
         def fail(*_: object, error: BaseException = raised, **__: object) -> None:

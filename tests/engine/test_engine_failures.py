@@ -205,7 +205,7 @@ COMMAND = "import pulumi\nfrom pulumi_command import local\n"
         ("pulumi.runtime.register_resource_transform(lambda args: None)\nlocal.Command('a')", "stack transforms"),
         (
             "local.Command('a', opts=pulumi.ResourceOptions(transforms=[lambda args: None]))",
-            "transforms, which the embedded engine does not serve",
+            "transforms, which the embedded engine does not support",
         ),
         (
             "local.Command('a', opts=pulumi.ResourceOptions("
@@ -283,7 +283,7 @@ def test_a_killed_engine_leaves_a_pending_operation_and_a_lock_that_is_taken_ove
     assert lab_with_real_keys(lab).ok
     said = [event.text for event in lab.events if isinstance(event, Diagnostic)]
     assert any(f"lock of pid {child.pid}" in text for text in said)
-    assert any("taking back" in text and "::slow" in text for text in said)
+    assert any("cleaning up" in text and "::slow" in text for text in said)
     assert (lab.directory / "taken-back").read_text() == "slow\n"
     assert lab.state()["pending_operations"] == []
     assert lab.names() == ["first", "slow"]
@@ -352,7 +352,7 @@ def test_an_interrupted_create_that_nobody_wants_any_more_is_taken_back_once(
     (said,) = [event.text for event in lab.events if isinstance(event, Diagnostic)]
     assert "::ghost" in said
     assert (lab.directory / "taken-back").exists() == recovers
-    assert ("nothing here knows of it" in said) == (not recovers)
+    assert ("exist without being in the state" in said) == (not recovers)
     lab.events.clear()
     assert getattr(lab.engine(), end)().ok
     assert not [event for event in lab.events if isinstance(event, Diagnostic)]

@@ -57,7 +57,7 @@ def test_a_firewall_that_cuts_fencing_off_fails_until_the_named_rule_is_added(ru
     sh(rules)
     (found,) = objections()
     assert (found.verdict, "drops fence requests" in found.seen) == (Verdict.FAIL, True)
-    sh(found.mend)
+    sh(found.fix)
     assert objections() == []
 
 
@@ -75,11 +75,11 @@ def test_packets_that_are_lost_once_are_no_objection() -> None:
 
 def test_the_rule_is_in_the_words_of_the_firewall_s_manager(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     sh(f"{ANSWERS}; iptables -N ufw-user-input; iptables -P INPUT DROP")
-    assert objections()[0].mend == "ufw allow in on hl1ce789c6c to any port 14216 proto udp"
+    assert objections()[0].fix == "ufw allow in on hl1ce789c6c to any port 14216 proto udp"
     (tmp_path / "firewall-cmd").write_text("#!/bin/sh\necho no\nexit 1\n")
     (tmp_path / "firewall-cmd").chmod(0o755)
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
-    assert "--zone=libvirt --add-port=14216/udp" in objections()[0].mend
+    assert "--zone=libvirt --add-port=14216/udp" in objections()[0].fix
 
 
 def test_only_the_stack_s_own_fence_port_has_to_be_free() -> None:
@@ -94,4 +94,4 @@ def test_pulumi_s_plugin_needs_the_proxy_of_modular_daemons(tmp_path: Path, monk
     monkeypatch.setattr(hypervisors, "SOCKETS", (f"{tmp_path}/libvirt-sock", f"{tmp_path}/virtqemud-sock"))
     (tmp_path / "virtqemud-sock").touch()
     assert objections() == []
-    assert [check.mend for check in objections(engine="cli")] == ["systemctl enable --now virtproxyd.socket"]
+    assert [check.fix for check in objections(engine="cli")] == ["systemctl enable --now virtproxyd.socket"]

@@ -114,7 +114,7 @@ def test_the_pulumi_cli_and_plugins_are_fetched_verified_and_installed(
     until(lambda: pulumi_cli.reachable(releases[1]), "an answer within the few seconds that it is given")
     pulumi_cli.install(said.append, releases[1])
     assert pulumi_cli.lacking() == []
-    assert any("sha256 as its release lists it" in line for line in said)
+    assert any("sha256 checksum matches" in line for line in said)
     assert any("plugin libvirt" in line and "sha1" in line for line in said)
     assert not (tmp_path / "escaped").exists()
 

@@ -50,8 +50,8 @@ def test_another_size_of_all_controllers_is_the_loss_of_what_they_hold(stack: St
     found = told(stack, ("roles", "controller", "memory"), 4096)
     for group in ("Pacemaker cluster core", "galera", "rabbitmq"):
         assert (
-            f"{group}: controller-1, controller-2 and controller-3 leave and join again; all of it goes, "
-            + ("and what it holds is lost")
+            f"{group}: controller-1, controller-2 and controller-3 leave and join again; all members are rebuilt, "
+            + ("and their data is lost")
             in found
         )
     summary = stack.engine().preview()

@@ -155,7 +155,7 @@ def test_a_vm_that_does_not_answer_ends_an_up_at_its_limit_and_the_next_goes_on_
     said = stack.run(*UP, code=1)
     (failure,) = [line for line in said.splitlines() if line.startswith("failed: ")]
     assert "machine.ready@controller-2" in failure
-    assert re.search(r"awaited an SSH login, gave up at the limit after 1\d s and \d+ dials, last error: ", failure)
+    assert re.search(r"awaited an SSH login, timed out after 1\d s and \d+ attempts, last error: ", failure)
     assert "./halab console controller-2 --log --stack bare" in said
     assert "to go on: ./halab up --stack bare" in said
     assert stack.run("console", "controller-2", "--log")

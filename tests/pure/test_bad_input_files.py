@@ -40,13 +40,13 @@ def refusal(folder: Path, content: bytes | str, name: str = "mine") -> str:
         ("config:\n\thalab:stack: {}\n", "2: column 1: not YAML: a tab: indent with spaces"),
         ("config: {a: 1}}\n", "1: column 15: not YAML: "),
         ("a: b: c\n", "1: column 5: not YAML: mapping values are not allowed here"),
-        (HEAD + "    suite: \x1b[2Jtrixie\n", "4: character 0x001b: not YAML: it does not allow this one"),
+        (HEAD + "    suite: \x1b[2Jtrixie\n", "4: character 0x001b: not YAML: this character is not allowed"),
         (HEAD + "    suite: \x00\n", "4: character 0x0000: not YAML"),
-        (HEAD + "---\n" + HEAD, "4: ---: a second document: a stack file is one"),
-        (HEAD + "    variant: cloned\n", "4: variant: is there twice, first in line 3: leave one"),
+        (HEAD + "---\n" + HEAD, "4: ---: a second YAML document: a stack file has only one"),
+        (HEAD + "    variant: cloned\n", "4: variant: appears twice, first in line 3: leave one"),
         (
             HEAD + "    vips: {spread: true, spread: true}\n",
-            "4: vips.spread: is there twice, first in line 4: leave one",
+            "4: vips.spread: appears twice, first in line 4: leave one",
         ),
         (HEAD + "    roles: &r {}\n", "4: roles: '&r': leave the anchor out: nothing may refer to it"),
         (HEAD + "    timers: *r\n", "4: timers: '*r': a mapping of token"),
@@ -54,7 +54,7 @@ def refusal(folder: Path, content: bytes | str, name: str = "mine") -> str:
         (HEAD + "    timers: {<<: {token: 5000}}\n", "4: timers.<<: write the keys themselves"),
         (HEAD + "    timers: {token: !!int '5000'}\n", "4: timers.token: 'tag:yaml.org,2002:int': leave the tag out"),
         (HEAD + "    timers: !ruby/object {}\n", "4: timers: '!ruby/object': leave the tag out"),
-        (HEAD + "    ? {a: b}\n    : c\n", "4: config.halab:stack: a key is a word"),
+        (HEAD + "    ? {a: b}\n    : c\n", "4: config.halab:stack: a key must be a word"),
         (HEAD + "    vips: {spread: yes}\n", "4: vips.spread: 'yes': true or false is needed; write true or false"),
         (HEAD + "    vips: {spread: Off}\n", "4: vips.spread: 'Off': true or false is needed; write true or false"),
         (HEAD + "    timers: {token: 010000}\n", "4: timers.token: '010000': a whole number from 1000 to 60000"),
@@ -83,7 +83,7 @@ def refusal(folder: Path, content: bytes | str, name: str = "mine") -> str:
         ("# only a comment\n", "mine.yaml: nothing: a mapping with the key config is needed"),
         ("- config\n", "mine.yaml: a list: a mapping with the key config is needed"),
         ("collapsed\n", "mine.yaml: 'collapsed': a mapping with the key config is needed"),
-        ("confg: {}\n", "did you mean config by 'confg'?"),
+        ("confg: {}\n", "is 'confg' a typo for config?"),
         ("config:\n", "1: config: nothing: the key 'halab:stack'"),
         ("config: 3\n", "1: config: 3: the key 'halab:stack'"),
         ("config: {}\n", "1: config: the key 'halab:stack'"),
@@ -213,7 +213,7 @@ def test_an_encrypted_value_of_the_user_s_own_loads_and_is_not_passed_on(folder:
         ("  roles.compute.count: 2\n", "it belongs below halab:stack, as roles.ROLE.count"),
         ("  halab:stack.timers.token: 5000\n", "it belongs below halab:stack, as timers.token"),
         ("environment: {vips: {}}\n", "it belongs below halab:stack, as vips"),
-        ("  encryptionsalt: v1:abc\n", "it belongs to the left margin, beside config"),
+        ("  encryptionsalt: v1:abc\n", "it belongs at the top level, next to config"),
         ("  halab:stcak: {trial: true}\n", "did you mean halab:stack?"),
         ("  hlab:stack: {trial: true}\n", "did you mean halab:stack?"),
         ("  halab-stack: {trial: true}\n", "did you mean halab:stack?"),
@@ -265,9 +265,9 @@ def test_a_stack_file_must_be_a_file(folder: Path) -> None:
     (folder / "stacks" / "Pulumi.zero.yaml").symlink_to("/dev/zero")
     (folder / "stacks" / "Pulumi.loop.yaml").symlink_to("Pulumi.loop.yaml")
     for name, complaint in (
-        ("folder", "is no file but a folder or a device"),
-        ("pipe", "is no file but a folder or a device"),
-        ("zero", "is no file but a folder or a device"),
+        ("folder", "is a folder or a device"),
+        ("pipe", "is a folder or a device"),
+        ("zero", "is a folder or a device"),
         ("loop", "cannot be read: Too many levels of symbolic links"),
     ):
         with pytest.raises(StackError, match=f"^stacks/Pulumi.{name}.yaml: {complaint}"):
@@ -316,7 +316,7 @@ def test_a_file_given_for_a_stack_is_answered_with_the_stack(folder: Path, name:
 @pytest.mark.parametrize("other", ["stacks/Pulumi.mine.yml", "stacks/mine.yaml", "Pulumi.mine.yaml"])
 def test_a_stack_file_of_another_name_is_found(folder: Path, other: str) -> None:
     (folder / other).write_text(COLLAPSED)
-    with pytest.raises(StackError, match=f"there is {other}: it must be called stacks/Pulumi.mine.yaml$"):
+    with pytest.raises(StackError, match=f"found {other}: rename it to stacks/Pulumi.mine.yaml$"):
         load(folder, "mine")
 
 

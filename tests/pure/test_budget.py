@@ -48,7 +48,7 @@ def test_disk_is_refused_exactly_where_what_will_be_written_exceeds_what_is_free
     assert (line is None) == fits
     if line:
         assert line.startswith("disk: 1 GiB short at /var/lib/halab: ")
-        assert "stack other (to grow) 10 GiB" in line
+        assert "stack other (expected growth) 10 GiB" in line
         assert "idle" not in line
 
 

@@ -75,13 +75,13 @@ def test_memory_is_the_sum_that_an_up_is_refused_by(collapsed: Topology, emulate
     assert f"up to {budget.memory(collapsed, emulated)} MiB" in seen
     controller = budget.memory_of(collapsed.role(Role.CONTROLLER)[0], emulated)
     assert f"3 controller ({controller} MiB)" in seen
-    assert ("translated code" in seen) == emulated
+    assert ("its translation cache" in seen) == emulated
 
 
 def test_a_vm_wider_than_the_host_is_a_warning_that_names_the_key(collapsed: Topology) -> None:
     wide = sized(collapsed, Role.COMPUTE, vcpus=4)
     check = needs.processors(wide, cores=2, emulated=False)
-    assert (check.verdict, check.mend.split(":")[0]) == (Verdict.WARN, "roles.compute.vcpus")
+    assert (check.verdict, check.fix.split(":")[0]) == (Verdict.WARN, "set roles.compute.vcpus to 2 or fewer")
     assert needs.processors(wide, cores=4, emulated=False).verdict is Verdict.OK
 
 
@@ -99,15 +99,15 @@ def test_an_image_that_is_not_built_says_how_long_building_took_the_last_time(
 ) -> None:
     before = {check.name: check for check in needs.images(collapsed, tmp_path)}
     assert before["image compute"].seen == "not built"
-    assert "nobody knows" in before["image compute"].mend
+    assert "is unknown" in before["image compute"].fix
     cache.learn_seconds({"debian": 40.0, "base-packages": 20.0, "compute-packages": 60.0}, tmp_path)
     cache.learn_seconds({"compute-root": 10.0, "kernel": 20.0, "compute": 30.04}, tmp_path)
     after = {check.name: check for check in needs.images(collapsed, tmp_path)}
-    assert "about 3 min 00 s, as the last time" in after["image compute"].mend
-    assert "./halab image build compute" in after["image compute"].mend
-    assert "nobody knows" in after["image controller"].mend
+    assert "about 3 min 00 s, like the last build" in after["image compute"].fix
+    assert "./halab image build compute" in after["image compute"].fix
+    assert "is unknown" in after["image controller"].fix
     Path(f"{cache.layer_directory(spec.installed('base'), tmp_path)}-1").mkdir(parents=True)
-    assert "about 2 min 00 s" in next(iter(needs.images(collapsed, tmp_path))).mend
+    assert "about 2 min 00 s" in next(iter(needs.images(collapsed, tmp_path))).fix
     assert cache.seconds(tmp_path)["compute"] == 30.0
 
 
@@ -117,15 +117,21 @@ def test_a_damaged_image_is_said_to_be_so(collapsed: Topology, tmp_path: Path) -
 
 
 def test_how_long_an_up_takes_is_known_from_earlier_ones_or_said_to_be_unknown(workspace: Workspace) -> None:
-    assert "not known before the first one on this host (emulated VMs)" in needs.duration_of_up(workspace, "qemu").seen
+    assert "unknown until the first up on this host (emulated VMs)" in needs.duration_of_up(workspace, "qemu").seen
     seconds = {step.name: 10.0 for step in workspace.plan.steps}
     other = workspace.history.with_name("other.json")
     write_json(other, {"seconds": seconds, "together": 5.0})
     expected = f"about {duration(len(seconds) * 10 / 5)}"
-    assert f"{expected} (VMs on KVM), by other stacks' ups here" in needs.duration_of_up(workspace, "kvm").seen
+    assert (
+        f"{expected} (VMs on KVM), estimated from other stacks on this host"
+        in needs.duration_of_up(workspace, "kvm").seen
+    )
     write_json(other.with_name("other.build.json"), {"parts": {"build": 300.0, "fencing": 200.0}})
     longer = f"about {duration(len(seconds) * 10 / 5 + 200)}"
-    assert f"{longer} (VMs on KVM), by other stacks' ups here" in needs.duration_of_up(workspace, "kvm").seen
+    assert (
+        f"{longer} (VMs on KVM), estimated from other stacks on this host"
+        in needs.duration_of_up(workspace, "kvm").seen
+    )
     write_json(workspace.history, {"seconds": seconds, "together": 2.0})
     assert f"about {duration(len(seconds) * 5)}" in needs.duration_of_up(workspace, "kvm").seen
     write_json(workspace.build, {"parts": {"images": 900.0, "build": 300.0, "verification": 30.0, "fencing": 200.0}})
@@ -146,7 +152,7 @@ def test_a_libvirtd_that_is_asked_for_and_does_not_answer_is_a_failed_row(
     rows = {check.name: check for check in needs.rows(workspace)}
     assert rows["hypervisor"].verdict is Verdict.FAIL
     assert rows["hypervisor"].seen == "qemu:///system (the stack file says so): it does not answer"
-    assert "virsh -c qemu:///system version" in rows["hypervisor"].mend
+    assert "virsh -c qemu:///system version" in rows["hypervisor"].fix
     monkeypatch.setattr(hypervisors, "answers", lambda _: True)
     rows = {check.name: check for check in needs.rows(workspace)}
     assert rows["hypervisor"].verdict is Verdict.OK
@@ -189,7 +195,7 @@ def test_a_bad_stack_file_is_rows_with_line_key_value_and_rule(
     said = capsys.readouterr().out
     assert "'collapsd'" in said
     assert "hunter2" not in said
-    assert "4 mistakes; nothing else was looked at" in said
+    assert "4 mistakes; the host was not checked" in said
 
 
 def test_a_program_is_shown_with_the_version_of_its_package() -> None:

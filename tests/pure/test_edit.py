@@ -77,5 +77,5 @@ def _at(tree: Any, path: tuple[str, ...]) -> Any:
 
 
 def test_what_is_no_mapping_takes_no_keys() -> None:
-    with pytest.raises(EditError, match=r"^a: is no mapping of keys, so it has no 'b'$"):
+    with pytest.raises(EditError, match=r"^a: is not a mapping, so it has no key 'b'$"):
         put(ODD, ("a", "b"), 1)

@@ -66,7 +66,7 @@ def test_a_socket_path_too_long_for_the_kernel_is_refused_in_time() -> None:
 
 @pytest.mark.parametrize("state", ["/run/halab", "/var/lib/libvirt/halab"])
 def test_a_state_folder_that_the_stacks_own_mounts_would_cover_is_refused(state: str) -> None:
-    with pytest.raises(HypervisorError, match="would vanish"):
+    with pytest.raises(HypervisorError, match="would be hidden"):
         Paths.of("a", Path(state))
 
 
@@ -95,5 +95,5 @@ def test_fence_virtd_hears_one_bridge_and_knows_who_may_fence_whom() -> None:
 
 
 def test_a_value_that_would_break_out_of_its_quotes_is_refused() -> None:
-    with pytest.raises(ValueError, match="cannot stand"):
+    with pytest.raises(ValueError, match="is not a valid value"):
         render(FenceConfig('br"; x', b"", ()), Path("/k"), "qemu:///system", Path("/m"))

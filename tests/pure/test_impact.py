@@ -59,14 +59,15 @@ def test_a_node_that_holds_no_vip_moves_none(collapsed: Topology) -> None:
     owners = {vip.name: "controller-1" for vip in collapsed.vips}
     assert not [line for line in words(collapsed, Change(rebuilt=("controller-2",)), owners) if "VIP" in line]
     without = words(collapsed, Change(rebuilt=("controller-2",)))
-    assert without[-1].startswith(
-        "VIPs galera, keystone, glance and placement: move, where held by a node that goes, to"
-    )
+    assert without[-1].startswith("VIPs galera, keystone, glance and placement: move, if a rebuilt node holds them, to")
 
 
 def test_all_members_at_once_lose_what_they_hold(collapsed: Topology) -> None:
     found = words(collapsed, Change(rebuilt=("controller-1", "controller-2", "controller-3")))
-    assert "galera: controller-1, controller-2 and controller-3 leave and join again; all of it goes, " in found[1]
+    assert (
+        "galera: controller-1, controller-2 and controller-3 leave and join again; all members are rebuilt, "
+        in found[1]
+    )
     assert found[-1].endswith("nowhere: no node is left to hold them")
 
 
@@ -113,7 +114,7 @@ def test_a_compute_comes_and_goes_without_a_vote(collapsed: Topology) -> None:
 
 def test_the_only_node_of_a_service_is_missed(collapsed: Topology) -> None:
     assert words(collapsed, Change(rebuilt=("storage-1",))) == [
-        "nfs: storage-1 is the only one that runs it: it is away meanwhile, and the images of glance are deleted"
+        "nfs: only storage-1 runs it, so it is unavailable meanwhile, and the images of glance are deleted"
     ]
     assert lonely(collapsed, "storage-1") == "storage-1 alone holds the images of glance (nfs)"
     assert lonely(collapsed, "controller-1") == ""
@@ -170,7 +171,7 @@ def test_a_service_without_votes_keeps_one_of_its_nodes() -> None:
     endpoint = stack("endpoint")
     assert too_many(endpoint, Change(rebuilt=("endpoint-2", "compute-1"))) == []
     (line,) = too_many(endpoint, Change(rebuilt=("endpoint-1", "endpoint-2")))
-    assert line == "haproxy and keepalived: endpoint-1 and endpoint-2 leave at once; nobody is left"
+    assert line == "haproxy and keepalived: endpoint-1 and endpoint-2 leave at once; no member would be left"
     (line,) = too_many(endpoint, Change(rebuilt=("compute-1", "compute-2")))
     assert line.startswith("keystone, glance and placement: compute-1 and compute-2 leave")
 

@@ -127,7 +127,9 @@ def test_a_cloud_without_pacemaker_has_no_evacuator_and_says_so_in_one_line() ->
     with pytest.raises(StackError) as caught:
         parse("mine", raw)
     (problem,) = caught.value.problems
-    assert problem.startswith("roles.controller.services: 'evacuator': role compute is no remote node of its cluster")
+    assert problem.startswith(
+        "roles.controller.services: 'evacuator': role compute is not a remote node of the evacuator's cluster"
+    )
 
 
 def test_only_controllers_hold_the_evacuator_s_password(cloud: Topology) -> None:

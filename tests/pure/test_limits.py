@@ -45,7 +45,7 @@ def test_a_trial_has_one_controller_and_says_what_that_means() -> None:
     path = PROJECT / "stacks" / "examples" / "Pulumi.trial.yaml"
     raw = yaml.safe_load(path.read_text())["config"][CONFIG_KEY]
     (only,) = limits(derive(parse("trial", raw)))
-    assert only.text == "controller-1 has no second: what it runs is away while it is"
+    assert only.text == "controller-1 is the only member, so its services are down while it is down"
     with pytest.raises(StackError, match="for quorum: 3, or 1 with trial: true"):
         parse("trial", raw | {"trial": False})
 

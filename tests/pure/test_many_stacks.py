@@ -110,7 +110,7 @@ def test_settings_are_put_where_they_belong(project: Path) -> None:
     [
         (["mine", "--set", "roles.compute.count=many", "--set", "colour=red"], ["'many'", "colour"]),
         (["mine", "--set", "roles.compute.count"], ["roles.compute.count=2"]),
-        (["mine", "--set", "variant.x=1"], ["is no mapping"]),
+        (["mine", "--set", "variant.x=1"], ["is not a mapping"]),
         (["mine", "--set", "roles={"], ["YAML"]),
         (["Mine"], ["'Mine'"]),
         (["../mine"], ["'../mine'"]),
@@ -190,7 +190,7 @@ def test_every_stack_is_listed_also_one_whose_file_is_gone_and_one_nobody_can_re
     assert found["gone"]["file"] == ""
     assert found["broken"]["variant"] == ""
     assert run(["list"]) == 0
-    assert "its file is gone" in capsys.readouterr().out
+    assert "its stack file is gone" in capsys.readouterr().out
 
 
 def test_what_runs_of_a_stack_is_counted_also_in_another_state_folder(
@@ -287,7 +287,7 @@ def test_a_stack_that_pulumi_destroyed_takes_nothing_and_says_what_is_left(
     monkeypatch.setattr(capacity, "free", lambda folder: 1 << 30)
     monkeypatch.setattr(capacity, "memory", lambda: 1 << 20)
     other = Workspace.load(project, "keepalived")
-    assert "stack mine (to grow)" in "".join(admission.look(other, EMBEDDED, emulated=False).shortages)
+    assert "stack mine (expected growth)" in "".join(admission.look(other, EMBEDDED, emulated=False).shortages)
     state_of(mine)
     assert "stack mine" not in "".join(admission.look(other, EMBEDDED, emulated=False).shortages)
     assert listed(capsys)["mine"]["condition"] == "destroyed"

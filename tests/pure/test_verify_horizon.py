@@ -82,13 +82,13 @@ def test_a_login_that_every_node_knows_is_well(topology: Topology, tmp_path: Pat
 def test_a_node_that_does_not_know_who_logged_in_is_named(topology: Topology, tmp_path: Path) -> None:
     stranger = topology.running(Service.HORIZON)[1]
     found = asked(topology, tmp_path, strangers=frozenset({str(stranger.ip)}))
-    assert (found.ok, found.evidence) == (False, f"{stranger.name} wants another login")
+    assert (found.ok, found.evidence) == (False, f"{stranger.name} does not accept the session")
 
 
 def test_a_session_that_no_browser_would_keep_is_none(topology: Topology, tmp_path: Path) -> None:
     found = asked(topology, tmp_path, session="s" * 4096)
     assert not found.ok
-    assert "browsers take 4096" in found.evidence
+    assert "browsers accept only 4096" in found.evidence
 
 
 def test_each_cookie_of_an_answer_is_kept(topology: Topology, tmp_path: Path) -> None:

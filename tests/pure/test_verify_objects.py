@@ -92,7 +92,7 @@ def test_a_copy_too_few_is_seen(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_copy_that_is_another_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
     _, copies, _ = asked(monkeypatch, NODES, rotten=NODES[1])
     assert not copies.ok
-    assert copies.evidence.endswith(f"another one on {NODES[1]}")
+    assert copies.evidence.endswith(f"a different copy on {NODES[1]}")
 
 
 def test_an_object_that_comes_out_changed_is_not_well(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -27,19 +27,23 @@ def membership(stack: Stack) -> Iterator[Finding]:
     for spec in stack.roles:
         needs = (key(spec, "cluster"), key(spec, "membership"))
         if spec.cluster is None and spec.membership is not Membership.NONE:
-            rule = "needs the name of a cluster beside it, like cluster: core"
+            rule = "also needs the name of a cluster, like cluster: core"
             yield Finding(key(spec, "membership"), spec.membership, rule, needs)
         if spec.cluster is not None and spec.membership is Membership.NONE:
-            yield Finding(key(spec, "cluster"), spec.cluster, "needs membership: full or remote beside it", needs)
+            yield Finding(key(spec, "cluster"), spec.cluster, "also needs membership: full or remote", needs)
         remote = spec.membership is Membership.REMOTE and spec.role in MEMBERS[Membership.REMOTE]
         if remote and image(spec.role, spec.services) not in REMOTE_IMAGES:
             rule = (
-                f"no image has pacemaker_remote and {', '.join(spec.services)}: the controllers' has pacemaker, whose "
-                "package excludes it; leave cluster and membership out, or the services to another role"
+                f"no image has both pacemaker_remote and {', '.join(spec.services)}, because the controllers' "
+                "pacemaker package conflicts with it; remove cluster and membership, or move the services to "
+                "another role"
             )
             yield Finding(key(spec, "membership"), spec.membership, rule, (*needs, key(spec, "services")))
         elif spec.role not in MEMBERS[spec.membership]:
-            rule = f"the image of role {spec.role} has no packages for it; it is for {named(MEMBERS[spec.membership])}"
+            rule = (
+                f"the image of role {spec.role} lacks the packages for this membership, which is available to "
+                f"{named(MEMBERS[spec.membership])}"
+            )
             yield Finding(key(spec, "membership"), spec.membership, rule, needs)
 
 
@@ -58,7 +62,10 @@ def quorum(stack: Stack) -> Iterator[Finding]:
         needs = (*everywhere, *(key(spec, "count") for spec in full), "trial")
         together = "" if len(full) == 1 else f" ({' + '.join(f'{spec.count} {spec.role}' for spec in full)})"
         if members > MAX_MEMBERS:
-            rule = f"a cluster has at most {MAX_MEMBERS} full members{together} (corosync's limit): 15, being odd"
+            rule = (
+                f"a cluster has at most {MAX_MEMBERS} full members{together} (corosync's limit), and their number "
+                "must be odd: use 15"
+            )
         elif members < 3 or members % 2 == 0:
             near = (str(count) for count in (members - 1, members + 1) if 3 <= count < MAX_MEMBERS)
             right = "3, or 1 with trial: true" if members == 1 else " or ".join(near)
@@ -81,20 +88,26 @@ def vips(stack: Stack) -> Iterator[Finding]:
                 yield Finding("vips.manager", manager, rule, needs)
     else:
         for spec in daemons:
-            rule = "vips.manager is pacemaker, and two cannot hold the same addresses: leave keepalived out"
+            rule = "vips.manager is pacemaker, and both cannot manage the same addresses: remove keepalived"
             yield Finding(key(spec, "services"), "keepalived", rule, ("vips.manager",))
         if proxies and not any(spec.membership is Membership.FULL for spec in proxies):
-            rule = "the role that runs haproxy is no full member of a cluster: make it one, or use keepalived"
+            rule = "the role that runs haproxy is not a full member of a cluster: make it one, or use keepalived"
             yield Finding("vips.manager", manager, rule, needs)
         elif proxies and Service.HAPROXY not in stack.cluster.manages:
-            rule = "haproxy must be among cluster.manages: an address goes where Pacemaker runs it"
+            rule = "haproxy must be in cluster.manages, because the VIPs follow Pacemaker's haproxy resource"
             yield Finding("vips.manager", manager, rule, (*needs, "cluster.manages"))
     for spec in daemons:
         if proxies and spec not in proxies:
-            rule = f"it tracks the haproxy of its own node, which role {spec.role} does not run: {proxies[0].role} does"
+            rule = (
+                f"keepalived tracks the haproxy on its own node, but role {spec.role} does not run haproxy: "
+                f"{proxies[0].role} does"
+            )
             yield Finding(key(spec, "services"), "keepalived", rule, (SERVICES,))
     if stack.vips.spread and stack.vips.layout is VipLayout.SHARED:
-        rule = "layout shared has one address: nothing to spread; use layout: per-service, or leave spread out"
+        rule = (
+            "layout shared has only one address, so there is nothing to spread; use layout: per-service, or "
+            "remove spread"
+        )
         yield Finding("vips.spread", True, rule, ("vips.layout",))
 
 
@@ -107,7 +120,9 @@ def fencing(stack: Stack) -> Iterator[Finding]:
         yield Finding("cluster.fencing", "none", rule, ("roles.*.cluster",))
     host = stack.hypervisor.uri.partition("://")[2].partition("/")[0]
     if host:
-        rule = "the fence device listens on the bridge of the host that runs halab: run it there, with system"
+        rule = (
+            "the fence daemon listens on a bridge of the host that runs halab: run halab on that host, with uri: system"
+        )
         yield Finding("hypervisor.uri", stack.hypervisor.uri, rule, ("roles.*.cluster",))
 
 
@@ -123,8 +138,8 @@ def timers(stack: Stack) -> Iterator[Finding]:
     agreed = -(-token * (1 + _CONSENSUS) // 1000)
     if members and stack.timers.stonith <= agreed:
         rule = (
-            f"must be longer than the {agreed:.0f} s in which {members} members agree on who is lost with "
-            f"timers.token {stack.timers.token}: {agreed + 1:.0f} or more, or a shorter token"
+            f"must be longer than the {agreed:.0f} s that {members} members need to detect a lost node with "
+            f"timers.token {stack.timers.token}: use {agreed + 1:.0f} or more, or a shorter token"
         )
         needs = ("timers.token", "roles.*.count", "roles.*.cluster", "roles.*.membership")
         yield Finding("timers.stonith", stack.timers.stonith, rule, needs)

@@ -22,7 +22,7 @@ def networks(stack: Stack) -> Iterator[Finding]:
     room, beside = (1 << (32 - length)) - 1 - OUTER_FIRST, ""
     if running(stack, Service.OVN):
         # The upper half is floating IPs' (components/services/provider.py).
-        room, beside = max((1 << (31 - length)) - OUTER_FIRST, 0), " beside floating IPs"
+        room, beside = max((1 << (31 - length)) - OUTER_FIRST, 0), " besides the floating IPs"
     for spec in running(stack, Service.GATEWAY):
         if spec.count > room:
             rule = f"a /{length} has room for {room} gateways{beside}, and role {spec.role} has {spec.count}"
@@ -36,13 +36,13 @@ def memory(stack: Stack) -> Iterator[Finding]:
         least = _BASE + sum(service.facts.memory for service in spec.services)
         least += _MEMBER if spec.membership is Membership.FULL else 0
         if spec.memory < least:
-            what = " and what runs there" if least > _BASE else ""
+            what = " and its services" if least > _BASE else ""
             usual = next(one.default for one in role_keys(spec.role) if one.name == "memory")
-            rule = f"the system{what} have {least} MiB in use when idle: more is needed, by default {usual}"
+            rule = f"the idle system{what} would use {least} MiB, so more is needed; the default is {usual}"
             yield Finding(key(spec, "memory"), spec.memory, rule, (key(spec, "services"), key(spec, "membership")))
 
 
 def fork(stack: Stack) -> Iterator[Finding]:
     if stack.cloud != stack.name and stack.hypervisor.uri != "embedded":
-        rule = "its names meet the original's: hypervisor: {uri: embedded} is needed"
+        rule = "a fork has the original's names and addresses, so hypervisor: {uri: embedded} is needed"
         yield Finding("cloud", stack.cloud, rule, ("hypervisor.uri",))

@@ -22,7 +22,10 @@ def homes(stack: Stack) -> Iterator[Finding]:
     for spec in stack.roles:
         for service in spec.services:
             if spec.role not in HOMES[service]:
-                rule = f"the image of role {spec.role} does not have it; it is for {named(HOMES[service])}"
+                rule = (
+                    f"the image of role {spec.role} does not have this service; it is available to "
+                    f"{named(HOMES[service])}"
+                )
                 yield Finding(key(spec, "services"), str(service), rule, ())
 
 
@@ -35,7 +38,7 @@ def services(stack: Stack) -> Iterator[Finding]:
         specs = running(stack, service)
         if len(specs) > 1:
             roles = " and ".join(spec.role for spec in specs)
-            yield Finding(key(specs[1], "services"), str(service), f"is run by {roles}; one role is needed", ())
+            yield Finding(key(specs[1], "services"), str(service), f"is run by {roles}; only one role may run it", ())
         elif service in _NEEDED and not specs:
             rule = f"no role runs it; every cloud needs it: add it to the services of {first(HOMES[service])}"
             yield Finding("roles", str(service), rule, (SERVICES,))
@@ -48,7 +51,7 @@ def services(stack: Stack) -> Iterator[Finding]:
         for spec in running(stack, api):
             for beside in running(stack, service):
                 if beside is not spec:
-                    rule = f"works beside {api}: give it to role {spec.role}"
+                    rule = f"must run on the same nodes as {api}: give it to role {spec.role}"
                     yield Finding(key(beside, "services"), str(service), rule, (SERVICES,))
 
 
@@ -69,18 +72,18 @@ def numbers(stack: Stack) -> Iterator[Finding]:
                 yield Finding(key(spec, "count"), spec.count, rule, (SERVICES,))
         for spec in running(stack, breaker):
             if service in spec.services:
-                rule = f"its vote is worth something only away from {service}: give it to another role"
+                rule = f"its vote only helps on a node without {service}: give it to another role"
                 yield Finding(key(spec, "services"), str(breaker), rule, ())
     for service in Service:
         number = service.facts.least
         for spec in running(stack, service):
             alone = spec.count == 1 and stack.trial and service in _TRIABLE
             if spec.count < number and not alone:
-                rule = f"{service} needs {number} nodes or more, to outlive one"
+                rule = f"{service} needs {number} nodes or more to survive the loss of one"
                 yield Finding(key(spec, "count"), spec.count, rule, (key(spec, "services"),))
     for spec in running(stack, Service.NFS):
         if spec.count > 1:
-            rule = "nfs is on one node: nothing keeps two of them the same; 1 is needed"
+            rule = "nfs runs on exactly one node, because nothing replicates its data; 1 is needed"
             yield Finding(key(spec, "count"), spec.count, rule, (key(spec, "services"),))
 
 
@@ -91,7 +94,7 @@ def managed(stack: Stack) -> Iterator[Finding]:
             yield Finding("cluster.manages", str(service), "no role runs it; leave it out", (SERVICES,))
         for spec in specs:
             if spec.membership is not Membership.FULL:
-                rule = f"role {spec.role} is no full member of a cluster: give it cluster and membership: full"
+                rule = f"role {spec.role} is not a full member of a cluster: give it cluster and membership: full"
                 yield Finding("cluster.manages", str(service), rule, (SERVICES, key(spec, "membership")))
 
 
@@ -107,18 +110,20 @@ def evacuator(stack: Stack) -> Iterator[Finding]:
         for compute in running(stack, Service.COMPUTE):
             if compute.membership is not Membership.REMOTE or compute.cluster != spec.cluster:
                 rule = (
-                    f"role {compute.role} is no remote node of its cluster, which alone is sure that a lost one is off"
+                    f"role {compute.role} is not a remote node of the evacuator's cluster, so a lost compute "
+                    "would not be fenced"
                 )
                 needs = (*(key(one, name) for one in (spec, compute) for name in ("cluster", "membership")), SERVICES)
                 yield Finding(key(spec, "services"), "evacuator", f"{rule}: leave it out", needs)
             elif Service.EVACUATOR not in stack.cluster.manages:
-                rule = "is to be at work on one node, which Pacemaker sees to: add it to cluster.manages"
+                rule = "must be active on only one node, which Pacemaker ensures: add it to cluster.manages"
                 yield Finding(key(spec, "services"), "evacuator", rule, ("cluster.manages",))
     if not running(stack, Service.EVACUATOR):
         for name, usual in asdict(Evacuation()).items():
             if (value := getattr(stack.evacuation, name)) != usual:
                 rule = (
-                    "no role runs the evacuator, which it is for: add evacuator to the services of one, or leave it out"
+                    "configures the evacuator, which no role runs: add evacuator to a role's services, or "
+                    "leave this key out"
                 )
                 yield Finding(f"evacuation.{name}", value, rule, (SERVICES,))
 

@@ -233,7 +233,10 @@ def _clashes(
     yield from claims.clashes(mine, theirs, _not(own | stacks, in_use(at)))
     for network in workspace.topology.networks if claims.on_this_host(at) else ():
         if network.bridge not in own | stacks and Path("/sys/class/net", network.bridge).exists():
-            yield f"networks.{network.key}: this host has a bridge {network.bridge}, which is of no network of libvirt"
+            yield (
+                f"networks.{network.key}: this host already has a bridge {network.bridge}, which belongs to no "
+                "libvirt network"
+            )
 
 
 def _where_its_state_is(workspace: Workspace) -> str:
@@ -261,11 +264,13 @@ def _instead(workspace: Workspace, at: str, clash: str, override: str) -> str:
     networks = workspace.topology.networks
     taken = _not({network.bridge for network in networks}, in_use(at))
     free = ", ".join(f"{key}: {network}" for key, network in claims.moved(networks, taken).items())
-    return f"; free is, for {workspace.file.name}: networks: {{{free}}}" if free else f"; {override}"
+    return (
+        f"; to use free networks, add this to {workspace.file.name}: networks: {{{free}}}" if free else f"; {override}"
+    )
 
 
 def _was_let_in(wanted: Topology, mine: Known) -> bool:
-    """Whether it runs and was let in with as much: what is there may be mended whatever has become of the host."""
+    """Whether it runs and was let in with as much: a running stack may always be repaired."""
     if not any(one.domain for one in mine.machines) or mine.topology is None:
         return False
     return all(

@@ -26,19 +26,8 @@ _STYLES = {
 
 def stacks(rows: Iterable[Row], state: str) -> RenderableType:
     """`state`: the folder whose stacks need no saying where they are."""
-    made = table(
-        "stack",
-        "variant",
-        "state",
-        "owner",
-        "age",
-        "VMs",
-        "RAM",
-        "disk",
-        "hypervisor",
-        "",
-        right=("VMs", "RAM", "disk"),
-    )
+    sizes = ("nodes", "RAM", "disk")
+    made = table("stack", "variant", "state", "owner", "age", *sizes, "hypervisor", "", right=sizes)
     for row in rows:
         up = row.condition is not Condition.DOWN
         made.add_row(
@@ -61,4 +50,4 @@ def _remark(row: Row, state: str) -> str:
         return f"in {row.state}"
     if row.condition is Condition.DESTROYED:
         return f"keys and logs are left: ./halab down -s {row.name}"
-    return "" if row.file else "its file is gone"
+    return "" if row.file else "its stack file is gone"

@@ -22,6 +22,8 @@ from halab.stack import engines, hypervisors
 from halab.stack.workspace import Workspace
 
 _ROOM = frozenset({"memory", "cgroup", "disk"})
+#: What the table calls some checks. `--json` keeps their released names.
+_TITLES = {"VMs": "node sizes", "memory of VMs": "nodes' memory", "disk of VMs": "nodes' disks", "room": "capacity"}
 _STYLES = {Verdict.OK: "green", Verdict.WARN: "yellow", Verdict.FAIL: "bold red"}
 
 
@@ -41,7 +43,7 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
         ]
         print(json.dumps({"ok": not bad, "stack": workspace.stack, "checks": rows}, indent=1))
     else:
-        for title, checks in (("this host", about_host), (f"what {workspace.stack} needs of it", about_stack)):
+        for title, checks in (("this host", about_host), (f"what {workspace.stack} needs", about_stack)):
             if not checks:
                 continue
             console.print(Text(title, style="bold underline"))
@@ -52,7 +54,7 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
 
 
 def _row(about: str, check: Check) -> dict[str, str]:
-    return {"about": about, "name": check.name, "verdict": check.verdict, "seen": check.seen, "mend": check.mend}
+    return {"about": about, "name": check.name, "verdict": check.verdict, "seen": check.seen, "mend": check.fix}
 
 
 def require(workspace: Workspace, hypervisor: hypervisors.Choice, install: bool, console: Console) -> None:
@@ -64,7 +66,7 @@ def require(workspace: Workspace, hypervisor: hypervisors.Choice, install: bool,
         packages(workspace, hypervisor.embedded, True, console)
     checks = host.examine(demand(workspace, hypervisor.embedded))
     if unsupported := [check for check in host.failed(checks) if check.name == "system"]:
-        raise RefusedError(f"this system is {unsupported[0].seen}; --no-doctor tries nevertheless")
+        raise RefusedError(f"this system is {unsupported[0].seen}; add --no-doctor to try anyway")
     first = not workspace.checkpoint.exists()
     if first:
         for check in checks:
@@ -75,13 +77,13 @@ def require(workspace: Workspace, hypervisor: hypervisors.Choice, install: bool,
     if bad := [check for check in host.failed(checks) if check.name not in _ROOM]:
         console.print(findings(bad))
         raise RefusedError(
-            f"this host lacks {', '.join(c.name for c in bad)} (above); nothing was created; "
-            "mend it, or have it installed (./halab doctor --install); --no-doctor tries nevertheless"
+            f"this host lacks {', '.join(c.name for c in bad)} (see above); nothing was created; run "
+            "./halab doctor --install, or add --no-doctor to try anyway"
         )
 
 
 def _short(text: str, limit: int = 100) -> str:
-    return text if len(text) <= limit else f"{text[:limit]}… (./halab doctor has it all)"
+    return text if len(text) <= limit else f"{text[:limit]}… (./halab doctor prints the rest)"
 
 
 def _beside_others(workspace: Workspace) -> list[Check]:
@@ -94,7 +96,7 @@ def _beside_others(workspace: Workspace) -> list[Check]:
     bad = [Check("networks and names", Verdict.FAIL, line, "./halab list") for line in found.clashes]
     bad += [Check("room", Verdict.FAIL, line, "./halab prune, or up --overcommit") for line in found.shortages]
     shared = () if at == hypervisors.EMBEDDED else sharing.checks(workspace, at, engines.choose("auto").name)
-    return [*shared, *(bad or [Check("other stacks", Verdict.OK, "it fits beside them")])]
+    return [*shared, *(bad or [Check("other stacks", Verdict.OK, "there is no conflict")])]
 
 
 def demand(workspace: Workspace, embedded: bool) -> Demand:
@@ -111,9 +113,10 @@ def demand(workspace: Workspace, embedded: bool) -> Demand:
 
 
 def findings(checks: Iterable[Check]) -> RenderableType:
-    made = table("check", "", "seen", "to mend it")
+    made = table("check", "", "seen", "fix")
     for check in checks:
-        made.add_row(check.name, Text(str(check.verdict), style=_STYLES[check.verdict]), check.seen, check.mend)
+        verdict = Text(check.verdict, style=_STYLES[check.verdict])
+        made.add_row(_TITLES.get(check.name, check.name), verdict, check.seen, check.fix)
     return made
 
 
@@ -134,7 +137,7 @@ def packages(workspace: Workspace, embedded: bool, yes: bool, console: Console, 
         return _agreed("install these?", yes)
 
     log = workspace.state / "log" / "install.log"
-    host.mend(embedded, ask, lambda line: console.print(line), log, test=test)
+    host.install_missing(embedded, ask, lambda line: console.print(line), log, test=test)
 
 
 def _pulumi(yes: bool, console: Console) -> None:
@@ -147,11 +150,11 @@ def _pulumi(yes: bool, console: Console) -> None:
         pulumi_cli.install(lambda line: console.print(line))
 
 
-def _agreed(question: str, yes: bool) -> bool:
+def _agreed(prompt: str, yes: bool) -> bool:
     if yes:
         return True
     if not sys.stdin.isatty():
-        raise RefusedError(f"{question} nobody to ask here: add --yes")
+        raise RefusedError(f"{prompt} there is no terminal to confirm on: add --yes")
     import typer
 
-    return typer.confirm(question, err=True)
+    return typer.confirm(prompt, err=True)

@@ -20,7 +20,7 @@ def put(text: str, path: Sequence[str], value: Any) -> str:
     node = yaml.compose(text, Loader=yaml.SafeLoader)
     for depth, key in enumerate(path):
         if not isinstance(node, yaml.MappingNode):
-            raise EditError(f"{'.'.join(path[:depth])}: is no mapping of keys, so it has no {key!r}")
+            raise EditError(f"{'.'.join(path[:depth])}: is not a mapping, so it has no key {key!r}")
         found = next((child for name, child in node.value if name.value == key), None)
         if found is None:
             for missing in reversed(path[depth + 1 :]):

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from halab.components.services import swift
-from halab.components.topology import Cluster, Topology, Vip
+from halab.components.topology import Cluster, Topology
 from halab.components.variant import Membership, Service
 from halab.labels import name_of, type_of
 from halab.stack.deployed import DOMAIN, VOLUME
@@ -103,13 +103,15 @@ def too_many(topology: Topology, change: Change) -> list[str]:
     keepers = [node.name for node in topology.running(Service.SWIFT_STORAGE)]
     lost = sorted(going & {*keepers, *_removed(topology, change, keepers)})
     if len(lost) >= swift.COPIES:
-        found.append(f"{Service.SWIFT_STORAGE}: {_and(lost)} leave at once; all copies of an object may be theirs")
+        found.append(f"{Service.SWIFT_STORAGE}: {_and(lost)} leave at once, and may hold all copies of an object")
     alone: dict[tuple[str, ...], list[str]] = {}
     for service in Service:
         names = tuple(node.name for node in topology.running(service))
         if service not in _VOTING and len(names) > 1 and set(names) <= set(change.rebuilt):
             alone.setdefault(names, []).append(str(service))
-    found += [f"{_and(services)}: {_and(names)} leave at once; nobody is left" for names, services in alone.items()]
+    found += [
+        f"{_and(services)}: {_and(names)} leave at once; no member would be left" for names, services in alone.items()
+    ]
     return found
 
 
@@ -190,7 +192,7 @@ def _group(what: str, voters: Sequence[str], keepers: int, gone: Sequence[str], 
         yield f"{what}: {_and(rebuilt)} {_verb('leaves and joins again', rebuilt)}; " + (
             f"{stay} of {before} votes stay: quorum ({quorum(before)}) holds"
             if holds
-            else "all of it goes, and what it holds is lost"
+            else "all members are rebuilt, and their data is lost"
             if whole
             else f"only {stay} of {before} votes stay: quorum ({quorum(before)}) is lost meanwhile"
         )
@@ -203,7 +205,7 @@ def _alone(topology: Topology, change: Change) -> Iterator[str]:
         for service in node.services:
             if len(topology.running(service)) == 1:
                 kept = f", and {_kept(topology, service)} are deleted" if service in _KEEPERS else ""
-                yield f"{service}: {node.name} is the only one that runs it: it is away meanwhile{kept}"
+                yield f"{service}: only {node.name} runs it, so it is unavailable meanwhile{kept}"
 
 
 def _kept(topology: Topology, service: Service) -> str:
@@ -215,16 +217,12 @@ def _vips(topology: Topology, change: Change, owners: Mapping[str, str] | None) 
     for vip in topology.vips:
         hit = [name for name in vip.nodes if name in change.rebuilt]
         if hit and (owners is None or owners.get(vip.name) in hit):
-            moving.setdefault(_heirs(vip, hit), []).append(vip.name)
-    for heirs, names in moving.items():
-        where = f"to {_or(heirs)}" if heirs else "nowhere: no node is left to hold them"
-        known = "move" if owners is not None else "move, where held by a node that goes,"
+            moving.setdefault(tuple(name for name in vip.nodes if name not in hit), []).append(vip.name)
+    for successors, names in moving.items():
+        where = f"to {_and(successors, 'or')}" if successors else "nowhere: no node is left to hold them"
+        known = "move" if owners is not None else "move, if a rebuilt node holds them,"
         noun, verb = ("VIP", known.replace("move", "moves", 1)) if len(names) == 1 else ("VIPs", known)
         yield f"{noun} {_and(names)}: {verb} {where}"
-
-
-def _heirs(vip: Vip, hit: Sequence[str]) -> tuple[str, ...]:
-    return tuple(name for name in vip.nodes if name not in hit)
 
 
 def _again(topology: Topology, change: Change) -> Iterator[str]:
@@ -248,8 +246,8 @@ def lonely(topology: Topology, node: str) -> str:
     return ""
 
 
-def short_of_votes(topology: Topology, node: str, well: Mapping[str, frozenset[str]]) -> list[str]:
-    """What would lose its quorum without the node, now. `well`: by cluster's or service's name, who of it works."""
+def short_of_votes(topology: Topology, node: str, healthy: Mapping[str, frozenset[str]]) -> list[str]:
+    """What would lose its quorum without the node, now. `healthy` has the working members by cluster or service."""
     found: list[str] = []
     one = topology.node(node)
     groups: list[tuple[str, str, list[str]]] = [
@@ -262,7 +260,7 @@ def short_of_votes(topology: Topology, node: str, well: Mapping[str, frozenset[s
         if node in voters and not (service in _KEEPERS and len(voters) == 1):  # `lonely` names that case
             groups.append((str(service), str(service), voters))
     for what, key, voters in groups:
-        left = well.get(key, frozenset()) & set(voters) - {node}
+        left = healthy.get(key, frozenset()) & set(voters) - {node}
         if len(left) < quorum(len(voters)):
             found.append(
                 f"{what}: without {node} {len(left)} of {len(voters)} would work"
@@ -281,15 +279,7 @@ def _verb(verb: str, names: Sequence[str]) -> str:
     return verb.replace("joins", "join").replace("leaves", "leave")
 
 
-def _and(names: Sequence[str]) -> str:
-    return _list(names, "and")
-
-
-def _or(names: Sequence[str]) -> str:
-    return _list(names, "or")
-
-
-def _list(names: Sequence[str], word: str) -> str:
+def _and(names: Sequence[str], word: str = "and") -> str:
     if len(names) > 6:
         return f"{names[0]}, {names[1]} … {word} {names[-1]} ({len(names)})"
     return f" {word} ".join(part for part in (", ".join(names[:-1]), names[-1]) if part)

@@ -7,7 +7,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from halab.admission.display import stacks
-from halab.admission.survey import Row, survey, total
+from halab.admission.survey import survey
 from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE
 from halab.host import capacity
@@ -17,21 +17,16 @@ from halab.screen import text
 def run(project: Path, *, as_json: bool) -> int:
     state = state_folder()
     rows = survey(project, state)
-    promised, used = total(rows)
+    promised, used = sum(row.promised for row in rows), sum(row.memory for row in rows)
     if as_json:
         found = {"memory_mib": capacity.memory(), "promised_mib": promised, "disk_free": capacity.free(state)}
-        print(json.dumps({"stacks": [document(row) for row in rows], "host": found}, indent=1))
+        print(json.dumps({"stacks": [asdict(row) for row in rows], "host": found}, indent=1))
         return DONE
     console = text.console()
     console.print(stacks(rows, str(state)))
     console.print()
     console.print(
-        f"memory: VMs may take {promised} of {capacity.memory()} MiB and have {text.size(used)}; "
-        f"disk: {text.size(capacity.free(state))} free"
+        f"memory: nodes may use {promised} of {capacity.memory()} MiB, and use {text.size(used)} now; disk: "
+        f"{text.size(capacity.free(state))} free"
     )
     return DONE
-
-
-def document(row: Row) -> dict[str, object]:
-    """A row as programs read it: bytes, seconds."""
-    return asdict(row)

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
 
-from halab.host.processes import Mount, parse_mountinfo, role_of
+from halab.host.processes import Mount, argv_of, parse_mountinfo, pids, role_of
 
 _PAGE = os.sysconf("SC_PAGE_SIZE")
 _UNITS = {"k": 1 / 1024, "m": 1, "g": 1024}
@@ -37,10 +37,9 @@ def running() -> list[Running]:
     here = parse_mountinfo(Path("/proc/self/mountinfo").read_text(errors="replace"))
     roots: dict[int, Path | None] = {}
     found = []
-    for name in os.listdir("/proc"):
-        if name.isdigit():
-            with suppress(OSError):
-                found += _process(int(name), here, roots)
+    for pid in pids():
+        with suppress(OSError):
+            found += _process(pid, here, roots)
     return found
 
 
@@ -67,7 +66,7 @@ def _of_container(pid: int) -> int:
 
 
 def _process(pid: int, here: Sequence[Mount], roots: dict[int, Path | None]) -> list[Running]:
-    argv = tuple(part.decode(errors="replace") for part in Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[:-1])
+    argv = argv_of(pid)
     kind, _, domain = role_of(argv).partition(":")
     if kind not in ("qemu", "lxc", "holder", "libvirtd", "virtlogd", "fence_virtd"):
         return []

@@ -64,15 +64,16 @@ def _hypervisor(workspace: Workspace) -> Check:
     try:
         choice = hypervisors.choose(workspace)
     except RefusedError as error:
-        seen, _, mend = str(error).rpartition(": ")
-        return Check("hypervisor", Verdict.FAIL, seen, mend)
+        seen, _, fix = str(error).rpartition(": ")
+        return Check("hypervisor", Verdict.FAIL, seen, fix)
     seen = str(choice).removeprefix("hypervisor: ")
     if choice.embedded or hypervisors.answers(choice.uri):
         return Check("hypervisor", Verdict.OK, seen)
-    mend = (
-        f"virsh -c {choice.uri} version says why; libvirtd must run there, and who is not root be in its group libvirt"
+    fix = (
+        f"run virsh -c {choice.uri} version to see why; libvirtd must be running, and users other than root "
+        "must be in the group libvirt"
     )
-    return Check("hypervisor", Verdict.FAIL, f"{seen}: it does not answer", mend)
+    return Check("hypervisor", Verdict.FAIL, f"{seen}: it does not answer", fix)
 
 
 def _each(topology: Topology, said: Mapping[str, str]) -> str:
@@ -89,7 +90,7 @@ def _vms(topology: Topology) -> Check:
 def memory(topology: Topology, emulated: bool) -> Check:
     """At most, with what qemu needs for each beside its memory; whether there is room is the admission's to say."""
     takes = {node.name: f"{budget.memory_of(node, emulated)} MiB" for node in topology.nodes}
-    beside = "qemu and translated code" if emulated else "what serves each"
+    beside = "QEMU and its translation cache" if emulated else "the hypervisor's overhead"
     total = budget.memory(topology, emulated)
     return Check("memory of VMs", Verdict.OK, f"up to {total} MiB with {beside}: {_each(topology, takes)}")
 
@@ -99,7 +100,7 @@ def disk(topology: Topology) -> Check:
     most = sum(node.disk for node in topology.nodes)
     expected = budget.gib(sum(map(budget.allowance, topology.nodes)))
     names = len({node.image for node in topology.nodes})
-    seen = f"{counted(names, 'image')} and what VMs write: about {expected} GiB expected, {most} GiB at most"
+    seen = f"{counted(names, 'image')}, plus the nodes' writes: about {expected} GiB expected, {most} GiB at most"
     return Check("disk of VMs", Verdict.OK, seen)
 
 
@@ -108,8 +109,8 @@ def processors(topology: Topology, cores: int, emulated: bool) -> Check:
     seen = f"{counted(total, 'virtual CPU')} on {counted(cores, 'core')}{', emulated' if emulated else ''}"
     wide = sorted({node.role for node in topology.nodes if node.vcpus > cores})
     if wide:
-        mend = f"roles.{wide[0]}.vcpus: {cores} or fewer: more only wait for each other"
-        return Check("processors", Verdict.WARN, seen, mend)
+        fix = f"set roles.{wide[0]}.vcpus to {cores} or fewer: more vCPUs than cores only wait for each other"
+        return Check("processors", Verdict.WARN, seen, fix)
     return Check("processors", Verdict.OK, seen)
 
 
@@ -123,10 +124,14 @@ def images(topology: Topology, root: Path, *, containers: bool = False) -> Itera
             continue
         known = [took.get(part.name) for part in cache.to_build([layer], root)]
         time = sum(one for one in known if one is not None)
-        about = f"about {duration(time)}, as the last time" if None not in known else "nobody knows how long, here"
+        about = (
+            f"about {duration(time)}, like the last build"
+            if None not in known
+            else "its build time on this host is unknown"
+        )
         state = f"damaged: {cache.damage(folder)}" if folder.exists() and not containers else "not built"
-        mend = f"up builds it ({about}); sooner: ./halab image build {name}"
-        yield Check(f"image {name}", Verdict.WARN, state, mend)
+        fix = f"up builds it ({about}); to build it now: ./halab image build {name}"
+        yield Check(f"image {name}", Verdict.WARN, state, fix)
 
 
 def _builder(images: Iterable[Check]) -> Iterator[Check]:
@@ -143,14 +148,16 @@ def duration_of_up(workspace: Workspace, domain_type: str) -> Check:
     own = History.read(workspace.history).remaining(names, {})
     if own is not None:
         whole = own + _around(workspace.build)
-        return Check("an up takes", Verdict.OK, f"about {duration(whole)} ({how}), as its last one here")
+        return Check("an up takes", Verdict.OK, f"about {duration(whole)} ({how}), like its last up on this host")
     others = together(map(History.read, sorted(workspace.history.parent.glob("*.json"))))
     found = others.remaining(names, {})
     if found is not None:
         whole = found + max(map(_around, workspace.history.parent.glob("*.build.json")), default=0.0)
-        return Check("an up takes", Verdict.OK, f"about {duration(whole)} ({how}), by other stacks' ups here")
-    usual = "; emulated VMs are some ten times slower than with KVM" if emulated else ""
-    return Check("an up takes", Verdict.OK, f"not known before the first one on this host ({how}){usual}")
+        return Check(
+            "an up takes", Verdict.OK, f"about {duration(whole)} ({how}), estimated from other stacks on this host"
+        )
+    usual = "; emulated VMs are about ten times slower than KVM" if emulated else ""
+    return Check("an up takes", Verdict.OK, f"unknown until the first up on this host ({how}){usual}")
 
 
 def _around(build: Path) -> float:

@@ -62,7 +62,7 @@ def run(project: Path, name: str, variant: Variant, settings: Sequence[str]) -> 
     source = str(path.relative_to(project))
     pulumis = _written_by_pulumi(path) if path.exists() else ""
     if pulumis is None:
-        raise RefusedError(f"{name}: {source} is there already: edit it, or choose another name")
+        raise RefusedError(f"{name}: {source} already exists: edit it, or choose another name")
     owner.require_writable(path)
     written = _described(project, variant, [Setting.read(one) for one in settings])
     topology = _topology(name, written, source)
@@ -80,8 +80,8 @@ def run(project: Path, name: str, variant: Variant, settings: Sequence[str]) -> 
     owner.write(path, pulumis + written, "w" if pulumis else "x")
     _tell(topology, source, variant, [line for line in reasons if line not in left])
     for line in left:
-        way = "the embedded hypervisor does not mind, a system libvirtd needs up --overcommit"
-        text.console().print(f"  note: {line}, and no other is free: {way}")
+        way = "this is fine on the embedded hypervisor; a system libvirtd needs up --overcommit"
+        text.console().print(f"  note: {line}, and no other network is free: {way}")
     return DONE
 
 
@@ -119,8 +119,8 @@ def _taken(project: Path, name: str) -> list[Taken]:
     for one in known(project, running(), own):
         if one.name == name and one.state == own and one.traces:
             raise RefusedError(
-                f"{name}: a stack of that name is there although its file is gone: "
-                f"./halab down --stack {name} removes it, or choose another name"
+                f"{name}: a stack of that name still exists although its file is gone: ./halab down --stack "
+                f"{name} removes it, or choose another name"
             )
         if one.topology:
             found += claims.taken_by(Claim.of(one.topology, hypervisors.SYSTEM))
@@ -140,11 +140,11 @@ def _in_use() -> list[Taken]:
 def _tell(topology: Topology, source: str, variant: Variant, reasons: Sequence[str]) -> None:
     console = text.console()
     name = topology.stack.name
-    console.print(f"{source}: variant {variant}, {text.counted(len(topology.nodes), 'VM')}, "
-                  f"up to {budget.memory(topology, emulated=False)} MiB of memory")  # fmt: skip
+    console.print(f"{source}: variant {variant}, {text.counted(len(topology.nodes), 'node')}, up to "
+f"{budget.memory(topology, emulated=False)} MiB of memory")  # fmt: skip
     for network in topology.networks:
         console.print(f"  {network.key:<6} {network.cidr}")
     for line in reasons:
-        console.print(f"  written into it: another network, since {line.removeprefix('networks.')}")
-    console.print("  its keys and passwords are made at its first up")
+        console.print(f"  chose another network, because {line.removeprefix('networks.')}")
+    console.print("  its keys and passwords are created by its first up")
     console.print(f"  next: ./halab preview --stack {name} · ./halab up --stack {name}")

@@ -26,18 +26,18 @@ def checks(workspace: Workspace, uri: str, engine: str) -> Iterator[Check]:
     address = next(nic.address for nic in node.nics if nic.network == topology.cloud.key)
     yield firewall.check(firewall.Traffic(topology.cloud.bridge, topology.cloud.host, address, MULTICAST, port))
     if port and _is_bound(port) and not Fence(workspace.paths).listening():
-        mend = "set another networks.cloud, from which the port follows"
-        yield Check("fence port", Verdict.FAIL, f"UDP {port} is in use (ss -ulpn says by what)", mend)
+        fix = "change networks.cloud, which determines the port"
+        yield Check("fence port", Verdict.FAIL, f"UDP {port} is in use (ss -ulpn names the process)", fix)
     whole, modular = (Path(one).exists() for one in hypervisors.SOCKETS)
     if engine == "cli" and uri == hypervisors.SYSTEM and modular and not whole:
-        seen = f"virtqemud runs, but Pulumi's plugin dials {hypervisors.SOCKETS[0]} only"
+        seen = f"virtqemud runs, but Pulumi's plugin connects only to {hypervisors.SOCKETS[0]}"
         yield Check("libvirt's socket", Verdict.FAIL, seen, "systemctl enable --now virtproxyd.socket")
 
 
 def require(workspace: Workspace, uri: str, engine: str) -> None:
     """Raises RefusedError with a line for each check that fails."""
     if bad := doctor.failed(checks(workspace, uri, engine)):
-        raise RefusedError("\n".join(f"{workspace.stack}: {one.seen}; nothing was changed; {one.mend}" for one in bad))
+        raise RefusedError("\n".join(f"{workspace.stack}: {one.seen}; nothing was changed; {one.fix}" for one in bad))
 
 
 def _is_bound(port: int) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -115,12 +115,6 @@ def _age(one: Known, now: datetime) -> float | None:
         if path is not None and path.exists():
             return max(0.0, now.timestamp() - os.stat(path).st_mtime)
     return None
-
-
-def total(rows: Iterable[Row]) -> tuple[int, int]:
-    """MiB promised and bytes of memory in use, of all stacks."""
-    rows = list(rows)
-    return sum(row.promised for row in rows), sum(row.memory for row in rows)
 
 
 def workspace(project: Path, row: Row) -> Workspace:

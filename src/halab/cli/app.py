@@ -5,81 +5,36 @@ from __future__ import annotations
 import errno
 import os
 import sys
-from typing import Annotated
+from importlib import import_module
+from typing import Annotated, Any
 
 import typer
 
-from halab.cli import (
-    bench,
-    compare,
-    console,
-    dashboard,
-    doctor,
-    down,
-    env,
-    fault,
-    fence_daemon,
-    fork,
-    graph,
-    image,
-    logs,
-    new,
-    plugin,
-    preview,
-    process,
-    prune,
-    recover,
-    replace,
-    settings,
-    snapshot,
-    ssh,
-    status,
-    test,
-    up,
-    verify,
-)
-from halab.cli import list as list_
+from halab.cli import fault, fence_daemon, image, process, settings, snapshot
 from halab.components.variant import StackError
 from halab.errors import DONE, FAILED, REFUSED, HalabError
 from halab.project import VERSION
 
+_HELP = ["-h", "--help"]
 app = typer.Typer(
     name="halab",
-    help="Highly available OpenStack test clouds on libvirt, one stack per architecture.\n\n"
-    "First time here: [bold]./halab up[/bold] builds the default stack, collapsed, and verifies it; "
-    "[bold]./halab down[/bold] takes it down.",
+    help="Highly available OpenStack test clouds on libvirt, one stack per architecture.\n\nTo begin, "
+    "[bold]./halab up[/bold] builds and verifies the default stack, collapsed; [bold]./halab down[/bold] "
+    "removes it.",
     epilog="Exit codes: 0 done, 1 failed, 2 bad input or a missing requirement.",
     no_args_is_help=True,
     rich_markup_mode="rich",
     pretty_exceptions_enable=False,
     add_completion=False,
-    context_settings={"help_option_names": ["-h", "--help"]},
+    context_settings={"help_option_names": _HELP},
 )
-for module in (
-    up,
-    down,
-    recover,
-    replace,
-    fork,
-    new,
-    list_,
-    prune,
-    preview,
-    status,
-    dashboard,
-    verify,
-    compare,
-    env,
-    ssh,
-    console,
-    logs,
-    doctor,
-    graph,
-    bench,
-    test,
-    plugin,
-):
-    module.register(app)
+#: The modules of the commands, in the order of the help.
+_COMMANDS = (
+    *("up", "down", "recover", "replace", "fork", "new", "list", "prune", "preview", "status", "dashboard", "verify"),
+    *("compare", "env", "ssh", "console", "logs", "doctor", "graph", "bench", "test", "plugin"),
+)
+for name in _COMMANDS:
+    import_module(f"halab.cli.{name}").register(app)
 app.add_typer(snapshot.app, name="snapshot")
 app.add_typer(fault.app, name="fault")
 app.add_typer(image.app, name="image")
@@ -105,14 +60,24 @@ _FULL = (errno.ENOSPC, errno.EDQUOT, errno.EROFS)
 
 
 def _say(text: str) -> None:
-    """Each line after halab's name; what a terminal would obey is spelt out."""
+    """Print each line after halab's name, with control characters escaped."""
     for line in text.splitlines() or [""]:
         plain = "".join(one if one.isprintable() else repr(one)[1:-1] for one in line.expandtabs(4))
         print(f"halab: {plain}", file=sys.stderr)
 
 
+def _plain_flags(command: Any) -> Any:
+    """Typer's help prints `<bool>` after every flag that has no metavar, as if the flag took a value."""
+    for parameter in command.get_params(typer.Context(command, help_option_names=_HELP)):
+        if getattr(parameter, "is_flag", False):
+            parameter.metavar = ""
+    for subcommand in getattr(command, "commands", {}).values():
+        _plain_flags(subcommand)
+    return command
+
+
 def _usage(error: typer.TyperException) -> str:
-    """What is wrong with a command line, and where it is taught."""
+    """A usage error in one line, with the command that prints the help."""
     told = error.format_message().replace("Value error, ", "").rstrip(".")
     context = getattr(error, "ctx", None)
     path = context.command_path if context else "halab"
@@ -121,11 +86,11 @@ def _usage(error: typer.TyperException) -> str:
 
 def run(arguments: list[str]) -> int:
     """One command line; its exit code. Only mistakes in halab itself leave as a traceback."""
-    if not {"--help", "-h"} & {*arguments} and (wrong := settings.problems(os.environ)):
+    if not {*_HELP} & {*arguments} and (wrong := settings.problems(os.environ)):
         _say("\n".join(wrong))
         return REFUSED
     try:
-        code = app(arguments, prog_name="halab", standalone_mode=False)
+        code = _plain_flags(typer.main.get_command(app))(arguments, prog_name="halab", standalone_mode=False)
         if code == _INTERRUPTED:
             raise KeyboardInterrupt
         return code if isinstance(code, int) else DONE
@@ -134,7 +99,7 @@ def run(arguments: list[str]) -> int:
         error.show() if type(error).__name__ == "NoArgsIsHelpError" else _say(_usage(error))  # type: ignore[attr-defined]
         return REFUSED
     except (typer.Abort, KeyboardInterrupt):
-        _say("interrupted: run it again to go on, or ./halab down")
+        _say("interrupted: run the command again to continue, or ./halab down")
         return FAILED
     except StackError as error:
         _say(str(error))

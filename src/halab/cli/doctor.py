@@ -11,12 +11,12 @@ from halab.components.variant import StackError
 from halab.errors import REFUSED
 
 HELP = options.prose(
-    """Check this host, and what a stack needs of it; say how to mend each thing.
+    """Check whether this host can run a stack, and say how to fix each problem.
 
-Of the host: programs and their versions, hypervisor, KVM, memory, disk. Of the stack: its VMs, memory, images, how long
-an up takes, networks and ports, and whether it fits beside other stacks. A stack file's mistakes are rows too.
+Checks the host's programs, hypervisor, KVM, memory and disk. Then lists the stack's nodes, images, expected build time,
+networks and ports, any conflict with other stacks, and the mistakes in its stack file.
 
-With --install, on Debian 12, 13 and Ubuntu 24.04, installs what is missing after asking."""
+On Debian 12, Debian 13 and Ubuntu 24.04, --install installs the missing packages."""
 )
 
 EPILOG = """Examples:
@@ -25,9 +25,9 @@ EPILOG = """Examples:
 
 ./halab doctor --stack mine
 
-./halab doctor --install            asks first
+./halab doctor --install            asks before it installs
 
-./halab doctor --yes                does not
+./halab doctor --yes                installs without asking
 
 ./halab doctor --json
 

@@ -8,7 +8,7 @@ import typer
 
 from halab.cli import options
 
-HELP = """The nodes' images: one per package set, built from images/ once per host and cached by content."""
+HELP = """Build, list and update the nodes' images. They are built once per host from images/, and cached."""
 
 app = typer.Typer(
     help=HELP,
@@ -17,21 +17,23 @@ app = typer.Typer(
     "./halab image update",
 )
 
-Names = Annotated[list[str] | None, typer.Argument(metavar="NAME", help="Images; all that the stack uses if none.")]
+Names = Annotated[
+    list[str] | None, typer.Argument(metavar="NAME", help="Image names; the default is all of the stack's images.")
+]
 
 
-@app.command("build", epilog="An image whose lists and scripts have not changed is not built again; --rebuild does.")
+@app.command("build", epilog="Without --rebuild, an image is built again only if its sources changed.")
 def build(
     names: Names = None,
     rebuild: Annotated[
         bool, typer.Option("--rebuild", help="Build cached images again, from today's packages.")
     ] = False,
     disks: Annotated[
-        bool, typer.Option("--disks", help="Build what VMs boot, also where nodes are containers.")
+        bool, typer.Option("--disks", help="Build disks for VMs, even if the nodes are containers.")
     ] = False,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
-    """Build what is missing, with a progress bar."""
+    """Build the images that the cache lacks."""
     found = options.workspace(stack)
     from halab.stack.image import build as run
 
@@ -45,10 +47,10 @@ def build(
 )
 def update(
     names: Names = None,
-    undo: Annotated[bool, typer.Option("--undo", help="Keep the images that the nodes run on after all.")] = False,
+    undo: Annotated[bool, typer.Option("--undo", help="Cancel the update; keep the nodes' images.")] = False,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
-    """Have a running stack take today's images at its next up."""
+    """Switch a running stack to the current images at its next up."""
     found = options.workspace(stack)
     from halab.stack.image import update as run
 
@@ -57,7 +59,7 @@ def update(
 
 @app.command("list")
 def list_(stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = False) -> int:
-    """The images the stack uses: key, path, size, whether built."""
+    """List the stack's images with their key, path and size."""
     found = options.workspace(stack)
     from halab.stack.image import show
 

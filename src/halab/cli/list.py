@@ -8,11 +8,11 @@ from halab import project
 from halab.cli import options
 
 HELP = options.prose(
-    """Every stack on this host: state, owner, age, VMs, memory, disk, hypervisor.
+    """List every stack on this host with its state, owner, age, nodes, memory, disk and hypervisor.
 
-States: verified, up, busy (a command is changing it), stopped (none of its VMs runs), interrupted (an up or a down did
-not end), destroyed (by `pulumi destroy`; ./halab down removes its keys and logs), down. A stack whose file is gone is
-listed too, and those of other users' state folders that run something."""
+States: verified, up (running, but not verified), busy (a command is changing it), stopped (no node runs; up starts it),
+interrupted (up continues it, down removes it), destroyed (by `pulumi destroy`; down removes its keys and logs), down.
+The list includes stacks whose file is gone, and the running stacks of other users."""
 )
 
 EPILOG = """Examples:
@@ -21,7 +21,7 @@ EPILOG = """Examples:
 
 ./halab list --json | jq -r '.stacks[] | select(.condition != "down") | .name'
 
-RAM is what its processes have now; the last line says what all VMs may take together."""
+RAM is the stack's current use. The last line gives the most that all nodes together may use."""
 
 
 def register(app: typer.Typer) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 
-from rich.console import Console
 from rich.text import Text
 
 from halab.components.variant import StackError
@@ -13,7 +12,7 @@ from halab.screen.text import console, counted
 
 
 def show(stack: str, error: StackError, *, as_json: bool) -> None:
-    """The same rows as of a stack that can be, every one of them failed."""
+    """Print each mistake as a failed check of `doctor`."""
     rows = [
         {
             "about": "file",
@@ -28,16 +27,11 @@ def show(stack: str, error: StackError, *, as_json: bool) -> None:
     if as_json:
         print(json.dumps({"ok": False, "stack": stack, "checks": rows}, indent=1))
         return
-    _print(console(), error, rows)
-
-
-def _print(out: Console, error: StackError, rows: list[dict[str, object]]) -> None:
+    out = console()
     out.print(Text(error.source, style="bold underline"))
-    made = table("line", "key", "", "seen", "to mend it", right=("line",))
+    made = table("line", "key", "", "seen", "fix", right=("line",))
     for row in rows:
-        verdict = Text("fail", style="bold red")
-        made.add_row(
-            str(row["line"] or ""), Text(str(row["name"])), verdict, Text(str(row["seen"])), Text(str(row["mend"]))
-        )
+        name, seen, fix = (Text(str(row[key])) for key in ("name", "seen", "mend"))
+        made.add_row(str(row["line"] or ""), name, Text("fail", style="bold red"), seen, fix)
     out.print(made)
-    out.print(f"\n{counted(len(rows), 'mistake')}; nothing else was looked at")
+    out.print(f"\n{counted(len(rows), 'mistake')}; the host was not checked")

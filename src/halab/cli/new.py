@@ -11,11 +11,10 @@ from halab.cli import options
 from halab.components.variant import Variant
 
 HELP = options.prose(
-    """Write the file of a stack of your own: stacks/Pulumi.NAME.yaml, from a variant's, its comments kept.
+    """Create stacks/Pulumi.NAME.yaml as a copy of one of the five architectures.
 
-The name gives it its own addresses, bridges, VRIDs, keys and passwords. Where its networks would meet those of another
-stack, of this host's routes or of libvirt, the next free ones are written into the file. A file that is there is never
-overwritten."""
+The name determines the stack's addresses, bridges and VRIDs. If its networks would overlap those of another stack, the
+host's routes or libvirt, free ones are written into the file. An existing stack is never overwritten."""
 )
 
 EPILOG = """Examples:
@@ -26,7 +25,7 @@ EPILOG = """Examples:
 
 ./halab new small --set roles.controller.memory=2560 --set roles.compute.count=2
 
-Git ignores developers' stack files; `git add -f` keeps one."""
+Git ignores new stack files; use `git add -f` to commit one."""
 
 
 def register(app: typer.Typer) -> None:

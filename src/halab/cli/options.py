@@ -20,7 +20,7 @@ Stack = Annotated[
     str,
     typer.Option("--stack", "-s", metavar="NAME", envvar="HALAB_STACK", help="Use stacks/Pulumi.NAME.yaml."),
 ]
-Json = Annotated[bool, typer.Option("--json", help="Print JSON on stdout, for programs.")]
+Json = Annotated[bool, typer.Option("--json", help="Print JSON on stdout (see docs/json.md).")]
 Verbose = Annotated[bool, typer.Option("--verbose", "-v", help="Print every line that a step writes.")]
 
 
@@ -44,9 +44,9 @@ def _writable(context: typer.Context, parameter: typer.CallbackParam, value: Pat
     return value
 
 
-def output(teaches: str) -> Any:
+def output(help: str) -> Any:
     """An option that names a file to write, checked before anything is done."""
-    return typer.Option(metavar="FILE", help=teaches, callback=_writable)
+    return typer.Option(metavar="FILE", help=help, callback=_writable)
 
 
 def workspace(stack: str) -> Workspace:

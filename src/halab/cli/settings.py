@@ -17,7 +17,7 @@ _MIRROR = re.compile(r"(https?|file|copy)://?[A-Za-z0-9/._@+~,=:%\[\]-]+")
 _PATHS = ("HALAB_STATE", "HALAB_CACHE", "HALAB_PROJECT", "PULUMI_HOME", "PULUMI_CONFIG_PASSPHRASE_FILE")
 _FORMS = {
     "HALAB_MIRROR": (_MIRROR, "the address of a Debian mirror is needed: http://…, file:/…"),
-    "HALAB_SNAPSHOT_LIMIT": (re.compile(r"[0-9]{1,9}"), "a whole number of GiB is needed, 0 for no golden clouds"),
+    "HALAB_SNAPSHOT_LIMIT": (re.compile(r"[0-9]{1,9}"), "a whole number of GiB is needed; 0 disables golden clouds"),
     "HALAB_DOMAIN_TYPE": (re.compile("|".join(DOMAIN_TYPES)), f"one of {', '.join(DOMAIN_TYPES)} is needed"),
 }
 
@@ -42,7 +42,7 @@ def _problems(given: Mapping[str, str]) -> Iterator[Problem]:
                 yield Problem((name,), shown(given[name], 200), rule)
     project = given.get("HALAB_PROJECT")
     if project and not (Path(project) / "stacks").is_dir():
-        rule = "the folder of a checkout is needed, with stacks/ in it; leave it out for the one ./halab is in"
+        rule = "a folder that contains stacks/ is needed; unset it to use this checkout"
         yield Problem(("HALAB_PROJECT",), shown(project, 200), rule)
     for name, (form, rule) in _FORMS.items():
         if name in given and form.fullmatch(given[name]) is None:
@@ -60,7 +60,11 @@ def _folder(value: str) -> str:
     path = Path(value).absolute()
     there = next(one for one in (path, *path.parents) if os.path.lexists(one))
     if not there.is_dir():
-        return f"a folder is needed; {there} is none" if there != path else "a folder is needed; this is none"
+        return (
+            f"a folder is needed; {there} is not a folder"
+            if there != path
+            else "a folder is needed; this is not a folder"
+        )
     if not os.access(there, os.W_OK | os.X_OK, effective_ids=True):
         return f"a folder that this user may write in is needed; {there} is not"
     return ""

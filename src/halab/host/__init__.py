@@ -1,1 +1,1 @@
-"""The host halab runs on: what it needs, whether it has it, and how to mend what is missing."""
+"""The host halab runs on: what it needs, whether it has it, and how to fix what is missing."""

@@ -47,8 +47,8 @@ def short_of_memory(need: int, others: Iterable[Use], host: int) -> str | None:
     if short <= 0:
         return None
     return (
-        f"memory: {short} MiB short: its VMs take up to {need}, the host keeps {RESERVE}"
-        f"{_listed(uses, 'MiB')}, and there are {host}"
+        f"memory: {short} MiB short: the host has {host} MiB; the nodes need up to {need} MiB, the host itself "
+        f"{RESERVE} MiB{_listed(uses, 'MiB')}"
     )
 
 
@@ -58,10 +58,10 @@ def short_of_disk(need: int, others: Iterable[Use], free: int, where: str) -> st
     short = need + sum(one.amount for one in uses) - free
     if short <= 0:
         return None
-    grown = [Use(f"{one.who} (to grow)", gib(one.amount)) for one in uses]
+    grown = [Use(f"{one.who} (expected growth)", gib(one.amount)) for one in uses]
     return (
-        f"disk: {gib(short)} GiB short at {where}: images and what its VMs are expected to write take {gib(need)}"
-        f"{_listed(grown, 'GiB')}, and {free // _GIB} are free"
+        f"disk: {gib(short)} GiB short at {where}: {free // _GIB} GiB are free; images and the nodes' "
+        f"expected writes need {gib(need)} GiB{_listed(grown, 'GiB')}"
     )
 
 

@@ -1,4 +1,4 @@
-"""The examination of a host: each check is data, with what was seen and how to mend it."""
+"""The examination of a host: each check is data, with what was seen and how to fix it."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import os
 import re
 import shutil
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -45,12 +45,12 @@ class Verdict(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """One finding. `mend` is empty when there is nothing to do."""
+    """One finding. `fix` is empty when there is nothing to do."""
 
     name: str
     verdict: Verdict
     seen: str
-    mend: str = ""
+    fix: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,10 +94,11 @@ def examine(demand: Demand) -> list[Check]:
     found += [_requirement(one, versions) for one in requirements]
     if exists("qemu-system-x86_64"):
         kvm = virt_type(demand.state)
-        found += [_qemu(qemu_version(), kvm.kvm), Check("KVM", *_kvm(kvm.kvm, f"{kvm.how}: {kvm.seen}"))]
+        found += [_qemu(qemu_version(), kvm.kvm), _kvm(kvm.kvm, f"{kvm.how}: {kvm.seen}")]
     if demand.embedded:
         found.append(_namespaces())
-    found += [_memory(demand.memory), _cgroup_memory(demand.memory), _cores(), _disk(demand)]
+    found.append(judge_memory(demand.memory, meminfo("MemTotal"), meminfo("MemAvailable")))
+    found += [_cgroup_memory(demand.memory), _cores(), _disk(demand)]
     found += [threads(), _state(demand.state), _clock(), _pulumi()]
     return [one for one in found if one is not None]
 
@@ -106,7 +107,7 @@ def failed(checks: Iterable[Check]) -> list[Check]:
     return [one for one in checks if one.verdict is Verdict.FAIL]
 
 
-def mend(
+def install_missing(
     embedded: bool, ask: Callable[[list[str]], bool], say: Callable[[str], None], log: Path, *, test: bool = False
 ) -> bool:
     """Install what is missing after `ask` agreed to the plan (a line per change). True when nothing is missing then.
@@ -138,7 +139,7 @@ def lacks(embedded: bool, *, test: bool = False) -> list[Requirement]:
 def how_to_get(requirement: Requirement, host: Release | None, root: bool) -> str:
     """What to type, or to ask the admin for."""
     if host is None:
-        return f"install {' or '.join(requirement.packages)}, by the name it has on this system"
+        return f"install this system's equivalent of {' or '.join(requirement.packages)}"
     packages = " ".join(requirement.packages_on(host))
     archive = " from backports" if host in requirement.backports else ""
     return f"{INSTALL} (package {packages}{archive})" if root else f"ask the admin for package {packages}{archive}"
@@ -150,8 +151,13 @@ def judge_system(os_release: str) -> Check:
         return Check("system", Verdict.OK, host.value)
     supported = "Debian 12, Debian 13 or Ubuntu 24.04"
     if re.search(r"^ID(_LIKE)?=.*(debian|ubuntu)", os_release, re.MULTILINE):
-        return Check("system", Verdict.WARN, f"not {supported}", "install by hand what the checks below name")
-    return Check("system", Verdict.FAIL, f"not supported: halab runs on {supported}", "take one of them, or a VM of it")
+        return Check("system", Verdict.WARN, f"not {supported}", "install the packages named below by hand")
+    return Check(
+        "system",
+        Verdict.FAIL,
+        f"not supported: halab runs on {supported}",
+        "use one of these systems, natively or in a VM",
+    )
 
 
 def _privilege(embedded: bool) -> Check:
@@ -164,7 +170,9 @@ def _privilege(embedded: bool) -> Check:
             "not root, and no system libvirtd answers",
             "run as root, or ask the admin for libvirt-daemon-system and membership in the group libvirt",
         )
-    return Check("privilege", Verdict.OK, "not root: all but snapshots, console logs and deleted bridges")
+    return Check(
+        "privilege", Verdict.OK, "not root: snapshots, console logs and the repair of deleted bridges are unavailable"
+    )
 
 
 def _requirement(requirement: Requirement, versions: Mapping[str, str]) -> Check:
@@ -192,26 +200,26 @@ def _versions(requirements: Iterable[Requirement]) -> dict[str, str]:
 
 
 def _qemu(version: tuple[int, ...], kvm: bool) -> Check:
-    seen = ".".join(map(str, version)) or "qemu-system-x86_64 does not tell its version"
+    seen = ".".join(map(str, version)) or "qemu-system-x86_64 does not report its version"
     if version >= QEMU_TESTED or (kvm and version >= QEMU_MINIMUM):
         return Check("qemu version", Verdict.OK, seen)
     if version >= QEMU_MINIMUM:
-        return Check("qemu version", Verdict.WARN, f"{seen}: emulation is tried with {QEMU_TESTED[0]} only")
+        return Check("qemu version", Verdict.WARN, f"{seen}: emulation is tested only with {QEMU_TESTED[0]}")
     if kvm:
-        return Check("qemu version", Verdict.WARN, f"{seen}: tried with {QEMU_TESTED[0]} only", INSTALL)
+        return Check("qemu version", Verdict.WARN, f"{seen}: halab is tested only with {QEMU_TESTED[0]}", INSTALL)
     return Check("qemu version", Verdict.FAIL, f"{seen}: its software emulation crashes guests", INSTALL)
 
 
-def _kvm(usable: bool, seen: str) -> tuple[Verdict, str, str]:
+def _kvm(usable: bool, seen: str) -> Check:
     if usable:
-        return Verdict.OK, seen, ""
+        return Check("KVM", Verdict.OK, seen)
     if not Path("/dev/kvm").exists():
-        mend = "none needed; with virtualization switched on in the firmware, VMs run much faster"
+        fix = "none needed; with virtualization switched on in the firmware, VMs run much faster"
     elif not os.access("/dev/kvm", os.R_OK | os.W_OK):
-        mend = "join the group of /dev/kvm (usually kvm) and log in again"
+        fix = "join the group of /dev/kvm (usually kvm) and log in again"
     else:
-        mend = "none needed; nodes are containers or emulated VMs"
-    return Verdict.WARN, seen, mend
+        fix = "none needed; nodes are containers or emulated VMs"
+    return Check("KVM", Verdict.WARN, seen, fix)
 
 
 def _namespaces() -> Check:
@@ -235,17 +243,13 @@ def _namespaces() -> Check:
     )
 
 
-def _memory(asked: int) -> Check:
-    return judge_memory(asked, meminfo("MemTotal"), meminfo("MemAvailable"))
-
-
 def judge_memory(asked: int, total: int, available: int) -> Check:
     """All in MiB; `asked`: what the stack's VMs take together at most."""
-    seen = f"{total} MiB, {available} available; the stack's VMs take up to {asked}"
+    seen = f"{total} MiB, {available} available; the stack's nodes need up to {asked}"
     if total < asked + RESERVE:
-        return Check("memory", Verdict.FAIL, seen, f"{asked + RESERVE - total} MiB too few: smaller or fewer VMs")
+        return Check("memory", Verdict.FAIL, seen, f"{asked + RESERVE - total} MiB short: use smaller or fewer nodes")
     if available < asked:
-        return Check("memory", Verdict.WARN, seen, "end other programs or stacks, else the host swaps")
+        return Check("memory", Verdict.WARN, seen, "stop other programs or stacks, or the host will swap")
     return Check("memory", Verdict.OK, seen)
 
 
@@ -265,7 +269,7 @@ def threads() -> Check | None:
     if (limit := thread_limit()) is None or limit[0] >= _THREADS:
         return None
     verdict = Verdict.FAIL if limit[0] < _FEWEST_THREADS else Verdict.WARN
-    return Check("threads", verdict, f"threads limited to {limit[0]} by {limit[1]}", f"allow {_THREADS}")
+    return Check("threads", verdict, f"threads limited to {limit[0]} by {limit[1]}", f"raise the limit to {_THREADS}")
 
 
 def _cores() -> Check:
@@ -278,10 +282,10 @@ def _cores() -> Check:
 def _disk(demand: Demand) -> Check:
     folder = existing(demand.disks)
     free = shutil.disk_usage(folder).free >> 30
-    seen = f"{free} GiB free at {folder}; wanted: {demand.disk}"
+    seen = f"{free} GiB free at {folder}; {demand.disk} GiB are needed"
     if free < demand.disk:
-        mend = ", or set HALAB_STATE to a folder on a larger file system" if demand.embedded else ""
-        return Check("disk", Verdict.FAIL, seen, f"make room{mend}")
+        fix = ", or set HALAB_STATE to a folder on a larger file system" if demand.embedded else ""
+        return Check("disk", Verdict.FAIL, seen, f"make room{fix}")
     return Check("disk", Verdict.OK, seen)
 
 
@@ -290,7 +294,7 @@ def _state(state: Path) -> Check | None:
     if (free := shutil.disk_usage(existing(state)).free >> 20) >= _STATE:
         return None
     return Check(
-        "state", Verdict.FAIL, f"{free} MiB free at {state}; wanted: {_STATE}", "make room, or set HALAB_STATE"
+        "state", Verdict.FAIL, f"{free} MiB free at {state}; {_STATE} MiB are needed", "make room, or set HALAB_STATE"
     )
 
 
@@ -302,7 +306,9 @@ def _clock() -> Check:
     if now < newest - 86400:
         return Check("clock", Verdict.FAIL, f"{seen}, before this copy of halab was written", "set the clock")
     if not _synchronised():
-        return Check("clock", Verdict.WARN, f"{seen}, not synchronised", "none needed for one host; else run chrony")
+        return Check(
+            "clock", Verdict.WARN, f"{seen}, not synchronised", "none needed for a single host; otherwise run chrony"
+        )
     return Check("clock", Verdict.OK, seen)
 
 
@@ -314,14 +320,11 @@ def _synchronised() -> bool:
 def _pulumi() -> Check:
     lacking = pulumi_cli.lacking()
     if not lacking:
-        return Check("pulumi", Verdict.OK, f"{pulumi_cli.cli()} with {', '.join(_pinned())}")
+        plugins = ", ".join(f"{name} {version}" for name, version in pins.PLUGINS.items())
+        return Check("pulumi", Verdict.OK, f"{pulumi_cli.cli()} with {plugins}")
     return Check(
         "pulumi",
         Verdict.OK,
         f"{'; '.join(lacking)}: the embedded engine is used",
         f"none needed; {INSTALL} offers pulumi {pins.CLI} where the internet can be reached",
     )
-
-
-def _pinned() -> Iterator[str]:
-    return (f"{name} {version}" for name, version in pins.PLUGINS.items())

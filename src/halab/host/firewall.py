@@ -44,22 +44,27 @@ def check(traffic: Traffic) -> Check:
         return Check("firewall", Verdict.FAIL, f"firewalld rejects {fencing}", rule)
     if os.geteuid() != 0:
         if not port:
-            return Check("firewall", Verdict.OK, "no node calls this host")
+            return Check("firewall", Verdict.OK, "no node connects to this host")
         has_ufw = os.access(_UFW, os.R_OK) and "ENABLED=yes" in _UFW.read_text()
-        mend = f"ask the admin for: {ufw}" if has_ufw else "sudo ./halab doctor tries them"
-        return Check("firewall", Verdict.WARN, f"only root can read its rules; {fencing} must pass", mend)
+        fix = f"ask the admin for: {ufw}" if has_ufw else "run sudo ./halab doctor to test the rules"
+        return Check("firewall", Verdict.WARN, f"only root can read its rules; {fencing} must pass", fix)
     untried = []
     for name, rules, load, allow in _rule_sets(traffic):
         dropped = _trial(traffic, rules, load)
         if dropped is None:
             untried.append(name)
         elif dropped:
-            mend = ufw if "ufw-user-input" in rules else "; ".join(allow[what] for what in dropped)
-            seen = " and ".join(fencing if what == "fencing" else "the nodes' answers" for what in dropped)
-            return Check("firewall", Verdict.FAIL, f"{name} drops {seen}", mend)
+            fix = ufw if "ufw-user-input" in rules else "; ".join(allow[what] for what in dropped)
+            seen = " and ".join(fencing if what == "fencing" else "the nodes' replies" for what in dropped)
+            return Check("firewall", Verdict.FAIL, f"{name} drops {seen}", fix)
     if untried:
-        return Check("firewall", Verdict.WARN, f"cannot try {', '.join(untried)}", f"see that {bridge} is let in")
-    return Check("firewall", Verdict.OK, f"lets {fencing if port else 'the nodes answer'} through")
+        return Check(
+            "firewall",
+            Verdict.WARN,
+            f"cannot test {', '.join(untried)}",
+            f"make sure that it accepts traffic from {bridge}",
+        )
+    return Check("firewall", Verdict.OK, f"lets {fencing if port else 'replies from the nodes'} through")
 
 
 def _rule_sets(traffic: Traffic) -> Iterator[tuple[str, str, list[str], dict[str, str]]]:

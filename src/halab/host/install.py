@@ -14,7 +14,6 @@ from halab import children
 from halab.host import apt
 from halab.host.requirements import (
     CODENAME,
-    REQUIREMENTS,
     UNWANTED_UNITS,
     Packages,
     Release,
@@ -56,7 +55,7 @@ def qemu_version() -> tuple[int, ...]:
 
 
 def plan(lacking: list[Requirement], release: Release, log: Path) -> list[str]:
-    """What `install` would do, a line each, for the question to the user."""
+    """What `install` would do, a line each, for the confirmation prompt."""
     packages = packages_for(lacking, release)
     lines = []
     if packages.backports and not apt.has_backports(apt.read_sources(), CODENAME[release]):
@@ -163,6 +162,3 @@ def _disable(units: set[str], log: Path, say: Callable[[str], None]) -> None:
     if done.returncode:
         raise InstallError(f"systemctl disable {' '.join(sorted(units))} failed ({done.returncode}); see {log}")
     say(f"disabled {len(units)} units that came with the packages")
-
-
-__all__ = ["BACKPORTS_FILE", "REQUIREMENTS", "InstallError", "exists", "find", "install", "plan", "qemu_version"]

@@ -14,7 +14,9 @@ def require_writable(path: Path) -> None:
     """Raises RefusedError where this user can neither change nor make the file or folder."""
     there = existing(path.resolve())
     if not os.access(there, os.W_OK):
-        raise RefusedError(f"{there}: this user may not write there, as {path.name} needs; take a folder of your own")
+        raise RefusedError(
+            f"{there}: this user may not write there, so {path.name} cannot be saved; use a folder of your own"
+        )
 
 
 def write(path: Path, text: str, mode: str = "w") -> None:

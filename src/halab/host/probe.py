@@ -147,9 +147,11 @@ def probe(qemu: str, candidates: Sequence[Path]) -> Probe:
         for kernel in candidates[:3]:
             alive, seen, seconds = _boot_kernel(qemu, kernel, work, "kvm", KERNEL_LIMIT)
             if alive or _boot_kernel(qemu, kernel, work, "tcg", _CONTROL_LIMIT)[0]:
-                return Probe(alive, f"kernel {kernel} with an init of its own", seen, round(seconds, 2))
+                return Probe(alive, f"kernel {kernel} with halab's test init", seen, round(seconds, 2))
         alive, seen, seconds = _boot_sector(qemu, work)
-        return Probe(alive, "boot sector that enters long mode (no kernel at hand: a weaker proof)", seen, seconds)
+        return Probe(
+            alive, "boot sector that enters long mode (a weaker test, because no kernel is available)", seen, seconds
+        )
 
 
 def _machine(qemu: str, accelerator: str, memory: int) -> list[str]:
@@ -178,7 +180,7 @@ def _boot_kernel(qemu: str, kernel: Path, work: Path, accelerator: str, limit: f
     seconds = time.monotonic() - started
     if MARKER in output:
         return True, f"userspace reached in {seconds:.1f} s", seconds
-    how = "no userspace" if seconds >= limit else "qemu ended without userspace"
+    how = "no userspace" if seconds >= limit else "QEMU exited before userspace"
     return False, f"{how} after {seconds:.1f} s{_last(output)}", seconds
 
 
@@ -193,7 +195,7 @@ def _boot_sector(qemu: str, work: Path) -> tuple[bool, str, float]:
     seconds = round(time.monotonic() - started, 2)
     if done.returncode == _SECTOR_EXIT:
         return True, f"long mode reached in {seconds:.1f} s", seconds
-    return False, f"qemu ended with {done.returncode}{_last(done.stderr.encode())}", seconds
+    return False, f"QEMU exited with {done.returncode}{_last(done.stderr.encode())}", seconds
 
 
 def _last(output: bytes) -> str:

@@ -12,7 +12,7 @@ import re
 import select
 import signal
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from itertools import pairwise
@@ -92,7 +92,7 @@ def stack_processes(run: Path) -> list[Process]:
     named = f"halab:{os.path.realpath(run.parent)}:"
     mine: dict[int, tuple[bool, bool, str]] = {}
     found = []
-    for pid in _pids():
+    for pid in pids():
         with suppress(OSError):
             mntns = os.stat(f"/proc/{pid}/ns/mnt").st_ino
             if mntns not in mine:
@@ -125,7 +125,7 @@ def _has_run(mounts: Sequence[Mount], origin: Mount) -> tuple[bool, bool]:
 def namespace_processes(netns: int) -> list[Process]:
     """Every living process in the network namespace with this inode number."""
     found = []
-    for pid in _pids():
+    for pid in pids():
         with suppress(OSError):
             if os.stat(f"/proc/{pid}/ns/net").st_ino == netns:
                 found.append(_process(pid, os.stat(f"/proc/{pid}/ns/mnt").st_ino, orphaned=False))
@@ -135,7 +135,7 @@ def namespace_processes(netns: int) -> list[Process]:
 def processes_with(program: str, argument: str) -> list[Process]:
     """Every living process that is `program` (its argv[0]'s name) with exactly this `argument` on its command line."""
     found = []
-    for pid in _pids():
+    for pid in pids():
         with suppress(OSError):
             argv = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
             if argument.encode() in argv[1:] and Path(argv[0].decode(errors="replace")).name == program:
@@ -143,14 +143,16 @@ def processes_with(program: str, argument: str) -> list[Process]:
     return found
 
 
-def _pids() -> Iterator[int]:
-    for name in os.listdir("/proc"):
-        if name.isdigit():
-            yield int(name)
+def pids() -> list[int]:
+    return [int(name) for name in os.listdir("/proc") if name.isdigit()]
+
+
+def argv_of(pid: int) -> tuple[str, ...]:
+    return tuple(part.decode(errors="replace") for part in Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[:-1])
 
 
 def _process(pid: int, mntns: int, orphaned: bool) -> Process:
-    argv = tuple(part.decode(errors="replace") for part in Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[:-1])
+    argv = argv_of(pid)
     # the program's name may hold spaces and parentheses: fields are counted from the last one
     fields = Path(f"/proc/{pid}/stat").read_text(errors="replace").rpartition(")")[2].split()
     if fields[0] in {"Z", "X"}:

@@ -151,7 +151,7 @@ def fetch(release: Release, work: Path, base: str, say: Callable[[str], None]) -
             f"{release.name}: {algorithm} of the download is {digest.hexdigest()}, its release lists {expected}: "
             "not installed"
         )
-    say(f"{release.name}: {algorithm} as its release lists it")
+    say(f"{release.name}: the {algorithm} checksum matches")
     return path
 
 
@@ -165,7 +165,7 @@ def _blocks(url: str) -> Iterator[bytes]:
             while block := answer.read(1 << 20):
                 yield block
     except (OSError, ValueError) as error:
-        raise PulumiCliError(f"{url}: {error}; where the internet cannot be reached the embedded engine does") from None
+        raise PulumiCliError(f"{url}: {error}; without internet access, use the embedded engine") from None
 
 
 def _unpack_cli(archive: Path, folder: Path) -> None:
@@ -182,7 +182,7 @@ def _unpack_cli(archive: Path, folder: Path) -> None:
             beside.chmod(0o755)
             beside.replace(folder / name)
     if not (folder / "pulumi").is_file():
-        raise PulumiCliError(f"{archive.name} holds no pulumi")
+        raise PulumiCliError(f"{archive.name} does not contain pulumi")
 
 
 def _install_plugin(plugin: str, archive: Path, say: Callable[[str], None]) -> None:

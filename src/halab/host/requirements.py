@@ -55,11 +55,24 @@ class Requirement:
 
 
 QEMU_MINIMUM = (8, 2)
-"""Older software emulation crashes guests (7.2: three of five, see the design); only warned about under KVM."""
+"""Older software emulation crashes guests (7.2 did in three of five runs). With KVM it is only a warning."""
 
 QEMU_TESTED = (10, 0)
 
 _OLD = (Release.DEBIAN_12,)
+_DRIVER = "/usr/lib/*/libvirt/connection-driver/libvirt_driver_{}.so"
+
+
+def _libvirt(name: str, why: str, path: str, package: str, ubuntu: str = "", *, optional: bool = False) -> Requirement:
+    """A part of the embedded hypervisor. `ubuntu` is its package there, if that differs."""
+    on = ((Release.UBUNTU_2404, (ubuntu,)),) if ubuntu else ()
+    return Requirement(name, why, (path,), (package,), Need.EMBEDDED, on, _OLD, optional)
+
+
+def _driver(name: str, why: str, ubuntu: str = "", *, optional: bool = False) -> Requirement:
+    path, package = _DRIVER.format(name.lower()), f"libvirt-daemon-driver-{name.lower()}"
+    return _libvirt(f"libvirt's {name} driver", why, path, package, ubuntu, optional=optional)
+
 
 REQUIREMENTS: tuple[Requirement, ...] = (
     Requirement(
@@ -70,69 +83,15 @@ REQUIREMENTS: tuple[Requirement, ...] = (
         backports=_OLD,
     ),
     Requirement("qemu-img", "makes disks", ("qemu-img",), ("qemu-utils",), backports=_OLD),
-    Requirement(
-        "libvirtd",
-        "the embedded hypervisor's daemon",
-        ("libvirtd",),
-        ("libvirt-daemon",),
-        Need.EMBEDDED,
-        backports=_OLD,
-    ),
-    Requirement(
-        "virtlogd",
-        "keeps the VMs' console logs",
-        ("virtlogd",),
-        ("libvirt-daemon-log",),
-        Need.EMBEDDED,
-        on=((Release.UBUNTU_2404, ("libvirt-daemon",)),),
-        backports=_OLD,
-    ),
-    Requirement(
-        "libvirt's qemu driver",
-        "runs VMs for libvirtd, as the user libvirt-qemu",
-        ("/usr/lib/*/libvirt/connection-driver/libvirt_driver_qemu.so",),
-        ("libvirt-daemon-driver-qemu",),
-        Need.EMBEDDED,
-        backports=_OLD,
-    ),
-    Requirement(
-        "libvirt's LXC driver",
-        "runs nodes as containers where there is no KVM",
-        ("/usr/lib/*/libvirt/connection-driver/libvirt_driver_lxc.so",),
-        ("libvirt-daemon-driver-lxc",),
-        Need.EMBEDDED,
-        backports=_OLD,
-        optional=True,
-    ),
-    Requirement(
-        "libvirt's user",
-        "qemu runs as it, not as root",
-        ("user:libvirt-qemu",),
-        ("libvirt-daemon-driver-qemu",),
-        Need.EMBEDDED,
-        on=((Release.UBUNTU_2404, ("libvirt-daemon-system",)),),
-        backports=_OLD,
-    ),
-    Requirement(
-        "libvirt's network driver",
-        "makes the stack's bridges",
-        ("/usr/lib/*/libvirt/connection-driver/libvirt_driver_network.so",),
-        ("libvirt-daemon-driver-network",),
-        Need.EMBEDDED,
-        on=((Release.UBUNTU_2404, ("libvirt-daemon",)),),
-        backports=_OLD,
-    ),
-    Requirement(
-        "libvirt's storage driver",
-        "makes the stack's pool and volumes",
-        ("/usr/lib/*/libvirt/connection-driver/libvirt_driver_storage.so",),
-        ("libvirt-daemon-driver-storage",),
-        Need.EMBEDDED,
-        on=((Release.UBUNTU_2404, ("libvirt-daemon",)),),
-        backports=_OLD,
-    ),
-    Requirement("virsh", "a look at the VMs by hand", ("virsh",), ("libvirt-clients",), backports=_OLD),
-    Requirement("fence_virtd", "fences VMs on the cluster's request", ("fence_virtd",), ("fence-virtd",)),
+    _libvirt("libvirtd", "the embedded hypervisor's daemon", "libvirtd", "libvirt-daemon"),
+    _libvirt("virtlogd", "keeps the nodes' console logs", "virtlogd", "libvirt-daemon-log", "libvirt-daemon"),
+    _driver("qemu", "runs VMs for libvirtd, as the user libvirt-qemu"),
+    _driver("LXC", "runs nodes as containers where there is no KVM", optional=True),
+    _libvirt("libvirt's user", "runs QEMU", "user:libvirt-qemu", "libvirt-daemon-driver-qemu", "libvirt-daemon-system"),
+    _driver("network", "creates the stack's bridges", "libvirt-daemon"),
+    _driver("storage", "creates the stack's pool and volumes", "libvirt-daemon"),
+    Requirement("virsh", "lets you inspect the nodes by hand", ("virsh",), ("libvirt-clients",), backports=_OLD),
+    Requirement("fence_virtd", "fences nodes on the cluster's request", ("fence_virtd",), ("fence-virtd",)),
     Requirement(
         "fence_virtd's libvirt backend",
         "lets fence_virtd reach libvirtd",
@@ -158,17 +117,17 @@ REQUIREMENTS: tuple[Requirement, ...] = (
     ),
     Requirement(
         "iptables",
-        "libvirt's network driver starts no network without; its nftables way needs more of the kernel",
+        "libvirt's network driver needs it to start networks; its nftables backend needs more kernel features",
         ("iptables",),
         ("iptables",),
         Need.EMBEDDED,
     ),
     Requirement("mount", "the stack's mount namespace", ("mount",), ("mount",), Need.EMBEDDED),
     Requirement("ip", "network namespaces and bridges", ("ip",), ("iproute2",)),
-    Requirement("ssh", "the way into the VMs", ("ssh",), ("openssh-client",)),
-    Requirement("ssh-keygen", "keys of the stack", ("ssh-keygen",), ("openssh-client",)),
+    Requirement("ssh", "logs in to the nodes", ("ssh",), ("openssh-client",)),
+    Requirement("ssh-keygen", "reads and creates SSH keys", ("ssh-keygen",), ("openssh-client",)),
     Requirement("dot", "draws the topology", ("dot",), ("graphviz",)),
-    Requirement("fence_xvm", "asks fence_virtd as a guest does", ("fence_xvm",), ("fence-virt",), Need.TEST),
+    Requirement("fence_xvm", "sends fence requests in tests", ("fence_xvm",), ("fence-virt",), Need.TEST),
     Requirement("haproxy", "checks the rendered haproxy.cfg", ("haproxy",), ("haproxy",), Need.TEST),
     Requirement("keepalived", "checks the rendered keepalived.conf", ("keepalived",), ("keepalived",), Need.TEST),
     Requirement("crm_verify", "checks the rendered CIB", ("crm_verify",), ("pacemaker-cli-utils",), Need.TEST),
@@ -176,11 +135,11 @@ REQUIREMENTS: tuple[Requirement, ...] = (
     Requirement("nft", "checks the rendered firewall", ("nft",), ("nftables",), Need.TEST),
     Requirement("dnsmasq", "checks the rendered dnsmasq.conf", ("dnsmasq",), ("dnsmasq-base",), Need.TEST),
     Requirement("mariadbd", "checks the rendered Galera file", ("mariadbd",), ("mariadb-server-core",), Need.TEST),
-    Requirement("ovsdb-server", "a cluster of OVN's databases", ("ovsdb-server",), ("openvswitch-common",), Need.TEST),
+    Requirement("ovsdb-server", "runs OVN's databases in tests", ("ovsdb-server",), ("openvswitch-common",), Need.TEST),
     Requirement(
-        "locales", "callers who speak other languages", ("/usr/share/i18n/locales/de_DE",), ("locales",), Need.TEST
+        "locales", "lets tests run halab in other locales", ("/usr/share/i18n/locales/de_DE",), ("locales",), Need.TEST
     ),
-    Requirement("sshd", "a node to run commands on", ("sshd",), ("openssh-server",), Need.TEST),
+    Requirement("sshd", "stands in for a node in tests", ("sshd",), ("openssh-server",), Need.TEST),
     Requirement(
         "chromium",
         "opens the dashboard's page; Ubuntu has it as a snap only",
@@ -195,39 +154,10 @@ REQUIREMENTS: tuple[Requirement, ...] = (
     Requirement("go", "builds the Pulumi CLI", ("go",), ("golang-go",), Need.ALL_TESTS, backports=_OLD),
 )
 
+_DAEMONS = ("libvirtd", "virtlogd", "virtlockd", "virtqemud", "virtnetworkd", "virtstoraged", "virtproxyd")
 UNWANTED_UNITS: tuple[str, ...] = (
-    "fence_virtd.service",
-    "libvirtd.service",
-    "libvirtd.socket",
-    "libvirtd-ro.socket",
-    "libvirtd-admin.socket",
-    "libvirt-guests.service",
-    "virtlogd.service",
-    "virtlogd.socket",
-    "virtlogd-admin.socket",
-    "virtlockd.service",
-    "virtlockd.socket",
-    "virtlockd-admin.socket",
-    "virtqemud.service",
-    "virtqemud.socket",
-    "virtqemud-ro.socket",
-    "virtqemud-admin.socket",
-    "virtnetworkd.service",
-    "virtnetworkd.socket",
-    "virtnetworkd-ro.socket",
-    "virtnetworkd-admin.socket",
-    "virtstoraged.service",
-    "virtstoraged.socket",
-    "virtstoraged-ro.socket",
-    "virtstoraged-admin.socket",
-    "virtproxyd.service",
-    "virtproxyd.socket",
-    "virtproxyd-ro.socket",
-    "virtproxyd-admin.socket",
-    "haproxy.service",
-    "keepalived.service",
-    "corosync.service",
-    "nftables.service",
+    *(daemon + unit for daemon in _DAEMONS for unit in (".service", ".socket", "-ro.socket", "-admin.socket")),
+    *(f"{name}.service" for name in ("fence_virtd", "libvirt-guests", "haproxy", "keepalived", "corosync", "nftables")),
     "ssh.service",
     "ssh.socket",
 )

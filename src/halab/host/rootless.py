@@ -40,8 +40,8 @@ def why(user: str, root: Path) -> tuple[str, str] | None:
     if not all(any(owner == user and count >= _IDS for owner, _, count in ranges) for ranges in files):
         first = max((begin + count for ranges in files for _, begin, count in ranges), default=100_000)
         free = f"{first}-{first + _IDS - 1}"
-        mend = f"usermod --add-subuids {free} --add-subgids {free} {user}"
-        return f"{user} has no {_IDS} ids in /etc/subuid and /etc/subgid", mend
+        fix = f"usermod --add-subuids {free} --add-subgids {free} {user}"
+        return f"{user} has no {_IDS} ids in /etc/subuid and /etc/subgid", fix
     for name, (off, on) in _SWITCHES.items():
         file = root / "proc/sys" / name.replace(".", "/")
         if file.exists() and file.read_text().strip() == off:

@@ -58,7 +58,7 @@ def build(
         if lacking := rootless.lacking():
             raise RefusedError(f"image build: {'; ask the admin for: '.join(lacking)}")
         way_out = _way_out()
-        with _locked(root, lambda: on_progress(Progress(missing[0].name, 0.0, "another build runs"))):
+        with _locked(root, lambda: on_progress(Progress(missing[0].name, 0.0, "waiting for another build"))):
             for killed in (root / "work").glob("*"):
                 _remove(killed)
             builder = _Builder(root, on_progress, way_out)
@@ -86,7 +86,9 @@ def _folder(layer: spec.Layer, root: Path) -> Path:
     """That of a layer which is built, and in use from now on."""
     found = cache.built(layer, root)
     if found is None:
-        raise ImageBuildError(f"image {layer.name}: not in {root} after its build; is the disk full? Then build again")
+        raise ImageBuildError(
+            f"image {layer.name}: missing from {root} after its build; check that the disk is not full, and build again"
+        )
     cache.note_use(found)
     return found
 
@@ -219,7 +221,7 @@ class _Builder:
             self.scripts.discard(process)
         if code != 0:
             last = log.read_text(errors="replace").strip().splitlines()[-1:] or ["no output"]
-            raise ImageBuildError(f"image {name}: {script} ended with {code}: {last[0]}; log {log}; then build again")
+            raise ImageBuildError(f"image {name}: {script} exited with {code}: {last[0]}; see {log}, then build again")
 
 
 def _describe_disk(folder: Path, name: str, key: str) -> None:

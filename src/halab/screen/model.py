@@ -48,8 +48,9 @@ def topology(found: Topology) -> RenderableType:
         vips.add_row(vip.name, str(vip.ip), " ".join(vip.services), " ".join(vip.nodes))
     stack = found.stack
     head = Text(
-        f"{stack.name}: variant {stack.variant}, {counted(len(found.nodes), 'VM')}, "
-        f"{found.memory / 1024:.1f} GiB of memory, {sum(node.disk for node in found.nodes)} GiB of disk at most"
+        f"{stack.name}: variant {stack.variant}, {counted(len(found.nodes), 'node')}, "
+        f"{found.memory / 1024:.1f} GiB of memory, {sum(node.disk for node in found.nodes)} GiB of disk at "
+        "most"
     )
     return Group(head, "", nodes, "", networks, "", vips)
 
@@ -88,7 +89,7 @@ def constraints(found: Iterable[Constraints], stack: str) -> RenderableType:
         places = table("resource", "node", "score")
         for location in one.locations:
             places.add_row(location.resource, location.where, location.score)
-        levels = table("fenced", "by all of")
+        levels = table("fenced", "devices (all must succeed)")
         for level in one.levels:
             levels.add_row(level.target, " ".join(level.devices))
         parts.append(Text(f"Pacemaker cluster {one.cluster}", style="bold"))

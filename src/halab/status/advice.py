@@ -10,7 +10,7 @@ _DEFAULT_STACK = "collapsed"
 
 
 def next_command(topology: Topology, report: Report) -> str:
-    """The command for the report's first cause, and a short why; "" for a healthy cloud."""
+    """The command that addresses the report's first cause, with a short reason; "" for a healthy cloud."""
     if not report.causes:
         return ""
     command, why = _advice(topology, report, report.causes[0])

@@ -26,8 +26,11 @@ class Reply:
 
 @dataclass(frozen=True, slots=True)
 class NodeAnswer:
-    """`vm`: libvirt's state; `said`: the output of gather.sh by section, or `problem`: why there is none; `seconds`:
-    how long the script took; `replies`: the host's requests to the node, by service."""
+    """`vm` is libvirt's state, and `seconds` the duration of gather.sh.
+
+    `said` has that script's output by section, unless `problem` says why there is none. `replies` has the results of
+    the host's requests to the node, by service.
+    """
 
     vm: str
     said: Mapping[str, str] = field(default_factory=dict)

@@ -51,7 +51,7 @@ class Apis:
         why, token = await obstacle(KEYSTONE), None
         if not why:
             token = await self._keystone()
-            why = "" if token else "keystone gives no token"
+            why = "" if token else "keystone issues no token"
 
         async def one(api: Api) -> None:
             if hindered := why or await obstacle(api):

@@ -76,7 +76,7 @@ def problems(topology: Topology, cluster: Cluster, state: crm.ClusterState | Non
     """The settings and states of a cluster that keep it from supervising halab's resources."""
     name, first = f"cluster {cluster.name}", cluster.members[0].name
     if state is None:
-        yield Trouble(f"{name}: no member answers for it", Reason.NO_QUORUM, first, cluster.name)
+        yield Trouble(f"{name}: no member reports its state", Reason.NO_QUORUM, first, cluster.name)
         return
     node = state.dc or first
     if not state.quorum:

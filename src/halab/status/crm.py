@@ -12,7 +12,7 @@ COMMAND = "crm_mon -1 --inactive --output-as=xml"
 
 @dataclass(frozen=True, slots=True)
 class NodeState:
-    """`type` is member or remote; `health` is what crm_mon would print: online, OFFLINE, standby, pending, UNCLEAN…"""
+    """`type` is member or remote. `health` is crm_mon's word, such as online, OFFLINE, standby or UNCLEAN."""
 
     name: str
     type: str
@@ -36,7 +36,7 @@ class ResourceState:
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A failure that a node remembers; `operation` names its resource too, `reason` the agent's or the exit status."""
+    """A recorded failure. `operation` includes the resource; `reason` is the agent's message or the exit status."""
 
     node: str
     operation: str

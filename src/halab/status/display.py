@@ -39,14 +39,14 @@ def screen(report: Report) -> RenderableType:
         services.add_row(line.service, _word(line.health, line.health), line.how, _members(line.members), line.note)
     parts: list[RenderableType] = [nodes, "", vips, "", services]
     if report.fencing:
-        fencing = table("fences", "devices", "", "proven in")
+        fencing = table("fences", "devices", "", "last fence test")
         for one in report.fencing:
             proof = f"{one.proof:.1f} s" if one.proof is not None else Text("never", style="yellow")
             fencing.add_row(one.target, str(one.devices), _word(one.state, one.health), proof)
         parts += ["", fencing]
     parts += ["", *(Text(f"cluster {line}") for line in report.clusters)]
     parts += [Text(f"history: {line}", style="dim") for line in report.history]
-    parts += [Text(f"by design, {one.name}: {one.text}", style="dim") for one in report.limits]
+    parts += [Text(f"known limitation, {one.name}: {one.text}", style="dim") for one in report.limits]
     parts.append(_word(verdict(report), report.health))
     troubles = report.troubles
     listed = [*troubles[:_LISTED], *(text for text in troubles[_LISTED:] if text in {p.text for p in report.problems})]

@@ -31,7 +31,7 @@ def frozen_units(service: Service, answer: NodeAnswer) -> list[str]:
 
 @dataclass(frozen=True, slots=True)
 class Evidence:
-    """All that is known of a member. `cluster`: the state of the node's Pacemaker cluster."""
+    """Everything that is known about a member. `cluster` is the state of its node's Pacemaker cluster."""
 
     topology: Topology
     service: Service
@@ -64,7 +64,7 @@ class Evidence:
         return self._is(reply.text, reply.health, reply.reason)
 
     def _own(self) -> Member | None:
-        """What the service's own request shows; None for a service that has none."""
+        """The result of the service's own request, or None for a service without such a request."""
         if self.answer.timed_out(self.service):
             return self._is("no answer in time", Health.UNKNOWN, Reason.TIMEOUT)
         if self.service is Service.HAPROXY:
@@ -97,7 +97,7 @@ class Evidence:
         if state not in ("Synced", "Donor/Desynced"):
             return self._is(state, Health.FAILED, Reason.NOT_SYNCED)
         if check.reason is Reason.NOT_WRITABLE:
-            return self._is(f"{state}, but takes no writes: {check.text}", check.health, check.reason)
+            return self._is(f"{state}, but rejects writes: {check.text}", check.health, check.reason)
         if check.reason:
             return self._is(f"{state}, but its check failed: {check.text}", check.health, check.reason)
         if state != "Synced":

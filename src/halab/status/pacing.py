@@ -19,7 +19,7 @@ _POLLS = 150
 
 @dataclass(frozen=True, slots=True)
 class Round:
-    """A poll that began `waited` seconds after the first. `timeout`: the whole wait's, which slow nodes extend."""
+    """A poll that began `waited` seconds after the first. `timeout` is for the whole wait; slow nodes extend it."""
 
     report: Report
     waited: float
@@ -54,7 +54,7 @@ def _timed_out(report: Report) -> bool:
 
 
 def patience(limit: float, took: float, answers: Iterable[NodeAnswer]) -> float:
-    """Seconds to wait in all. A poll that `took` long shows slow nodes, whose services need as much longer to start."""
+    """The total timeout. A poll that `took` long indicates slow nodes, whose services also start more slowly."""
     if any(answer.problem for answer in answers):
         return limit
     return max(limit, min(START_LIMIT, _POLLS * took))

@@ -101,7 +101,7 @@ class Poll:
             return NodeAnswer(vm, problem=str(error).removeprefix(f"{node.name}: "))
         said = sections(done.stdout)
         if done.status or "addresses" not in said:
-            return NodeAnswer(vm, problem=f"its script ended with exit code {done.status}")
+            return NodeAnswer(vm, problem=f"its status script exited with {done.status}")
         return NodeAnswer(vm, said, seconds=time.monotonic() - began)
 
     async def _reply(self, request: Awaitable[Reply]) -> Reply:

@@ -1,4 +1,4 @@
-"""The acceptance of a cloud: the topology says what to expect, and the checks observe the cloud."""
+"""Verifies a cloud: the topology says what to expect, and the checks observe the cloud."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class _Run:
             self.record(check, [replace(finding, seconds=seconds) for finding in findings])
 
     async def together(self, checks: Sequence[Check], hopeless: Callable[[], bool]) -> None:
-        """Once waiting is `hopeless`, the open checks get a moment to finish, and another to remove what they made."""
+        """Run the checks concurrently. Once `hopeless`, pending checks get a grace period, and another to clean up."""
         start, grace = time.monotonic(), self.context.lag / 4
         tasks = {asyncio.create_task(self.attempt(check)): check for check in checks}
         pending = set(tasks)

@@ -1,4 +1,4 @@
-"""A headless Chromium that is told what to do through a pipe: the DevTools protocol, its documents ended by a NUL."""
+"""A headless Chromium, driven through a pipe with the DevTools protocol: JSON messages that end with a NUL."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ _START = 'in=$1 out=$2; shift 2; exec "$@" 3<&"$in" 4>&"$out"'
 
 
 class BrowserError(HalabError):
-    """The browser has not done what it was told to, or its page is not as awaited."""
+    """A browser command failed, or the page is not in the expected state."""
 
 
 class Browser:
-    """One page, from `with` to its end. What it is told raises BrowserError where it fails."""
+    """One page, open for the length of a `with` block. Failed commands raise BrowserError."""
 
     def __init__(self, profile: Path, *options: str) -> None:
-        """`profile`: a folder for what the browser keeps; `options`: more of its command line."""
+        """`profile` is the folder for the browser's data; `options` are further command-line arguments."""
         if PROGRAM is None:
             raise BrowserError("this host has no Chromium: ./halab test --yes installs it")
         command = [PROGRAM, "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"]
@@ -65,7 +65,7 @@ class Browser:
         self._answers.close()
 
     def call(self, method: str, **parameters: Any) -> dict[str, Any]:
-        """A command's result; events in between are passed over."""
+        """Send a command and return its result, ignoring events."""
         if not self._session:
             page = self._tell("Target.createTarget", {"url": "about:blank"})["targetId"]
             attached = self._tell("Target.attachToTarget", {"targetId": page, "flatten": True})
@@ -88,7 +88,7 @@ class Browser:
         found = bytearray()
         while (byte := self._answers.read(1)) != b"\0":
             if not byte:
-                raise BrowserError("the browser has ended")
+                raise BrowserError("the browser has exited")
             found += byte
         return bytes(found)
 
@@ -96,11 +96,13 @@ class Browser:
         """The value of an expression in the page, awaited. It may hold a secret: no error repeats it."""
         done = self.call("Runtime.evaluate", expression=script, awaitPromise=True, returnByValue=True)
         if "exceptionDetails" in done:
-            raise BrowserError(f"the page has failed: {done['exceptionDetails']['exception'].get('description', '')}")
+            raise BrowserError(
+                f"JavaScript error in the page: {done['exceptionDetails']['exception'].get('description', '')}"
+            )
         return done["result"].get("value")
 
     def until(self, condition: str, limit: float = 120.0) -> None:
-        """Returns when an expression is true in the page, whichever that is by then; `limit` in seconds."""
+        """Wait up to `limit` seconds until a JavaScript expression is true, also across navigations."""
         deadline = time.monotonic() + limit
         while not self._holds(condition):
             if time.monotonic() > deadline:

@@ -1,4 +1,4 @@
-"""What a verification found: one finding per question, each with its evidence."""
+"""The findings of a verification, each with its evidence."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from halab.screen.text import counted
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """`check` is the question, `evidence` what was seen; `seconds` from asking to knowing.
+    """The result of the check named `check`, with what it observed (`evidence`).
 
-    `by_design`: the seed's section by which this architecture does not do it; such a finding is told, not failed.
-    `advice`: the command that helps after a failure, with a short why.
+    `by_design` cites the source of a known limitation, which is reported but does not fail. `advice` is the command to
+    run after a failure, with a short reason.
     """
 
     check: str
@@ -29,9 +29,9 @@ class Finding:
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """All findings of one verification, in the order asked; one without findings is not ok.
+    """All findings of one verification, in the order of the checks. A report without findings is not ok.
 
-    `complete` is false where a failure made the remaining checks pointless.
+    `complete` is false if a failure made the remaining checks pointless.
     """
 
     stack: str
@@ -64,10 +64,7 @@ class Report:
         return (f"./halab logs --stack {self.stack} --bundle logs.tar.gz (collects the logs of every node)",)
 
     def junit(self) -> bytes:
-        """JUnit XML: a testsuite with a testcase per finding, the evidence in system-out or failure.
-
-        What an architecture does not do by design is skipped with the seed's section as the message.
-        """
+        """JUnit XML with a testcase for each finding. A known limitation is skipped, with its source."""
         suite = etree.Element(
             "testsuite",
             name=f"verify {self.stack}",
@@ -96,7 +93,7 @@ def _printable(text: str) -> str:
 
 
 def all_of(check: str, problems: Iterable[str], evidence: str, advice: str = "") -> Finding:
-    """Passed with the evidence where there are no problems, else failed with them and the advice."""
+    """A finding that passes with the evidence if there are no problems, and otherwise fails with the problems."""
     found = tuple(problems)
     return Finding(check, False, "; ".join(found), advice=advice) if found else Finding(check, True, evidence)
 

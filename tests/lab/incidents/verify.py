@@ -75,7 +75,7 @@ class TestVerify:
             checks = verify(cloud, "apis", code=1)
             keys = checks["keystone: the same fernet keys on every node"]
             assert keys["evidence"].startswith(f"{FIRST} and {SECOND}, compared with {THIRD}: missing key")
-            tokens = checks["keystone: a token through every backend, valid at another"]
+            tokens = checks["keystone: each backend's token is valid at another"]
             assert f"{FIRST} answered 404 to a token of {THIRD}" in tokens["evidence"]
             follow(cloud, keys)
             verify(cloud, "apis")

@@ -47,7 +47,7 @@ def deployment_of(tree: Any) -> dict[str, Any]:
     if inner is None and isinstance(tree.get("checkpoint"), dict):
         inner = tree["checkpoint"].get("latest") or {}
     if not isinstance(inner, dict) or not isinstance(inner.get("resources") or [], list):
-        raise StateError("it holds no deployment")
+        raise StateError("it contains no deployment")
     return inner
 
 
@@ -140,10 +140,10 @@ class Store:
 
     def damaged(self, reason: str) -> StateError:
         if not self.backup.exists():
-            return StateError(f"{self.file} is damaged: {reason}; there is no backup: take the stack down")
+            return StateError(f"{self.file} is damaged: {reason}; there is no backup: run ./halab down")
         return StateError(
-            f"{self.file} is damaged: {reason}; the state one operation earlier is beside it: "
-            f"cp {self.backup} {self.file}, then up with --refresh; or take the stack down"
+            f"{self.file} is damaged: {reason}; a backup has the state before the last operation: cp "
+            f"{self.backup} {self.file}, then ./halab up --refresh; or run ./halab down"
         )
 
     def write(self, sealer: Sealer, resources: Sequence[Resource], pending: Sequence[tuple[Pending, Resource]]) -> None:

@@ -75,8 +75,8 @@ class Cipher:
             fits = False
         if not fits:
             raise PassphraseError(
-                f"the passphrase does not open the secrets in {where}: "
-                "set PULUMI_CONFIG_PASSPHRASE, or …_FILE, to the one that they were made with"
+                f"the passphrase does not open the secrets in {where}: set PULUMI_CONFIG_PASSPHRASE, or "
+                "…_FILE, to the passphrase that encrypted them"
             )
         return cipher
 

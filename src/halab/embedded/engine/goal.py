@@ -85,7 +85,7 @@ def decode(request: Any, stack: str, project: str, goals: Mapping[str, Goal]) ->
         (request.HasField("hooks") and any(len(names) for _, names in request.hooks.ListFields()), "resource hooks"),
     ):
         if asked:
-            raise UnsupportedError(f"{urn} uses {what}, which the embedded engine does not serve (try --engine cli)")
+            raise UnsupportedError(f"{urn} uses {what}, which the embedded engine does not support (try --engine cli)")
     parent = goals.get(request.parent)
     timeouts = {
         name: state.seconds(text)

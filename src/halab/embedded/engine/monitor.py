@@ -123,7 +123,9 @@ class Monitor(resource_pb2_grpc.ResourceMonitorServicer):
     @_guarded
     def Invoke(self, request: Any, context: Any) -> Any:
         if request.tok != "pulumi:pulumi:getResource":
-            raise UnsupportedError(f"the embedded engine does not serve the function {request.tok} (try --engine cli)")
+            raise UnsupportedError(
+                f"the embedded engine does not support the function {request.tok} (try --engine cli)"
+            )
         found = self._deployment.get_resource(values.decode(request.args)["urn"])
         return provider_pb2.InvokeResponse(**{"return": values.encode(found)})
 
@@ -137,7 +139,7 @@ def _unserved(name: str, what: str) -> Callable[[Any, Any, Any], Any]:
     def call(self: Any, request: Any, context: Any) -> Any:
         asked = getattr(request, "tok", "") or getattr(request, "type", "") or getattr(request, "name", "")
         about = f" ({asked})" if isinstance(asked, str) and asked else ""
-        _refuse(context, UnsupportedError(f"the embedded engine does not serve {what}{about} (try --engine cli)"))
+        _refuse(context, UnsupportedError(f"the embedded engine does not support {what}{about} (try --engine cli)"))
 
     call.__name__ = name
     return call

@@ -196,10 +196,10 @@ class Run:
             return
         provider = self.providers.get(resource.provider) if self.providers.knows(resource.provider) else None
         if not isinstance(provider, Recovers):
-            text = f"{urn} was being created when an earlier run ended; if it exists, nothing here knows of it"
+            text = f"{urn} was being created when an earlier run ended; it may exist without being in the state"
             self.emit(Diagnostic("warning", text))
             return
-        self.emit(Diagnostic("info", f"taking back what an interrupted run may have left of {urn}"))
+        self.emit(Diagnostic("info", f"cleaning up what an interrupted run may have left of {urn}"))
 
         def log(severity: str, line: str) -> None:
             self.emit(ResourceLog(urn, "info" if severity == "debug" else severity, line))
@@ -210,7 +210,7 @@ class Run:
                 resource.type, Call(urn, timeout, log, self.aborting), values.for_provider(resource.inputs)
             )
         except ProviderError as error:
-            raise StepError(f"taking back what an interrupted create left: {error}") from error
+            raise StepError(f"cleaning up after an interrupted create: {error}") from error
 
     def forget_unfinished(self) -> None:
         """What an earlier run was creating and nobody asks for any more is taken back and forgotten."""

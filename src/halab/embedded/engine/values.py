@@ -97,7 +97,7 @@ def _from_marked(tree: dict[str, Any], open_secret: Callable[[str], str]) -> Any
     if mark == SIG_OUTPUT:
         value = tree.get("value", UNKNOWN)
         return Secret(value) if tree.get("secret") else value
-    raise UnsupportedError(f"the embedded engine does not know assets, archives or values of kind {mark}")
+    raise UnsupportedError(f"the embedded engine does not support assets, archives or values of kind {mark}")
 
 
 def _inner_opener(open_secret: Callable[[str], str]) -> Callable[[str], str]:

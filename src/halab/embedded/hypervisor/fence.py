@@ -76,7 +76,7 @@ def render(config: FenceConfig, key_file: Path, uri: str, module_path: Path) -> 
 def _quoted(value: object) -> str:
     text = str(value)
     if any(character in text for character in '"\\\n'):
-        raise ValueError(f"{text!r} cannot stand in fence_virt.conf")
+        raise ValueError(f"{text!r} is not a valid value in fence_virt.conf")
     return f'"{text}"'
 
 
@@ -172,9 +172,9 @@ class Fence:
         if done.returncode:
             raise HypervisorError(f"fence_virtd of stack {self.paths.stack} did not start: {tail(self.log)}")
         if not wait_for(self.listening, START_LIMIT):
-            seen = "it runs but does not listen" if self.processes() else "it ended"
+            seen = "it runs but does not listen" if self.processes() else "it exited"
             self.stop()
-            awaited = f"awaited udp/{self.setting('port')} for {START_LIMIT:.0f} s"
+            awaited = f"waited {START_LIMIT:.0f} s for udp/{self.setting('port')}"
             raise HypervisorError(f"fence_virtd of stack {self.paths.stack}: {awaited}, {seen}: {tail(self.log)}")
 
     def listening(self) -> bool:
@@ -194,7 +194,7 @@ class Fence:
     def stop(self) -> None:
         """End the daemon; its key and configuration stay. Raises HypervisorError when it cannot be ended."""
         if left := end(self.processes, grace=2.0):
-            raise HypervisorError(f"fence_virtd of stack {self.paths.stack}: pid {left[0].pid} does not end")
+            raise HypervisorError(f"fence_virtd of stack {self.paths.stack}: pid {left[0].pid} does not exit")
 
     def remove(self) -> None:
         """End the daemon and delete its key and configuration."""

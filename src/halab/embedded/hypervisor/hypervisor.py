@@ -211,7 +211,7 @@ class Hypervisor:
         for roles, grace in ((("libvirtd",), 5.0), (("container",), 0.0), (("qemu",), 5.0), ((), 2.0)):
             left = end(lambda roles=roles: _with_role(self.processes(), roles), grace)  # type: ignore[misc]
             if left:
-                return [f"process {one.pid} ({one.role}) does not end" for one in left]
+                return [f"process {one.pid} ({one.role}) does not exit" for one in left]
         if self.paths.driver == "lxc":
             drop_groups()
             apparmor.remove_namespace(self.paths.root)
@@ -277,8 +277,9 @@ class Hypervisor:
         # libvirtd answers before it has looked for the VMs it noted: until then it calls the dead ones active
         if not wait_for(lambda: not self._noted_dead(), START_LIMIT):
             raise HypervisorError(
-                f"libvirtd of stack {self.paths.stack} still holds for running after {START_LIMIT:.0f} s what is not: "
-                f"{', '.join(self._noted_dead())}; {tail(self.paths.log / 'libvirtd.log')}"
+                f"libvirtd of stack {self.paths.stack} still reports dead domains as running after "
+                f"{START_LIMIT:.0f} s: {', '.join(self._noted_dead())}; "
+                f"{tail(self.paths.log / 'libvirtd.log')}"
             )
         return True
 
@@ -294,7 +295,7 @@ class Hypervisor:
                 return
             end(self._asked, grace=0.0)
         raise HypervisorError(
-            f"QEMU did not say what it can do, {_LEARN_TRIES} times in {LEARN_LIMIT:.0f} s each: "
+            f"QEMU did not report its capabilities in {_LEARN_TRIES} attempts of {LEARN_LIMIT:.0f} s each: "
             f"{tail(self.paths.log / 'libvirtd.log')}"
         )
 
@@ -314,7 +315,7 @@ class Hypervisor:
 
     def _end(self, role: str, grace: float) -> None:
         if left := end(lambda: _with_role(self.processes(), (role,)), grace):
-            raise HypervisorError(f"{role} of stack {self.paths.stack}: pid {left[0].pid} does not end")
+            raise HypervisorError(f"{role} of stack {self.paths.stack}: pid {left[0].pid} does not exit")
 
     def _end_orphans(self) -> None:
         """What cannot be healed: processes whose folders were deleted under them, and containers that are served no
@@ -331,7 +332,7 @@ class Hypervisor:
 
         if left := [*end(unserved, grace=0.0), *end(orphans, grace=2.0)]:
             raise HypervisorError(
-                f"process {left[0].pid} ({left[0].role}) is left over of stack {self.paths.stack} and does not end"
+                f"process {left[0].pid} ({left[0].role}) is left over from stack {self.paths.stack} and does not exit"
             )
 
     def _forget_earlier_boot(self) -> None:

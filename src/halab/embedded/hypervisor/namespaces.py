@@ -50,7 +50,7 @@ def hold(paths: Paths, neighbour: Process | None, *, kvm: bool, gid: int, lock: 
     with log.open("wb") as out:
         done = children.run(command, stdout=out, stderr=out, env=environment, cwd="/", pass_fds=(lock,))
     if done.returncode:
-        raise HypervisorError(f"namespaces of stack {paths.stack} not made: {tail(log)}")
+        raise HypervisorError(f"cannot create the namespaces of stack {paths.stack}: {tail(log)}")
 
 
 def tail(log: Path, lines: int = 3) -> str:

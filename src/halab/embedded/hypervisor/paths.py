@@ -52,10 +52,14 @@ class Paths:
             "/var/log/libvirt",
         ):
             if paths.root.is_relative_to(covered):
-                raise HypervisorError(f"{paths.root} would vanish inside the stack's namespaces: set HALAB_STATE")
+                raise HypervisorError(
+                    f"{paths.root} would be hidden inside the stack's namespaces: set HALAB_STATE to another folder"
+                )
         excess = len(os.fsencode(paths.socket)) - SOCKET_PATH_LIMIT
         if excess > 0:
-            raise HypervisorError(f"{paths.socket} is {excess} bytes too long for a socket: set HALAB_STATE shorter")
+            raise HypervisorError(
+                f"{paths.socket} is {excess} bytes too long for a socket: set HALAB_STATE to a shorter path"
+            )
         return paths
 
     @property

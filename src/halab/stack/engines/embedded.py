@@ -32,7 +32,7 @@ class Embedded:
     ) -> None:
         """Without `keep` nothing is written on disk, for a preview. Raises RefusedError with too few threads."""
         if (short := doctor.threads()) and short.verdict is doctor.Verdict.FAIL:
-            raise RefusedError(f"{short.seen}: {short.mend}")
+            raise RefusedError(f"{short.seen}: {short.fix}")
         self._sink: OnEvent = lambda event: None
         self._engine = Engine(
             workspace.project,

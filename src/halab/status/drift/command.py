@@ -1,4 +1,4 @@
-"""halab status --drift: ask every node at once, and say what differs and what undoes it."""
+"""`halab status --drift`: queries all nodes concurrently, and prints the differences and how to undo them."""
 
 from __future__ import annotations
 
@@ -42,11 +42,11 @@ async def _look(workspace: Workspace, vms: Mapping[str, str]) -> Drift:
 
 
 async def ask(workspace: Workspace, remote: Remote, vms: Mapping[str, str]) -> dict[str, Facts | str]:
-    """By node, its facts or why there are none. `vms`: node to libvirt's word for its VM."""
+    """Each node's facts, or why there are none. `vms` has libvirt's state of each node."""
 
     async def one(node: Node) -> Facts | str:
         if vms[node.name] != "running":
-            return f"VM is {vms[node.name]}"
+            return f"the node is {vms[node.name]}"
         try:
             await remote.dial(node.name, limit=_LOGIN)
             script = facts.script(workspace.topology, workspace.plan, node)

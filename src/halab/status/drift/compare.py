@@ -1,4 +1,4 @@
-"""From what the nodes say to the list of differences, one for each edit. Pure."""
+"""Turns the nodes' facts into a list of differences, one for each edit. Pure."""
 
 from __future__ import annotations
 

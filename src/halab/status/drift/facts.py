@@ -1,4 +1,4 @@
-"""What a node says of its files, units and packages, and what halab's steps recorded there (components/lib.sh)."""
+"""A node's files, units and packages, and what halab's steps recorded about them (components/lib.sh)."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class Permissions:
 
 @dataclass(frozen=True, slots=True)
 class Reader:
-    """A unit that takes a change of its files by `how`: restart or reload."""
+    """A unit that picks up changed files; `how` is restart or reload."""
 
     unit: str
     how: str

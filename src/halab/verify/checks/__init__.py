@@ -38,12 +38,12 @@ _SELECTS = {
 
 
 def subject(check: Check) -> str:
-    """What a check is about: the name of its module."""
+    """A check's subject for `--only`: the name of its module."""
     return check.__module__.rpartition(".")[2]
 
 
 def about(subjects: Sequence[str]) -> Sequence[Check]:
-    """The checks about these subjects, all where none is named. Raises RefusedError for one that there is not."""
+    """The checks of these subjects, or all checks if none is named. Raises RefusedError for an unknown subject."""
     known = sorted({subject(check) for check in CHECKS} | _SELECTS.keys())
     for name in subjects:
         if name not in known:

@@ -13,7 +13,7 @@ from halab.verify.client import get_token
 from halab.verify.context import Context
 from halab.verify.report import Finding, all_of
 
-_IMAGE = "glance: an image goes in here and comes out there"
+_IMAGE = "glance: an uploaded image is readable through every backend"
 
 
 def _listener(context: Context, service: Service) -> Listener:
@@ -24,7 +24,7 @@ def _listener(context: Context, service: Service) -> Listener:
 
 
 async def _exchange(context: Context, issuer: Node, validator: Node) -> str:
-    """What goes wrong with a token of one keystone at another, or ""."""
+    """Why one keystone does not accept a token of another, or ""."""
     try:
         token = await get_token(context, issuer)
     except (OSError, ValueError) as error:
@@ -46,7 +46,7 @@ async def tokens(context: Context) -> list[Finding]:
     pairs = zip(nodes, (*nodes[1:], nodes[0]), strict=True)
     problems = filter(None, await asyncio.gather(*(_exchange(context, *pair) for pair in pairs)))
     names = ", ".join(node.name for node in nodes)
-    return [all_of("keystone: a token through every backend, valid at another", problems, f"through {names}")]
+    return [all_of("keystone: each backend's token is valid at another", problems, f"through {names}")]
 
 
 async def vips(context: Context) -> list[Finding]:
@@ -103,7 +103,7 @@ async def image(context: Context) -> list[Finding]:
         if answer.body != content
     ]
     names = ", ".join(node.name for node in readers)
-    evidence = f"{len(content)} bytes in through {writer.name}, out through {names}"
+    evidence = f"{len(content)} bytes uploaded through {writer.name}, downloaded through {names}"
     return [all_of(_IMAGE, problems, evidence)]
 
 

@@ -1,4 +1,4 @@
-"""A volume that is lost and comes back: copied by cinder-backup, restored to another. All of it is removed again."""
+"""Backs up a volume with cinder-backup and restores it to another volume, then removes all of it."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _READ = 'tail -c "$length" "$export/volume-$volume" | tr -d "\\0"\n'
 
 
 async def _restored(user: User, name: str, word: str) -> Finding:
-    """Whether the word comes back."""
+    """Whether a marker written to the first volume is on the restored one."""
     storage = user.context.topology.running(Service.NFS)[0].name
     made = (await user.make(CINDER, "volume", size=_SIZE >> 30, name=name))["id"]
     await user.status(CINDER, "volume", made, "available", _TASK)
@@ -40,21 +40,24 @@ async def _restored(user: User, name: str, word: str) -> Finding:
         storage, script(_READ, export=cinder_volume.EXPORT, volume=other, length=str(len(word)))
     )
     evidence = f"backup {backup}: wrote {word} to volume {made}, read {read or 'nothing'} from volume {other}"
-    return Finding("cinder: a volume comes back from its backup", read == word, evidence)
+    return Finding("cinder: a volume is restored from its backup", read == word, evidence)
 
 
 async def backup(context: Context) -> list[Finding]:
-    """A volume's backup is restored to another volume, which then has what the first had."""
+    """A volume's backup is restored to another volume, with the same content."""
     if not context.topology.running(Service.BACKUP):
         return []
     user, name = User(context), f"verify-{random.token_hex(4)}"
     try:
         found = await _restored(user, name, random.token_hex(18))
     except Refused as error:
-        found = Finding("cinder: a volume comes back from its backup", False, str(error))
+        found = Finding("cinder: a volume is restored from its backup", False, str(error))
     finally:
         left = await user.leave()
-    return [found, Finding("cinder: nothing of the backup is left", not left, "; ".join(left) or "all removed")]
+    return [
+        found,
+        Finding("cinder: the test volumes and backup are removed", not left, "; ".join(left) or "all removed"),
+    ]
 
 
 CHECKS = (backup,)

@@ -1,4 +1,4 @@
-"""A secret that barbican keeps, and a volume that cinder encrypts with one. Both are removed again."""
+"""Stores a secret in barbican and encrypts a cinder volume with another, then removes both."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ async def _secret(user: User, name: str) -> tuple[bool, str]:
         await user.ask(BARBICAN, "GET", f"{path}/payload") for _ in user.context.topology.running(BARBICAN.service)
     ]
     right = sum(answer.body == word.encode() for answer in answers)
-    return right == len(answers), f"{path}: {right} of {len(answers)} reads had what was stored"
+    return right == len(answers), f"{path}: {right} of {len(answers)} reads returned the stored secret"
 
 
 async def _volume(user: User, name: str) -> tuple[bool, str]:
@@ -45,7 +45,7 @@ async def _volume(user: User, name: str) -> tuple[bool, str]:
 
 
 async def keys(context: Context) -> list[Finding]:
-    """Barbican gives back the secret it was given, and has the key of an encrypted volume."""
+    """Barbican returns a stored secret, and holds the key of an encrypted volume."""
     if not context.topology.running(Service.BARBICAN):
         return []
     checks = {"barbican: a secret is stored and read through its VIP": _secret}
@@ -60,7 +60,10 @@ async def keys(context: Context) -> list[Finding]:
                 found.append(Finding(title, False, str(error)))
     finally:
         left = await user.leave()
-    return [*found, Finding("barbican: nothing of the checks is left", not left, "; ".join(left) or "all removed")]
+    return [
+        *found,
+        Finding("barbican: the test secret and volume are removed", not left, "; ".join(left) or "all removed"),
+    ]
 
 
 CHECKS = (keys,)

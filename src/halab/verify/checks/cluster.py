@@ -23,14 +23,14 @@ _WARNINGS_ONLY = "(with warnings)"
 
 
 async def _each(context: Context, ask: Callable[[Context, Cluster], Awaitable[list[Finding]]]) -> list[Finding]:
-    """The answers of all clusters, asked at once."""
+    """Run a script on all clusters concurrently."""
     answers = await asyncio.gather(*(ask(context, cluster) for cluster in context.topology.clusters))
     return [finding for answer in answers for finding in answer]
 
 
 @converging
 async def configuration(context: Context) -> list[Finding]:
-    """The live CIB passes crm_verify and the ring is encrypted and whole."""
+    """The live CIB passes crm_verify, and the corosync ring is encrypted and complete."""
     return await _each(context, _configuration)
 
 
@@ -43,12 +43,12 @@ async def _configuration(context: Context, cluster: Cluster) -> list[Finding]:
     peers = f"{cipher.strip()}; {connected} of {len(cluster.members) - 1} peers connected"
     return [
         Finding(f"{cluster.name}: crm_verify finds no error", valid, " ".join(checked.split()) or "no message"),
-        Finding(f"{cluster.name}: the ring is encrypted and whole", encrypted and whole, peers),
+        Finding(f"{cluster.name}: the corosync ring is encrypted and complete", encrypted and whole, peers),
     ]
 
 
 async def fencing(context: Context) -> list[Finding]:
-    """Every member reaches the fence daemon and sees the VMs that its cluster may fence, and no other."""
+    """Every member reaches the fence daemon, and sees exactly the nodes that its cluster may fence."""
     return await _each(context, _fencing)
 
 
@@ -65,9 +65,9 @@ async def _fencing(context: Context, cluster: Cluster) -> list[Finding]:
         if not expected <= seen:
             problems.append(f"{node} does not see {', '.join(sorted(expected - seen)) or listed.strip()}")
         if seen - expected:
-            problems.append(f"{node} sees VMs that are not its cluster's: {', '.join(sorted(seen - expected))}")
-    evidence = f"{len(expected)} VMs from each member"
-    return [all_of(f"{cluster.name}: fencing reaches this cluster's VMs only", problems, evidence)]
+            problems.append(f"{node} sees nodes of another cluster: {', '.join(sorted(seen - expected))}")
+    evidence = f"each member sees {len(expected)} nodes"
+    return [all_of(f"{cluster.name}: fencing reaches only this cluster's nodes", problems, evidence)]
 
 
 CHECKS = (configuration, fencing)

@@ -38,7 +38,7 @@ async def sentinels(context: Context) -> list[Finding]:
     if len(masters) != 1:
         problems.append(f"{len(masters)} masters: {', '.join(sorted(masters))}")
     evidence = f"master {', '.join(masters)}, {len(nodes) - 1} replicas, seen from {len(nodes)} sentinels"
-    return [all_of("redis: one master for all sentinels", problems, evidence)]
+    return [all_of("redis: all sentinels agree on the master", problems, evidence)]
 
 
 CHECKS = (sentinels,)

@@ -1,4 +1,4 @@
-"""Horizon: who logs in through the VIP is logged in at every node, and a browser shows it."""
+"""Horizon: a login through the VIP is valid on every node, and works in a browser."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def _cookie(cookies: Mapping[str, str]) -> dict[str, str]:
 
 
 async def _log_in(context: Context, vip: str, name: str) -> Response:
-    """The answer to the form, filled in. Raises ValueError where there is no form."""
+    """Submit the login form and return the response. Raises ValueError if there is no form."""
     # The form hides keystone's 401, so keystone has to accept the password first.
     await get_token(context, None)
     form = await context.http("GET", vip, horizon.PORT, horizon.LOGIN, tls_name=name)
@@ -56,12 +56,12 @@ async def _log_in(context: Context, vip: str, name: str) -> Response:
 
 
 async def login(context: Context) -> list[Finding]:
-    """Who logs in to the dashboard through its VIP is logged in at every node."""
+    """A login to Horizon through its VIP is valid on every node."""
     topology = context.topology
     nodes = topology.running(Service.HORIZON)
     if not nodes:
         return []
-    check = "horizon: a login through the VIP holds at every node"
+    check = "horizon: a login through the VIP is valid on every node"
     vip, name = str(topology.vip(Service.HORIZON).ip), topology.endpoint_host(Service.HORIZON)
     home = horizon.home(topology)
     answer = await _log_in(context, vip, name)
@@ -70,21 +70,21 @@ async def login(context: Context) -> list[Finding]:
         return [Finding(check, False, f"the login form answered {answer.status} to {context.account.user}")]
     headers = {"Host": name, "X-Forwarded-Proto": "https", **_cookie(answer.cookies)}
     page = await context.http("GET", vip, horizon.PORT, home, headers=headers, tls_name=name)
-    problems = [] if page.status == 200 else [f"{home} is answered {page.status}"]
+    problems = [] if page.status == 200 else [f"{home} answered {page.status}"]
     for node in nodes:
         # Who is logged in is led on from the form.
         form = await context.http("GET", str(node.ip), horizon.HORIZON.port, horizon.LOGIN, headers=headers)
         if form.status != 302:
-            problems.append(f"{node.name} wants another login")
+            problems.append(f"{node.name} does not accept the session")
     if size > _COOKIE_LIMIT:
-        problems.append(f"the session's cookie has {size} bytes, and browsers take {_COOKIE_LIMIT}")
+        problems.append(f"the session's cookie has {size} bytes, but browsers accept only {_COOKIE_LIMIT}")
     known = ", ".join(node.name for node in nodes)
-    evidence = f"{context.account.user} sees {home}, and is known to {known} by a cookie of {size} bytes"
+    evidence = f"{context.account.user} sees {home}; {known} accept the session's cookie of {size} bytes"
     return [all_of(check, problems, evidence)]
 
 
 def _key(context: Context) -> str:
-    """The endpoints' public key, as Chromium wants to be told of one that it is to trust: base64 of its SHA-256."""
+    """The base64 SHA-256 of the endpoints' public key, with which Chromium is told to trust it."""
     pem = base64.b64decode(context.secrets.endpoint_pem([context.topology.domain], []))
     public = x509.load_pem_x509_certificate(pem).public_key()
     return base64.b64encode(
@@ -105,7 +105,7 @@ def _browse(context: Context, browser: Browser, name: str) -> str:
 
 
 async def seen(context: Context) -> list[Finding]:
-    """Who logs in to the dashboard in a browser sees its first page; asked where this host has Chromium."""
+    """A browser logs in to Horizon and sees the first page. Runs only if this host has Chromium."""
     topology = context.topology
     if PROGRAM is None or not topology.running(Service.HORIZON):
         return []

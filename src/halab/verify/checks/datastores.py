@@ -1,4 +1,4 @@
-"""Trove as far as a cloud has it without a database's image: its workers listen, and a datastore can be registered."""
+"""Checks trove without a database image: its workers listen, and a datastore can be registered."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _TOPICS = {"taskmanager": "task manager", "trove-conductor": "conductor"}
 
 
 def _deaf(context: Context) -> list[str]:
-    """Which node's workers nobody reaches through RabbitMQ."""
+    """The workers that do not listen on RabbitMQ."""
     account, (broker, *_) = messaging.TROVE, context.topology.running(Service.RABBITMQ)
     with connect(broker, account.name, context.secrets.value(account.secret), account.host) as connection:
         found = []
@@ -56,7 +56,7 @@ async def workers(context: Context) -> list[Finding]:
 
 
 async def _registered(user: User, project: str, name: str) -> str:
-    """The names of the datastores that are offered, once one more has an image. Trove itself looks for it in glance."""
+    """Register a datastore with an image from glance, and return the names of the datastores on offer."""
     image = await user.named(GLANCE, "image", cloud.GUEST)
     version = {"datastore_name": name, "name": name, "datastore_manager": "mariadb", "image": image, "active": True}
     await user.get(TROVE, "POST", f"/{project}/mgmt/datastore-versions", {"version": version})

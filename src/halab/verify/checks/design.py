@@ -1,4 +1,4 @@
-"""What the architecture cannot do, told and not skipped."""
+"""Reports the known limitations."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from halab.verify.report import Finding
 
 
 async def design(context: Context) -> list[Finding]:
-    """What is not asked because the architecture cannot do it."""
+    """The known limitations of the architecture and the kind of node."""
     found = limits(context.topology, containers=context.containers)
     return [Finding(one.name, True, one.text, by_design=one.source) for one in found]
 

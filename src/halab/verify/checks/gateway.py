@@ -1,4 +1,4 @@
-"""The gateway: exactly the declared ports from outside, and names inside."""
+"""The gateway exposes exactly the declared ports, and resolves the cloud's names."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ async def ports(context: Context) -> list[Finding]:
         wanted = set(gateway.ports(context.topology))
         problems = [f"port {port} answers and is not declared" for port in sorted(seen - wanted)]
         problems += [f"port {port} is declared and does not answer" for port in sorted(wanted - seen)]
-        evidence = f"{len(asked)} TCP ports of {_outside(node)} asked from outside; open: {sorted(seen)}"
+        evidence = f"scanned {len(asked)} TCP ports of {_outside(node)} from outside; open: {sorted(seen)}"
         found.append(all_of(f"{node.name}: exactly the declared ports are open", problems, evidence))
     return found
 
@@ -66,7 +66,7 @@ async def names(context: Context) -> list[Finding]:
             answer = await context.run(asker.name, script(_LOOKUP, name=name, server=str(node.ip)))
             if str(vip.ip) not in answer:
                 problems.append(f"{name} is not {vip.ip}: {' '.join(answer.split())}")
-        evidence = f"{len(context.topology.vips)} VIP names asked from {asker.name}"
+        evidence = f"{len(context.topology.vips)} VIP names resolved from {asker.name}"
         found.append(all_of(f"{node.name}: names of the VIPs resolve", problems, evidence))
     return found
 

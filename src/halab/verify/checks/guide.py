@@ -1,7 +1,6 @@
-"""The checklists of the OpenStack Security Guide, asked of the configuration as the nodes have it.
+"""Applies the OpenStack Security Guide's checklists to the nodes' files and settings.
 
-These are its checks of files and settings. That there is TLS at the VIPs, and no way past them from outside, `apis` and
-`gateway` ask.
+TLS at the VIPs is checked in `apis`, and the firewall in `gateway`.
 """
 
 from __future__ import annotations
@@ -39,7 +38,7 @@ _READ = {
 
 
 def objection(line: str) -> str:
-    """What the guide has against a line of guide.sh, "" for nothing."""
+    """How a line of guide.sh's output violates the guide, or ""."""
     kind, path, *rest = line.split(maxsplit=4)
     if kind == "owned":
         user, group, mode = rest
@@ -47,7 +46,7 @@ def objection(line: str) -> str:
         # The folder is closed to others, so that they read nothing in it, whatever the mode of a package's own file.
         closed = bool(inside) or mode[-1] == "0"
         mine = {user, group} <= {"root", service}
-        return "" if closed and mine else f"{path} is {user}'s and {group}'s, mode {mode}"
+        return "" if closed and mine else f"{path} has owner {user}:{group} and mode {mode}"
     section, key, value = rest
     clear = value.startswith("http:") and not value.startswith("http://localhost:") and key != _BACKEND
     wrong = clear or value != _ALLOWED.get(key, value)
@@ -55,19 +54,19 @@ def objection(line: str) -> str:
 
 
 def users(node: Node) -> list[str]:
-    """Whose configuration counts on a node: its image also has packages of services that it does not run."""
+    """The services' users to check on a node. Its image also has the packages of services that it does not run."""
     with_api = {api.user for api in apis() if api.service in node.services}
     return sorted(with_api.union(*(_READ.get(service, set()) for service in node.services)))
 
 
 async def checklists(context: Context) -> list[Finding]:
-    """No service's configuration is anything that the guide's checklists object to."""
+    """Every service's configuration passes the Security Guide's checklists."""
     nodes = context.topology.nodes
     looks = (context.run(node.name, script(LOOK, ETC="/etc", USERS=" ".join(users(node)))) for node in nodes)
     lines = {node.name: text.splitlines() for node, text in zip(nodes, await asyncio.gather(*looks), strict=True)}
     problems = [f"{name}: {found}" for name, mine in lines.items() for line in mine if (found := objection(line))]
     evidence = f"{sum(map(len, lines.values()))} owners, modes and settings on {sum(map(bool, lines.values()))} nodes"
-    return [all_of("services: configured as the OpenStack Security Guide asks", problems, evidence)]
+    return [all_of("services: configured as the OpenStack Security Guide recommends", problems, evidence)]
 
 
 CHECKS = (checklists,)

@@ -1,4 +1,4 @@
-"""An instance as its user sees it: booted, reached through a floating IP, with a volume. All of it is removed again."""
+"""Boots an instance, reaches it through a floating IP and attaches a volume, then removes all of it."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ _OCTAVIA = openstack.OCTAVIA
 
 
 async def boot(user: User, name: str, **values: Any) -> tuple[str, str]:
-    """A server on a network of its own, asked for: its id and its floating IP. `values`: as nova's API has them.
+    """Create a server on a new network, and return its id and floating IP. `values` go to nova's API.
 
-    Its way to the outside is made while it is spawned, which takes an emulated cloud minutes, each.
+    The router is created while the server spawns, because each takes minutes under emulation.
     """
     network = (await user.make(_NEUTRON, "network", name=name))["id"]
     subnet = (await user.make(_NEUTRON, "subnet", network_id=network, ip_version=4, cidr="10.0.0.0/24"))["id"]
@@ -55,7 +55,7 @@ async def boot(user: User, name: str, **values: Any) -> tuple[str, str]:
 
 
 async def says(context: Context, address: str, path: str) -> str:
-    """What the instance answers over HTTP to who is outside; "" while it does not."""
+    """The instance's HTTP response to an outside client, or "" if there is none yet."""
     try:
         answer = await context.http("GET", address, 80, path)
     except OSError:
@@ -64,7 +64,7 @@ async def says(context: Context, address: str, path: str) -> str:
 
 
 async def answering(user: User, server: str, address: str) -> str:
-    """The boot id of a server that was asked for, as soon as it answers. Raises Refused."""
+    """Wait until a new server answers, and return its boot id. Raises Refused."""
     await user.status(_NOVA, "server", server, "ACTIVE", _BOOT)
     return await until(lambda: says(user.context, address, "/boot-id"), f"the boot id of {address}", _BOOT)
 
@@ -81,7 +81,7 @@ async def _reached(user: User, name: str, server: str, address: str) -> tuple[Fi
 
 
 async def _stored(user: User, server: str, address: str, boot_id: str) -> Finding:
-    """Whether what the instance writes to a volume is on the storage node, and the volume comes free again."""
+    """Check that the instance's write to a volume reaches the storage node, and that the volume detaches."""
     made = (await user.make(_CINDER, "volume", size=1))["id"]
     await user.status(_CINDER, "volume", made, "available", _TASK)
     attachments = f"/servers/{server}/os-volume_attachments"
@@ -104,13 +104,13 @@ async def _stored(user: User, server: str, address: str, boot_id: str) -> Findin
 
 
 async def _shown(user: User, server: str) -> Finding:
-    """Whether its screen can be seen where nova says."""
+    """Check the VNC console at the URL that nova returns."""
     offered = await user.get(_NOVA, "POST", f"/servers/{server}/action", {"os-getVNCConsole": {"type": "novnc"}})
     return await screen(user.context, offered["console"]["url"])
 
 
 async def _moved(user: User, server: str, address: str, boot_id: str) -> Finding:
-    """Whether it runs on while it moves to another compute."""
+    """Check that the instance keeps running through a live migration."""
     wanted = {"host": None, "block_migration": False, "disk_over_commit": False}
     await user.get(_NOVA, "POST", f"/servers/{server}/action", {"os-migrateLive": wanted})
 
@@ -120,14 +120,14 @@ async def _moved(user: User, server: str, address: str, boot_id: str) -> Finding
             raise Refused(f"the instance stays on {moves[0]['source_compute']}: its migration failed")
         return next((move for move in moves if move["status"] == "completed"), None)
 
-    move = await until(arrived, "the instance to have moved", _TASK)
+    move = await until(arrived, "the instance's migration", _TASK)
     answer = await until(lambda: says(user.context, address, "/boot-id"), f"the boot id of {address}", _TASK)
     evidence = f"from {move['source_compute']} to {move['dest_compute']}: boot id {answer}"
-    return Finding("nova: an instance moves while it runs", answer == boot_id, evidence)
+    return Finding("nova: an instance is live-migrated", answer == boot_id, evidence)
 
 
 async def balanced(user: User, server: str, boot_id: str) -> Finding:
-    """Whether the server answers to who asks the floating IP of a load balancer on its network."""
+    """Check that the server answers through the floating IP of a load balancer."""
     (port,) = await user.every(_NEUTRON, f"/ports?device_id={server}")
     (place,) = port["fixed_ips"]
     member = {"address": place["ip_address"], "protocol_port": 80}
@@ -150,12 +150,12 @@ async def balanced(user: User, server: str, boot_id: str) -> Finding:
     floating = await user.make(_NEUTRON, "floatingip", floating_network_id=outer, port_id=made["vip_port_id"])
     address = floating["floating_ip_address"]
     answer = await until(lambda: says(user.context, address, "/boot-id"), f"the boot id of {address}", _TASK)
-    evidence = f"{address}, for {made['vip_address']}, for {place['ip_address']}: boot id {answer}"
+    evidence = f"{address} → {made['vip_address']} → {place['ip_address']}: boot id {answer}"
     return Finding("octavia: an instance answers through a load balancer", answer == boot_id, evidence)
 
 
 async def instance(context: Context) -> list[Finding]:
-    """An instance boots, answers through a floating IP and a load balancer, writes to a volume, and moves."""
+    """An instance boots, answers through a floating IP and a load balancer, writes to a volume, and migrates."""
     if not context.topology.running(Service.COMPUTE):
         return []
     user, name, found = User(context), f"verify-{random.token_hex(4)}", list[Finding]()
@@ -177,7 +177,9 @@ async def instance(context: Context) -> list[Finding]:
         left = await user.leave()
     return [
         *found,
-        Finding("nova and cinder: nothing of the instance is left", not left, "; ".join(left) or "all removed"),
+        Finding(
+            "nova and cinder: the test instance and volume are removed", not left, "; ".join(left) or "all removed"
+        ),
     ]
 
 

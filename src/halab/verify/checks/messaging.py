@@ -23,7 +23,7 @@ _QUEUE = {"x-queue-type": "quorum", "x-expires": 600_000}
 
 
 def connect(node: Node, user: str, password: str, host: str = "/", limit: float = 30) -> amqp.Connection:
-    """A connection to one member. `host`: the virtual host; `limit`: seconds for each answer."""
+    """Connect to one member. `host` is the virtual host, and `limit` the timeout of each request."""
     connection = amqp.Connection(
         host=f"{node.ip}:{PORT}",
         userid=user,
@@ -38,7 +38,7 @@ def connect(node: Node, user: str, password: str, host: str = "/", limit: float 
 
 
 def _round(nodes: tuple[Node, ...], password: str) -> list[str]:
-    """Publish through each member and consume through the next one; the problems met."""
+    """Publish through each member and consume through the next one. Returns the problems."""
     queue, problems = f"verify-{random.token_hex(4)}", list[str]()
     connections = [connect(node, USER, password) for node in nodes]
     try:
@@ -91,7 +91,7 @@ async def replicas(context: Context) -> list[Finding]:
     text = await context.run(nodes[0].name, f"""rabbitmqctl --quiet eval 'io:format("~w", [{expression}]).'\n""")
     counts = [int(count) for count in re.findall(r"\d+", text)]
     short = sum(count < len(nodes) for count in counts)
-    problems = [f"{short} of {len(counts)} queues have fewer than {len(nodes)}"] if short else []
+    problems = [f"{short} of {len(counts)} queues have fewer than {len(nodes)} replicas"] if short else []
     return [all_of("rabbitmq: every queue has a replica on every member", problems, f"{len(counts)} queues")]
 
 

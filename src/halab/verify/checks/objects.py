@@ -1,4 +1,4 @@
-"""An object as its user sees it, and its copies on the storage nodes. It is removed again."""
+"""Stores an object in Swift, looks for its copies on the storage nodes, and removes it."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _COPY = 'find "$device/objects" -path "*/$name/*.data" -exec sha256sum {} + 2>/d
 
 
 async def _copies(context: Context, path: str, want: str) -> tuple[list[str], list[str]]:
-    """The storage nodes that have the object, and those whose copy is another."""
+    """The storage nodes that have the object, and those whose copy differs."""
     prefix, suffix = (context.secrets.value(name) for name in swift.HASH)
     hashed = hashlib.md5(f"{prefix}{path}{suffix}".encode(), usedforsecurity=False).hexdigest()
     nodes = tuple(node.name for node in context.topology.running(Service.SWIFT_STORAGE))
@@ -30,7 +30,7 @@ async def _copies(context: Context, path: str, want: str) -> tuple[list[str], li
 
 
 async def _settled(context: Context, path: str, want: str) -> tuple[list[str], list[str]]:
-    """The same when all copies are there, or late."""
+    """Like `_copies`, but waits until all copies are there or the time is up."""
     deadline = asyncio.get_running_loop().time() + _LATE
     while len((seen := await _copies(context, path, want))[0]) < swift.COPIES:
         if asyncio.get_running_loop().time() > deadline:
@@ -40,7 +40,7 @@ async def _settled(context: Context, path: str, want: str) -> tuple[list[str], l
 
 
 async def stored(context: Context) -> list[Finding]:
-    """An object goes in through the VIP and comes out the same; three storage nodes have a copy of it."""
+    """An object is uploaded and downloaded unchanged through the VIP, and three storage nodes have a copy."""
     if not context.topology.running(Service.SWIFT_PROXY):
         return []
     user, project = await admin(context)
@@ -56,13 +56,16 @@ async def stored(context: Context) -> list[Finding]:
         gone = [(await user.ask(SWIFT, "DELETE", one)).status for one in (path, container)]
     left = (await user.ask(SWIFT, "GET", path)).status
     same = got.status == 200 and hashlib.sha256(got.body).hexdigest() == want
-    evidence = f"container {made.status}, {len(content)} bytes in {sent.status}, out {got.status}, SHA-256 {want[:12]}"
-    removed = f"object and container answered {gone[0]} and {gone[1]}, and then {left}"
-    kept = f"on {', '.join(holders) or 'no node'}" + (f"; another one on {', '.join(others)}" if others else "")
+    evidence = (
+        f"container: HTTP {made.status}; upload of {len(content)} bytes: {sent.status}; download: {got.status}; "
+        f"SHA-256 {want[:12]}"
+    )
+    removed = f"deleting object and container answered {gone[0]} and {gone[1]}; a later request answered {left}"
+    kept = f"on {', '.join(holders) or 'no node'}" + (f"; a different copy on {', '.join(others)}" if others else "")
     return [
-        Finding("swift: an object goes in and comes out the same", same, evidence),
-        Finding("swift: three nodes have a copy of it", len(holders) == swift.COPIES and not others, kept),
-        Finding("swift: it is gone once it is removed", gone == [204, 204] and left == 404, removed),
+        Finding("swift: an object is uploaded and downloaded unchanged", same, evidence),
+        Finding("swift: three nodes have a copy of the object", len(holders) == swift.COPIES and not others, kept),
+        Finding("swift: the deleted object is gone", gone == [204, 204] and left == 404, removed),
     ]
 
 

@@ -1,4 +1,4 @@
-"""Heat as its user sees it: an engine on every node, and a stack that is made, hears a signal, and is deleted."""
+"""Heat has an engine on every node, and a stack is created, receives a signal, and is deleted."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _TASK = 900.0
 
 
 async def engines(context: Context) -> list[Finding]:
-    """Every node that runs heat has an engine at work."""
+    """Every node that runs heat has a live engine."""
     nodes = context.topology.running(Service.HEAT)
     if not nodes:
         return []
@@ -31,9 +31,9 @@ async def engines(context: Context) -> list[Finding]:
 
 
 def template(topology: Topology) -> dict[str, Any]:
-    """A stack that waits until someone who has no account writes to `url`, and gives back what that was.
+    """A stack that waits for an unauthenticated POST to `url`, and outputs its data.
 
-    For that it needs a user in heat's own domain, and heat-api-cfn.
+    This exercises heat-api-cfn and the users of heat's own domain.
     """
     resources: dict[str, Any] = {
         "signal": {"type": "OS::Heat::WaitConditionHandle", "properties": {"signal_transport": "CFN_SIGNAL"}},
@@ -55,7 +55,7 @@ def template(topology: Topology) -> dict[str, Any]:
 
 
 async def _heard(user: User, path: str, word: str) -> str:
-    """What the stack gives back of the word that is written to its URL."""
+    """Send a word to the stack's URL, and return the stack's output."""
 
     async def seen() -> dict[str, Any]:
         found = (await user.get(HEAT, "GET", path))["stack"]
@@ -91,17 +91,17 @@ async def _heard(user: User, path: str, word: str) -> str:
 
 
 async def stack(context: Context) -> list[Finding]:
-    """A stack is made, hears a signal, and is deleted."""
+    """A stack is created, receives a signal, and is deleted."""
     if not context.topology.running(Service.HEAT):
         return []
     (user, project), name, word = await admin(context), f"verify-{random.token_hex(4)}", random.token_hex(8)
-    check = "heat: a stack is made and hears a signal"
+    check = "heat: a stack is created and receives a signal"
     wanted = {"stack_name": name, "template": template(context.topology), "timeout_mins": int(_TASK) // 60}
     made = (await user.get(HEAT, "POST", f"/{project}/stacks", wanted))["stack"]
     path = f"/{project}/stacks/{name}/{made['id']}"
     try:
         heard = await _heard(user, path, word)
-        found = Finding(check, word in heard, f"{name}: told {word}, gave back {heard}")
+        found = Finding(check, word in heard, f"{name}: sent {word}, its output is {heard}")
     except Refused as error:
         found = Finding(check, False, str(error))
     finally:

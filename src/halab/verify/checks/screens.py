@@ -1,4 +1,4 @@
-"""An instance's screen, as the page that nova names shows it: RFB (RFC 6143) through a websocket."""
+"""An instance's VNC console at the URL that nova returns: RFB (RFC 6143) through a websocket."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _NO_PASSWORD = b"\x01"
 
 
 def _reader(socket: ClientConnection, limit: float) -> Callable[[int], bytes]:
-    """Exactly so many bytes, however the proxy cuts them into messages."""
+    """A function that reads an exact number of bytes, however the proxy splits them into messages."""
     held = b""
 
     def read(size: int) -> bytes:
@@ -34,7 +34,7 @@ def _reader(socket: ClientConnection, limit: float) -> Callable[[int], bytes]:
 
 
 def _look(context: Context, url: str) -> str:
-    """Size and name of the screen. Raises ValueError where the proxy or QEMU shows none."""
+    """The console's size and name. Raises ValueError if the proxy or QEMU does not serve it."""
     page = urlsplit(url)
     trusted = ssl.create_default_context(cafile=str(context.ca))
     address = f"wss://{page.netloc}/{parse_qs(page.query, keep_blank_values=True)['path'][0]}"
@@ -48,13 +48,13 @@ def _look(context: Context, url: str) -> str:
     ) as socket:
         read = _reader(socket, context.limit)
         if (version := read(12)) != _VERSION:
-            raise ValueError(f"it begins with {version!r}")
+            raise ValueError(f"VNC sent the unexpected greeting {version!r}")
         socket.send(_VERSION)
         if (kinds := read(read(1)[0])) != _NO_PASSWORD:
-            raise ValueError(f"it asks who is there, in the ways {kinds.hex()}")
+            raise ValueError(f"VNC requires authentication (security types {kinds.hex()})")
         socket.send(_NO_PASSWORD)
         if refused := int.from_bytes(read(4)):
-            raise ValueError(f"it refuses, for {refused}")
+            raise ValueError(f"VNC refused the connection (result {refused})")
         socket.send(b"\x01")
         width, height, _, length = read(2), read(2), read(16), read(4)
         name = read(int.from_bytes(length)).decode()
@@ -62,8 +62,8 @@ def _look(context: Context, url: str) -> str:
 
 
 async def screen(context: Context, url: str) -> Finding:
-    """Whether the page is there, over TLS through the gateway, and the screen behind it."""
-    check = "nova: a browser outside sees an instance's screen"
+    """Check the noVNC page and its console, over TLS through the gateway."""
+    check = "nova: an instance's VNC console is reachable from outside"
     page = urlsplit(url)
     host = page.hostname or ""
     answer = await context.http("GET", host, page.port or nova_novncproxy.PORT, page.path, tls_name=host)

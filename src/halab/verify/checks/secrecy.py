@@ -14,7 +14,7 @@ _SWEEP = Path(__file__).parent.parent / "sweep.sh"
 
 
 def _patterns(context: Context, node: str) -> dict[str, str]:
-    """Text that gives a secret away -> its name. Keys are looked for by the first 48 characters of their base64."""
+    """Maps text that would reveal a secret to its name. For keys, that is the first 48 characters of their base64."""
     names = context.secret_names.get(node, frozenset())
     values = {name: context.secrets.value(name) for name in names if name not in NAMED}
     return {value[:48] if name in KEYS else value: name for name, value in values.items()}
@@ -31,7 +31,7 @@ async def nodes(context: Context) -> list[Finding]:
     problems = [f"{name}: {line}" for name, text in zip(names, answers, strict=True) for line in text.splitlines()]
     count = sum(len(_patterns(context, name)) for name in names)
     return [
-        all_of("secrets: none in the clear on the nodes", problems, f"{count} secrets sought on {len(names)} nodes")
+        all_of("secrets: none in the clear on the nodes", problems, f"searched {len(names)} nodes for {count} secrets")
     ]
 
 
@@ -49,7 +49,7 @@ async def state(context: Context) -> list[Finding]:
         return [path for path in files if (data := path.read_bytes()) and any(pattern in data for pattern in sought)]
 
     found = await asyncio.to_thread(holding)
-    evidence = f"{len(sought)} patterns sought in {len(files)} files"
+    evidence = f"searched {len(files)} files for {len(sought)} patterns"
     return [all_of("secrets: none in the clear in state and logs", (str(path) for path in found), evidence)]
 
 

@@ -1,4 +1,4 @@
-"""Telemetry as its user sees it: a new image is measured, and an alarm about it goes off. Both are removed again."""
+"""A new image gets a metric and triggers an alarm. Both are removed afterwards."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _TASK = 900.0
 
 
 async def _measured(user: User, image: str, size: int) -> Finding:
-    """Whether the image's size arrives: glance tells ceilometer, which gives it to gnocchi."""
+    """Check that the image's size travels from glance through ceilometer to gnocchi."""
 
     async def seen() -> list[list[Any]]:
         answer = await user.ask(GNOCCHI, "GET", f"/resource/image/{image}/metric/image.size/measures?refresh=true")
@@ -24,11 +24,11 @@ async def _measured(user: User, image: str, size: int) -> Finding:
 
     measures = await until(seen, "gnocchi to have the image's size", _TASK)
     evidence = f"image {image} of {size} bytes: {measures[-1][2]:.0f} at {measures[-1][0]}"
-    return Finding("ceilometer and gnocchi: a metric of a new image", measures[-1][2] == size, evidence)
+    return Finding("ceilometer and gnocchi: a new image gets a metric", measures[-1][2] == size, evidence)
 
 
 async def _alarmed(user: User, image: str) -> Finding:
-    """Whether an alarm about the image's size goes off."""
+    """Check that an alarm on the image's size fires."""
     rule = {
         "resource_type": "image",
         "resource_id": image,
@@ -47,16 +47,16 @@ async def _alarmed(user: User, image: str) -> Finding:
     async def gone_off() -> bool:
         return bool(await user.get(AODH, "GET", f"/alarms/{made}/state") == "alarm")
 
-    check = "aodh: an alarm about it goes off"
+    check = "aodh: an alarm on the metric fires"
     try:
-        await until(gone_off, "the alarm to go off", _TASK)
+        await until(gone_off, "the alarm to fire", _TASK)
     except Refused as error:
         return Finding(check, False, f"alarm {made}: {error}")
     return Finding(check, True, f"alarm {made}")
 
 
 async def metric(context: Context) -> list[Finding]:
-    """A new image has a metric, by which an alarm goes off."""
+    """A new image gets a metric, which triggers an alarm."""
     if not context.topology.running(Service.CEILOMETER):
         return []
     user, _ = await admin(context)
@@ -73,7 +73,10 @@ async def metric(context: Context) -> list[Finding]:
         found.append(Finding("telemetry: a metric of a new image, and an alarm", False, str(error)))
     finally:
         left = await user.leave()
-    return [*found, Finding("telemetry: nothing of it is left", not left, "; ".join(left) or "all removed")]
+    return [
+        *found,
+        Finding("telemetry: the test image and alarm are removed", not left, "; ".join(left) or "all removed"),
+    ]
 
 
 CHECKS = (metric,)

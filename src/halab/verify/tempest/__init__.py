@@ -1,6 +1,6 @@
-"""Tempest, OpenStack's own integration tests: those that it calls smoke, from this host, against a cloud.
+"""Runs the smoke tests of tempest, OpenStack's integration test suite, from this host.
 
-They run from Debian's package in a tree of their own, which nothing of this host gets into and which is gone with them.
+They run from Debian's package in a temporary tree that is isolated from the host's files.
 """
 
 from __future__ import annotations
@@ -62,8 +62,10 @@ _OF_IMAGE = "test_volume_create_get_update_delete_from_image"
 
 @dataclass(frozen=True, slots=True)
 class Guest:
-    """What tests make instances of, by id: image, flavor, and the network of the floating IPs. `own`: the name of a
-    network for the instances of all tests: to make one for each class takes an emulated neutron minutes."""
+    """The ids of the image, flavor and floating IP network for the tests' instances.
+
+    `own` names one network for all tests, because creating one for each class takes an emulated neutron minutes.
+    """
 
     image: str
     flavor: str
@@ -73,7 +75,7 @@ class Guest:
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """One test: `status` success, skip or fail; `why` the last line of what it has to say."""
+    """One test. `status` is success, skip or fail; `why` is the last line of its output."""
 
     test: str
     status: str
@@ -88,9 +90,9 @@ class Result:
 
 
 def config(topology: Topology, account: Login, guest: Guest | None, extensions: Iterable[str]) -> str:
-    """tempest.conf for the services that the stack has. It holds the account's password.
+    """tempest.conf for the stack's services. It contains the account's password.
 
-    `extensions`: neutron's, by alias; OVN has fewer than tempest awaits.
+    `extensions` lists the aliases of neutron's extensions; OVN has fewer than tempest expects.
     """
     there = {name: str(bool(topology.running(service))).lower() for name, service in _AVAILABLE.items()}
     made = {"build_timeout": str(_BUILD)}
@@ -131,12 +133,12 @@ def config(topology: Topology, account: Login, guest: Guest | None, extensions: 
 
 
 def hosts(topology: Topology) -> str:
-    """hosts(5): the names of the endpoints, which only the cloud's own nodes can ask for."""
+    """A hosts(5) file with the endpoints' names, which otherwise only the nodes can resolve."""
     return "".join(f"{vip.ip} {vip.name}.{topology.domain}\n" for vip in topology.vips)
 
 
 def findings(topology: Topology, results: Iterable[Result], log: Path, *, some: bool = False) -> list[Finding]:
-    """One for each service that the stack has, unless only `some` tests were run, and for whatever else has run."""
+    """A finding for each area that ran, and for each service of the stack unless only `some` tests were selected."""
     there = [name for name, service in _AREAS.items() if topology.running(service)]
     by_area: dict[str, list[Result]] = {} if some else {name: [] for name in there}
     for result in results:
@@ -156,7 +158,7 @@ def _finding(area: str, results: list[Result], log: Path) -> Finding:
 
 
 async def _guest(user: User) -> Guest | None:
-    """Where the stack runs instances: what every cloud has for them (components/services/cloud.py), and a network."""
+    """In a stack with instances: the standard image and flavor (components/services/cloud.py), and a new network."""
     if not user.context.topology.running(Service.COMPUTE):
         return None
     network = await user.make(openstack.NEUTRON, "network", name=f"tempest-{random.token_hex(4)}", shared=True)
@@ -178,7 +180,7 @@ async def _extensions(user: User) -> list[str]:
 async def _run(
     user: User, tree: Path, log: Path, tests: str, on_result: Callable[[Result], None]
 ) -> tuple[list[Result], int]:
-    """What each test came to, and the exit code."""
+    """The tests' results, and the exit code."""
     context, guest = user.context, await _guest(user)
     text = config(context.topology, context.account, guest, await _extensions(user))
     results: list[Result] = []
@@ -220,9 +222,9 @@ async def _run(
 
 
 def smoke(tree: Path, log: Path, tests: str, on_result: Callable[[Result], None]) -> Check:
-    """The question whether smoke tests pass, those that `tests` (a regular expression) finds.
+    """The check that runs the smoke tests which match the regular expression `tests`.
 
-    `tree`: the archive of images/tempest.list, `log`: a file.
+    `tree` is the archive built from images/tempest.list.
     """
 
     async def ask(context: Context) -> list[Finding]:
@@ -235,9 +237,9 @@ def smoke(tree: Path, log: Path, tests: str, on_result: Callable[[Result], None]
             left = await user.leave()
         found = findings(context.topology, results, log, some=tests != ".")
         if left:
-            found.append(Finding("tempest: its network is gone", False, "; ".join(left)))
+            found.append(Finding("tempest: the test network is removed", False, "; ".join(left)))
         if code and all(finding.ok for finding in found):
-            return [*found, Finding("tempest: all of it runs", False, f"it ended with {code}; log {log}")]
+            return [*found, Finding("tempest: the run completes", False, f"it exited with {code}; log {log}")]
         return found
 
     return ask

@@ -1,6 +1,6 @@
-"""Tells of each test as it ends, in a line of JSON: `test`, `status`, `seconds`, `why`.
+"""Prints a JSON line with `test`, `status`, `seconds` and `why` as each test ends.
 
-In: argv[1] a log, which gets all that a failed one has to say; stdin subunit's stream. It runs in tempest's tree.
+Runs in tempest's tree, reads subunit from stdin, and writes the output of failed tests to the file argv[1].
 """
 
 # Both are in the tree only.

@@ -43,4 +43,4 @@ def lacking(images: Path, state: Path) -> str:
     if not any(os.access(folder, os.W_OK) for folder in ("/sys/fs/cgroup", "/sys/fs/cgroup/memory")):
         return "/sys/fs/cgroup is read-only"
     done = children.ask(["unshare", "--mount", "sh", _HERE / "trial.sh", sys.executable, images, state])
-    return (done.stderr.strip().splitlines() or ["its mounts fail"])[0] if done.returncode else ""
+    return (done.stderr.strip().splitlines() or ["a container's mounts fail"])[0] if done.returncode else ""

@@ -40,8 +40,8 @@ class Attempt:
         if self.connected:
             return ProviderError(f"ssh {self.endpoint}: the command did not end: {why} after {waited:.0f} s")
         return ProviderError(
-            f"ssh {self.endpoint}: awaited an SSH login, {why} after {waited:.0f} s and {self.dials} dials, "
-            f"last error: {self.last}: see the VM's console log"
+            f"ssh {self.endpoint}: awaited an SSH login, {why} after {waited:.0f} s and {self.dials} "
+            f"attempts, last error: {self.last}: see the node's console log"
         )
 
 
@@ -136,7 +136,7 @@ class Connections:
             if 0 <= attempt.patience.errors < failures:
                 raise attempt.unanswered("gave up")
             if failures & (failures - 1) == 0:
-                attempt.call.log("debug", f"ssh {endpoint}: dial {failures} failed: {attempt.last}")
+                attempt.call.log("debug", f"ssh {endpoint}: attempt {failures} failed: {attempt.last}")
             # Time spent waiting for TCP is pause enough; a peer that answered and failed gets its rest.
             await asyncio.sleep(pause if answered.is_set() else max(0.0, pause - (time.monotonic() - dialled)))
             pause = min(pause * 1.5, RETRY_ANSWERED if answered.is_set() else RETRY_REFUSED)

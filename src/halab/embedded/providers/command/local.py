@@ -79,7 +79,7 @@ def _stop_at(call: Call, deadline: float | None) -> None:
     if call.cancelled.is_set():
         raise ProviderError("cancelled while the command ran")
     if deadline is not None and time.monotonic() > deadline:
-        raise ProviderError(f"the command ran longer than its limit of {call.timeout:.0f} s")
+        raise ProviderError(f"the command timed out after {call.timeout:.0f} s")
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:

@@ -128,7 +128,7 @@ async def _bounded(attempt: Attempt, coroutine: Coroutine[Any, Any, T]) -> T:
             return await coroutine
     except TimeoutError:
         if limit.expired():
-            raise attempt.unanswered("gave up at the limit") from None
+            raise attempt.unanswered("timed out") from None
         raise
     except (asyncssh.Error, OSError) as error:
         raise ProviderError(f"ssh {attempt.endpoint}: {words(error)}") from error

@@ -115,7 +115,7 @@ class Domain:
         libvirt = api()
         domain = _by_id(host, id_)
         if domain is None:
-            raise ProviderError(f"Domain {inputs['name']} is gone from {host.uri}: run refresh")
+            raise ProviderError(f"Domain {inputs['name']} is gone from {host.uri}: run up with --refresh")
         if "autostart" in inputs:
             domain.setAutostart(int(inputs["autostart"]))
         if inputs["running"] and not domain.isActive():

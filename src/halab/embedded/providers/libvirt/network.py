@@ -55,7 +55,7 @@ class Network:
     def update(self, host: Host, call: Call, id_: str, old: Props, inputs: Props) -> Props:
         network = _by_id(host, id_)
         if network is None:
-            raise ProviderError(f"Network {inputs['name']} is gone from {host.uri}: run refresh")
+            raise ProviderError(f"Network {inputs['name']} is gone from {host.uri}: run up with --refresh")
         if not network.isActive():
             network.create()
         if "autostart" in inputs:

@@ -63,7 +63,7 @@ class Pool:
     def update(self, host: Host, call: Call, id_: str, old: Props, inputs: Props) -> Props:
         pool = _by_id(host, id_)
         if pool is None:
-            raise ProviderError(f"Pool {inputs['name']} is gone from {host.uri}: run refresh")
+            raise ProviderError(f"Pool {inputs['name']} is gone from {host.uri}: run up with --refresh")
         return stated(inputs) | _live(pool, inputs)
 
     def delete(self, host: Host, call: Call, id_: str, outputs: Props) -> None:

@@ -31,7 +31,9 @@ class Watch:
     def copied(self, count: int, at: int) -> None:
         """Nothing can be read before the end only where there is a shorter end now."""
         if count == 0:
-            raise ProviderError(f"Volume {self._name}: its source was cut to {at} of {self._size} bytes meanwhile")
+            raise ProviderError(
+                f"Volume {self._name}: its source shrank to {at} of {self._size} bytes during the upload"
+            )
 
     def check(self) -> None:
         if self._call.cancelled.is_set():
