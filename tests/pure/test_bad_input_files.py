@@ -43,10 +43,10 @@ def refusal(folder: Path, content: bytes | str, name: str = "mine") -> str:
         (HEAD + "    suite: \x1b[2Jtrixie\n", "4: character 0x001b: not YAML: this character is not allowed"),
         (HEAD + "    suite: \x00\n", "4: character 0x0000: not YAML"),
         (HEAD + "---\n" + HEAD, "4: ---: a second YAML document: a stack file has only one"),
-        (HEAD + "    variant: cloned\n", "4: variant: appears twice, first in line 3: leave one"),
+        (HEAD + "    variant: cloned\n", "4: variant: appears twice, first in line 3: remove one"),
         (
             HEAD + "    vips: {spread: true, spread: true}\n",
-            "4: vips.spread: appears twice, first in line 4: leave one",
+            "4: vips.spread: appears twice, first in line 4: remove one",
         ),
         (HEAD + "    roles: &r {}\n", "4: roles: '&r': leave the anchor out: nothing may refer to it"),
         (HEAD + "    timers: *r\n", "4: timers: '*r': a mapping of token"),
