@@ -36,7 +36,9 @@ def pages() -> dict[str, str]:
     """Each page that has a generated table, as it should be."""
     faults = ((f"`{fault.name}`", _fault(fault)) for fault in FAULTS)
     return {
-        "services": _with_table("services", ("service", "MiB", "VIP", "Pacemaker", "needs"), map(_service, Service)),
+        "services": _with_table(
+            "services", ("service", "idle MiB", "VIP", "Pacemaker", "needs"), map(_service, Service)
+        ),
         "faults": _with_table("faults", ("fault", "what happens"), faults),
         "stack-file": reference.renewed(reference.PAGE.read_text()),
     }

@@ -13,7 +13,7 @@ from halab.components.variant import load
 from tests import manual
 
 ROOT = Path(__file__).parents[2]
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").rglob("*.md"))]
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
@@ -39,14 +39,21 @@ def test_every_command_and_option_that_a_page_shows_exists(page: Path) -> None:
     from halab.cli.app import app
 
     known = get_command(app).commands  # type: ignore[attr-defined]
-    for name, rest in re.findall(r"\./halab ([a-z][a-z-]*)([^`\n#]*)", page.read_text()):
+    for name, rest in re.findall(r"\./halab ([a-z][a-z-]*)([^`\n#|]*)", page.read_text()):
         assert name in known
         said = rest.partition(" -- ")[0]
         command = getattr(known[name], "commands", {}).get(said.strip().partition(" ")[0], known[name])
         options = {option for one in command.params for option in (*one.opts, *one.secondary_opts)}
-        assert set(re.findall(r"(?<!\S)--?[a-z][a-z-]*", said)) <= options, f"{name} {rest}"
+        assert set(re.findall(r"(?<!\S)--?[a-z][a-z-]*", said)) <= {*options, "--help"}, f"{name} {rest}"
 
 
 def test_the_generated_tables_are_today_s() -> None:
     for name, content in manual.pages().items():
         assert (manual.DOCS / f"{name}.md").read_text() == content, "python -m tests.manual"
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+def test_every_link_to_a_section_leads_to_a_heading(page: Path) -> None:
+    for file, anchor in re.findall(r"\]\(([\w./-]*)#([^)]+)\)", page.read_text()):
+        headings = re.findall(r"^#+ (.*)", (page.parent / file if file else page).read_text(), re.MULTILINE)
+        assert anchor in [re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings]

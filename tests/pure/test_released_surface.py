@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -87,3 +88,35 @@ def test_a_missing_key_is_noticed_in_a_document_and_in_any_row_of_a_list() -> No
     assert missing_keys("image list", [{**row, "path": ""}, row]) == {"path"}
     with pytest.raises(KeyError):
         missing_keys("verfiy", {})
+
+
+def documented_keys() -> dict[str, set[str]]:
+    """By command, the keys that docs/json.md names outside brackets, including those of the command that it is like."""
+    page = re.sub(r"\[(`\w+`)\]\(", r"\1(", (PROJECT / "docs" / "json.md").read_text())
+    found: dict[str, set[str]] = {}
+    for command, text in re.findall(r"^- \*\*([a-z ]+)\*\*: (.*(?:\n  .*)*)", page, re.MULTILINE):
+        like = [keys for other, keys in found.items() if text.startswith(f"like {other}")]
+        found[command] = set(re.findall(r"`(\w+)`", re.sub(r"\[[^]]*\]", "", text))).union(*like)
+    return found
+
+
+def command_of(document: str) -> str:
+    return re.sub(r" (A B|--model|without golden)$", "", document)
+
+
+def test_the_json_page_describes_exactly_the_commands_that_have_json_output() -> None:
+    with_json = {path.removeprefix("halab ") for path, options in observe.commands().items() if "--json" in options}
+    assert documented_keys().keys() == with_json
+
+
+@every_release
+def test_the_json_page_has_every_released_key(commit: str) -> None:
+    page = documented_keys()
+    released = surface(commit)["json"]
+    assert [(name, key) for name, keys in released.items() for key in keys if key not in page[command_of(name)]] == []
+
+
+def test_the_json_page_has_every_key_that_is_printed_today(documents: dict[str, Any]) -> None:
+    page = documented_keys()
+    printed = {name: document[0] if isinstance(document, list) else document for name, document in documents.items()}
+    assert [(name, key) for name, keys in printed.items() for key in keys if key not in page[command_of(name)]] == []

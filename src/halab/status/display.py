@@ -34,12 +34,12 @@ def screen(report: Report) -> RenderableType:
     vips = table("VIP", "health", "address", "held by")
     for vip in report.vips:
         vips.add_row(vip.name, _word(vip.health, vip.health), vip.address, vip.owner)
-    services = table("service", "health", "by", "members", "")
+    services = table("service", "health", "run by", "members", "")
     for line in report.services:
         services.add_row(line.service, _word(line.health, line.health), line.how, _members(line.members), line.note)
     parts: list[RenderableType] = [nodes, "", vips, "", services]
     if report.fencing:
-        fencing = table("fences", "devices", "", "last fence test")
+        fencing = table("fence target", "devices", "state", "last fence test")
         for one in report.fencing:
             proof = f"{one.proof:.1f} s" if one.proof is not None else Text("never", style="yellow")
             fencing.add_row(one.target, str(one.devices), _word(one.state, one.health), proof)
