@@ -20,7 +20,7 @@ import pytest
 
 from halab.components.secrets import CONSOLE_PEM, OVN_PEM, Secrets
 from halab.verify import Context
-from halab.verify.checks.screens import screen
+from halab.verify.checks.vnc import screen
 from halab.verify.context import Response
 from tests.pure.test_scale import example
 

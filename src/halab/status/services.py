@@ -32,7 +32,7 @@ def service_line(
     health, note = _health(members), ""
     reason = min((one.reason for one in members if one.reason), key=list(Reason).index, default=None)
     if service in ALONE:
-        members, health, reason, note = _alone(members, health, reason)
+        members, health, reason, note = _singleton(members, health, reason)
     elif service is Service.GALERA:
         statuses = [answers[one.node].pairs("galera") for one in members]
         sizes = sorted({one["wsrep_cluster_size"] for one in statuses if one.get("wsrep_cluster_status") == "Primary"})
@@ -59,7 +59,7 @@ def _health(members: tuple[Member, ...]) -> Health:
     return Health.UNKNOWN if any(one.health is Health.UNKNOWN for one in members) else Health.FAILED
 
 
-def _alone(
+def _singleton(
     members: tuple[Member, ...], health: Health, reason: Reason | None
 ) -> tuple[tuple[Member, ...], Health, Reason | None, str]:
     """A service that runs on one node at a time: the other members are healthy while they wait."""

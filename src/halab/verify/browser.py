@@ -14,9 +14,9 @@ from typing import Any, Self
 from halab import children
 from halab.errors import HalabError
 
-#: None where this host has none.
+#: Chromium's path, or None if this host has none.
 PROGRAM = next(filter(None, map(shutil.which, ("chromium", "chromium-headless-shell"))), None)
-#: Seconds that it has for its end.
+#: Seconds that the browser gets to exit.
 _END = 30.0
 #: It reads commands from descriptor 3 and answers on 4.
 _START = 'in=$1 out=$2; shift 2; exec "$@" 3<&"$in" 4>&"$out"'
@@ -54,8 +54,8 @@ class Browser:
         return self
 
     def __exit__(self, *_: object) -> None:
-        # It ends with its pipe, and with it whoever still reads its answers in another thread. Debian's `chromium` is a
-        # script that would end before it, and leave it behind.
+        # Closing the pipe ends the browser, and any thread that still reads from it. Killing Debian's `chromium`,
+        # a wrapper script, would leave the browser running.
         self._to.close()
         try:
             self._process.wait(_END)
@@ -114,7 +114,7 @@ class Browser:
         try:
             return bool(self.run(condition))
         except BrowserError:
-            # A page that gives way to another answers no more.
+            # Commands fail during a navigation.
             if self._process.poll() is not None:
                 raise
             return False

@@ -98,6 +98,11 @@ def all_of(check: str, problems: Iterable[str], evidence: str, advice: str = "")
     return Finding(check, False, "; ".join(found), advice=advice) if found else Finding(check, True, evidence)
 
 
+def cleaned_up(check: str, left: Iterable[str]) -> Finding:
+    """Whether a check removed all the resources that it created."""
+    return all_of(check, left, "all removed")
+
+
 def reason(error: BaseException) -> str:
     """The error's text. Timeouts and some others have none."""
     return str(error) or ("timed out" if isinstance(error, TimeoutError) else type(error).__name__)

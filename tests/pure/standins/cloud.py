@@ -183,7 +183,7 @@ def context(cloud: Cloud, secrets: Secrets, folder: Path, patch: pytest.MonkeyPa
     socket = SimpleNamespace(recv=lambda limit: cloud.screen, send=lambda data: None)
     patch.setattr("pymysql.connect", cloud.database)
     patch.setattr("amqp.Connection", lambda host, **_: _Broker(cloud, host))
-    patch.setattr("halab.verify.checks.screens.connect", lambda *_, **__: nullcontext(socket))
+    patch.setattr("halab.verify.checks.vnc.connect", lambda *_, **__: nullcontext(socket))
     patch.setattr(asyncio, "open_connection", cloud.port)
     patch.setattr(dashboard, "PROGRAM", "chromium")
     patch.setattr(dashboard, "Browser", lambda *_: nullcontext(_Browser(cloud.page)))

@@ -10,7 +10,7 @@ from halab.components.variant.problems import did_you_mean, shown
 from halab.errors import RefusedError
 from halab.verify.context import Check
 
-#: Subjects that only look at the cloud, before and after those that make things.
+#: The subjects that only observe the cloud. The report lists them before and after those that create resources.
 _FIRST = (
     *("health", "cluster", "database", "replication", "messaging", "coordination"),
     *("apis", "keys", "objects", "dashboard", "gateway"),
@@ -24,8 +24,8 @@ def _of(subjects: Sequence[str]) -> list[Check]:
     return [check for module in modules for check in getattr(module, "CHECKS", ())]
 
 
-#: Those of every other module of this folder. They have the cloud make things, which takes all that an emulated one
-#: has: each is asked alone.
+#: The checks of every other module in this folder. They create resources, which saturates an emulated cloud, so they
+#: run one at a time.
 CREATING: Sequence[Check] = _of(_OTHER)
 CHECKS: Sequence[Check] = (*_of(_FIRST), *CREATING, *_of(_LAST))
 #: Subjects of `--only` that select more than the module of their name. Quorum, placement and VIPs are part of health.

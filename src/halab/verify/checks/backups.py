@@ -9,13 +9,13 @@ from halab.components.services.openstack import CINDER
 from halab.components.variant import Service
 from halab.verify.client import Refused, User
 from halab.verify.context import Context, script
-from halab.verify.report import Finding
+from halab.verify.report import Finding, cleaned_up
 
-#: Seconds for a volume to be made, and for all of it to be read or written.
+#: Timeouts for creating a volume, and for copying it.
 _TASK, _COPY = 600.0, 1800.0
 #: Bytes: the smallest that cinder makes.
 _SIZE = 1 << 30
-#: The end of a volume's file, on the storage node: what is there has gone through every piece of a backup.
+#: The marker is at the end of the volume's file, so that it arrives only if every chunk of the backup does.
 _WRITE = (
     'printf %s "$word" | dd of="$export/volume-$volume" bs=1 seek="$((size - ${#word}))" conv=notrunc status=none\n'
 )
@@ -54,10 +54,7 @@ async def backup(context: Context) -> list[Finding]:
         found = Finding("cinder: a volume is restored from its backup", False, str(error))
     finally:
         left = await user.leave()
-    return [
-        found,
-        Finding("cinder: the test volumes and backup are removed", not left, "; ".join(left) or "all removed"),
-    ]
+    return [found, cleaned_up("cinder: the test volumes and backup are removed", left)]
 
 
 CHECKS = (backup,)

@@ -10,7 +10,7 @@ from halab.components.services.openstack import CINDER
 from halab.components.variant import Service
 from halab.verify.client import Refused, User
 from halab.verify.context import Context, script
-from halab.verify.report import Finding
+from halab.verify.report import Finding, cleaned_up
 
 _LUKS = {"provider": "luks", "cipher": "aes-xts-plain64", "key_size": 256, "control_location": "front-end"}
 #: The field crypt_method of a qcow2 header, which is 2 for LUKS.
@@ -60,10 +60,7 @@ async def keys(context: Context) -> list[Finding]:
                 found.append(Finding(title, False, str(error)))
     finally:
         left = await user.leave()
-    return [
-        *found,
-        Finding("barbican: the test secret and volume are removed", not left, "; ".join(left) or "all removed"),
-    ]
+    return [*found, cleaned_up("barbican: the test secret and volume are removed", left)]
 
 
 CHECKS = (keys,)

@@ -72,7 +72,7 @@ async def login(context: Context) -> list[Finding]:
     page = await context.http("GET", vip, horizon.PORT, home, headers=headers, tls_name=name)
     problems = [] if page.status == 200 else [f"{home} answered {page.status}"]
     for node in nodes:
-        # Who is logged in is led on from the form.
+        # The login form redirects a user who is logged in.
         form = await context.http("GET", str(node.ip), horizon.HORIZON.port, horizon.LOGIN, headers=headers)
         if form.status != 302:
             problems.append(f"{node.name} does not accept the session")
@@ -114,7 +114,7 @@ async def seen(context: Context) -> list[Finding]:
     vip, name = topology.vip(Service.HORIZON).ip, topology.endpoint_host(Service.HORIZON)
     trusting = (f"--host-resolver-rules=MAP {name} {vip}", f"--ignore-certificate-errors-spki-list={_key(context)}")
     try:
-        # Who gives up waiting ends the browser here, and with it the thread's work.
+        # If the check is cancelled, this closes the browser and so ends the thread.
         with tempfile.TemporaryDirectory(prefix="halab-browser-") as profile, Browser(Path(profile), *trusting) as one:
             title = await aside(lambda: _browse(context, one, name))
     except BrowserError as error:

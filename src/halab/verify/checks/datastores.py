@@ -15,9 +15,9 @@ from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context, aside
 from halab.verify.report import Finding, all_of
 
-#: Seconds in which the workers, which start after the API, are to listen.
+#: Timeout for the workers, which start after the API.
 _TASK = 900.0
-#: What the API and the databases' instances send to, as trove names it.
+#: The message topics of trove's workers.
 _TOPICS = {"taskmanager": "task manager", "trove-conductor": "conductor"}
 
 

@@ -13,7 +13,7 @@ from halab.verify.report import Finding, all_of
 
 #: Below the 1024 files that a process may usually have open.
 _AT_ONCE = 600
-#: Seconds; a container's answer is this host's own kernel's.
+#: The connection timeout in seconds. For a container, this host's own kernel answers.
 _TIMEOUT, _OF_CONTAINERS = 3.0, 1.2
 _LOOKUP = 'busybox nslookup -type=a "$name" "$server" || true\n'
 

@@ -15,7 +15,7 @@ from halab.verify.context import Context, script
 from halab.verify.report import Finding, all_of
 
 LOOK = Path(__file__).with_suffix(".sh").read_text()
-#: What a setting may be where it is set; where it is not, it is as the guide wants it.
+#: The allowed values of each setting. Where a setting is absent, its default satisfies the guide.
 _ALLOWED = {
     "admin_token": "",
     "auth_strategy": "keystone",
@@ -25,10 +25,10 @@ _ALLOWED = {
     "nas_secure_file_permissions": "true",
     "provider": "fernet",
 }
-#: The one setting with the address of a backend itself, and what goes to backends is without TLS, HAProxy's part too.
+#: The only setting with a backend's own address. Traffic to backends has no TLS, not even HAProxy's.
 _BACKEND = "worker_self_reference_url"
 
-#: Whose configuration is read by services that have no API.
+#: The users whose configuration the services without an API read.
 _READ = {
     Service.COMPUTE: {"nova", "neutron"},
     Service.CONSOLE: {"nova"},

@@ -7,10 +7,10 @@ from typing import Any
 
 from halab.components.services import cinder_volume, cloud, gateway, nova_novncproxy, openstack, provider
 from halab.components.variant import Service
-from halab.verify.checks.screens import screen
+from halab.verify.checks.vnc import screen
 from halab.verify.client import Refused, User, until
 from halab.verify.context import Context, script
-from halab.verify.report import Finding, all_of
+from halab.verify.report import Finding, all_of, cleaned_up
 
 #: Seconds. An instance on an emulated compute is emulated twice: it takes minutes to boot.
 _BOOT, _TASK = 1800.0, 600.0
@@ -131,7 +131,7 @@ async def balanced(user: User, server: str, boot_id: str) -> Finding:
     (port,) = await user.every(_NEUTRON, f"/ports?device_id={server}")
     (place,) = port["fixed_ips"]
     member = {"address": place["ip_address"], "protocol_port": 80}
-    # Made with its load balancer, a pool has to have a name.
+    # A pool that is created together with its load balancer needs a name.
     pool = {"name": "verify", "protocol": "TCP", "lb_algorithm": "SOURCE_IP_PORT", "members": [member]}
     listener = {"protocol": "TCP", "protocol_port": 80, "default_pool": pool}
     wanted = {"vip_subnet_id": place["subnet_id"], "listeners": [listener]}
@@ -175,12 +175,7 @@ async def instance(context: Context) -> list[Finding]:
         found.append(Finding("nova and cinder: an instance with a volume", False, str(error)))
     finally:
         left = await user.leave()
-    return [
-        *found,
-        Finding(
-            "nova and cinder: the test instance and volume are removed", not left, "; ".join(left) or "all removed"
-        ),
-    ]
+    return [*found, cleaned_up("nova and cinder: the test instance and volume are removed", left)]
 
 
 CHECKS = (instance,)

@@ -83,7 +83,7 @@ async def quorum_queue(context: Context) -> list[Finding]:
 async def replicas(context: Context) -> list[Finding]:
     """Every quorum queue has a replica on every member, unless its owner chose their number."""
     nodes = context.topology.voters(Service.RABBITMQ)
-    # Those that run, of Raft's own members: RabbitMQ's list of them may lag by a minute.
+    # Count Raft's own running members, because RabbitMQ's list may lag by a minute.
     running = "[N || {ok, All, _} <- [ra:members(amqqueue:get_pid(Q), 60000)], {Name, N} <- All, "
     running += "is_pid(rpc:call(N, erlang, whereis, [Name]))]"
     chosen = 'lists:keymember(<<"x-quorum-initial-group-size">>, 1, amqqueue:get_arguments(Q))'

@@ -13,7 +13,7 @@ from halab.verify.client import admin
 from halab.verify.context import Context, script
 from halab.verify.report import Finding
 
-#: Seconds that a copy may take after its object has been taken: two of three are enough for that.
+#: Seconds to wait for the third copy: Swift accepts an object once it has two.
 _LATE = 60.0
 #: The checksum of a node's copy: nothing where it has none.
 _COPY = 'find "$device/objects" -path "*/$name/*.data" -exec sha256sum {} + 2>/dev/null | cut -d " " -f 1 || true\n'

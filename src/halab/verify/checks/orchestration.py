@@ -14,7 +14,7 @@ from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context
 from halab.verify.report import Finding, all_of
 
-#: Seconds for what heat does with a stack.
+#: Timeout for each operation on a stack.
 _TASK = 900.0
 
 

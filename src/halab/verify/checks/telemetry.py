@@ -9,9 +9,9 @@ from halab.components.services.openstack import AODH, GLANCE, GNOCCHI
 from halab.components.variant import Service
 from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context
-from halab.verify.report import Finding
+from halab.verify.report import Finding, cleaned_up
 
-#: Seconds for what glance tells to be a metric, and for an alarm to be evaluated.
+#: Timeout for glance's notification to become a metric, and for an alarm's evaluation.
 _TASK = 900.0
 
 
@@ -73,10 +73,7 @@ async def metric(context: Context) -> list[Finding]:
         found.append(Finding("telemetry: a metric of a new image, and an alarm", False, str(error)))
     finally:
         left = await user.leave()
-    return [
-        *found,
-        Finding("telemetry: the test image and alarm are removed", not left, "; ".join(left) or "all removed"),
-    ]
+    return [*found, cleaned_up("telemetry: the test image and alarm are removed", left)]
 
 
 CHECKS = (metric,)

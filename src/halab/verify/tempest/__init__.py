@@ -27,7 +27,7 @@ from halab.verify.report import Finding
 _SCRIPTS = Path(__file__).parent
 #: Where the tree has the stack's CA certificate (run.sh).
 _CA = "/run/ca.pem"
-#: Seconds for one answer, and for what a cloud makes: an instance on an emulated compute takes minutes.
+#: Timeouts for a request and for creating a resource. An instance on an emulated compute takes minutes.
 _ANSWER, _BUILD = 180, 1800
 #: What a service's tests are called.
 _AREAS = {
@@ -38,7 +38,7 @@ _AREAS = {
     "volume": Service.CINDER,
     "object_storage": Service.SWIFT_PROXY,
 }
-#: What tempest calls the services that it asks for; the dashboard has a question of its own.
+#: Tempest's names for the services. Horizon has its own check.
 _AVAILABLE = {
     "cinder": Service.CINDER,
     "glance": Service.GLANCE,
@@ -51,12 +51,12 @@ _AREA = re.compile(r"tempest\.api\.(\w+)|tempest\.(scenario)")
 
 #: Tests that cannot pass.
 _EXCEPT = (
-    # It logs into an instance: the one that halab has (images/guest/) lets nobody in.
+    # It logs in to an instance, and halab's guest image (images/guest/) allows no login.
     "test_network_basic_ops",
     # It gives a credential to another project, which keystone refuses since CVE-2026-90460.
     "test_credentials_create_get_update_delete",
 )
-#: One that needs an image, which only a cloud with instances has.
+#: A test that needs an image, which only a cloud with instances has.
 _OF_IMAGE = "test_volume_create_get_update_delete_from_image"
 
 

@@ -79,7 +79,7 @@ class Session(asyncssh.SSHClientSession[bytes]):
                 await self.ended.wait()
 
 
-def alone(urn: str) -> str:
+def session_guard(urn: str) -> str:
     """The lines of shell that go before a command for it to be the only one of its URN on its host."""
     note = f"{NOTES}{hashlib.sha256(urn.encode()).hexdigest()[:16]}"
     return f"halab_at={note}\nhalab_end={shlex.quote(END_SESSION.decode())}\n{ALONE}"

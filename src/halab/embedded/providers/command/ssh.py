@@ -18,7 +18,7 @@ import asyncssh
 from halab.embedded.providers.command.connections import Attempt, Connections, words
 from halab.embedded.providers.command.endpoint import Endpoint, Patience
 from halab.embedded.providers.command.output import Capture
-from halab.embedded.providers.command.session import ENDING, alone, end, start
+from halab.embedded.providers.command.session import ENDING, end, session_guard, start
 from halab.provider import Call, ProviderError
 
 IDLE = 60.0
@@ -54,7 +54,7 @@ class Ssh:
         What a process that died left running there for the same URN is ended first.
         """
         attempt = Attempt(call, endpoint, patience)
-        command = alone(call.urn) + command
+        command = session_guard(call.urn) + command
         return self._wait(attempt, self._run(attempt, command, capture, stdin.encode(), environment or {}))
 
     def close(self) -> None:
