@@ -4,23 +4,20 @@ import importlib
 import warnings
 from typing import TYPE_CHECKING
 
-from halab.errors import HalabError, RefusedError
-
-if TYPE_CHECKING:
-    from halab.api.cloud import Cloud
-    from halab.api.node import Node
-
-__all__ = ["Cloud", "HalabError", "Node", "RefusedError"]
+from halab.errors import HalabError as HalabError
+from halab.errors import RefusedError as RefusedError
 
 # asyncssh knows DSA keys, which cryptography warns of at import; halab's are all Ed25519.
 warnings.filterwarnings("ignore", message="DSA is deprecated", module="asyncssh")
 
-#: Imported on first use, because every command and every Pulumi program imports this package.
-_MODULES = {"Cloud": "halab.api.cloud", "Node": "halab.api.node"}
-
-if not TYPE_CHECKING:
+if TYPE_CHECKING:
+    from halab.api.exports import *  # noqa: F403
+else:
 
     def __getattr__(name):
-        if name not in _MODULES:
-            raise AttributeError(f"module 'halab' has no attribute {name!r}")
-        return getattr(importlib.import_module(_MODULES[name]), name)
+        """The API is imported on first use, because every command and every Pulumi program imports this package."""
+        if (name[0].isupper() or name == "__all__") and hasattr(
+            api := importlib.import_module("halab.api.exports"), name
+        ):
+            return getattr(api, name)
+        raise AttributeError(f"module 'halab' has no attribute {name!r}")

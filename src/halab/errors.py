@@ -1,4 +1,4 @@
-"""What ends a command with one line for the user, and the exit code that goes with it."""
+"""The errors that halab raises, and the exit code of each."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import errno
 import os
 
 DONE, FAILED, REFUSED = 0, 1, 2
+EXHAUSTED = "out of threads or memory: raise the limits (ulimit -u and -v, a unit's TasksMax), then run it again"
 
 
 class HalabError(Exception):
@@ -21,12 +22,30 @@ class RefusedError(HalabError):
 
 
 class NewerError(RefusedError):
-    """A newer halab wrote it, in a form that this one must neither guess at nor replace."""
+    """A newer halab wrote the file, in a format that this version must neither interpret nor replace."""
 
     def __init__(self, file: object, version: object, known: int) -> None:
         super().__init__(f"{file}: made by a newer halab (version {version}, this one reads {known}): use that halab")
 
 
-def again(said: str) -> str:
-    """What to do after a failure that passes, by what was said of it."""
-    return f"{'make room (df -h), then ' if os.strerror(errno.ENOSPC) in said else ''}run the command again"
+def again(message: str) -> str:
+    """Advice after a temporary failure with this message."""
+    return f"{'make room (df -h), then ' if os.strerror(errno.ENOSPC) in message else ''}run the command again"
+
+
+def is_exhausted(error: BaseException | None) -> bool:
+    """Whether the system has refused a thread, a process or memory."""
+    return isinstance(error, MemoryError | BlockingIOError) or str(error) == "can't start new thread"
+
+
+def of_host(error: Exception) -> HalabError | None:
+    """The error as a HalabError, if the host's limits, disks or permissions caused it."""
+    if is_exhausted(error):
+        return HalabError(EXHAUSTED)
+    if isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT, errno.EROFS):
+        return HalabError(f"{error.filename or 'a file'}: {error.strerror}: make room (df -h), then run it again")
+    if isinstance(error, PermissionError) and error.filename:
+        return RefusedError(
+            f"{error.filename}: {error.strerror}: run it as the file's owner, or in a folder of your own"
+        )
+    return None

@@ -28,9 +28,9 @@ def cache_root() -> Path:
     return Path("/var/cache/halab") if os.geteuid() == 0 else Path.home() / ".cache" / "halab"
 
 
-def current() -> Path:
+def current(chosen: str | None = None) -> Path:
     """The project: $HALAB_PROJECT, else the checkout. Of an installed halab, one for the stacks/ in this folder."""
-    chosen = os.environ.get("HALAB_PROJECT")
+    chosen = chosen or os.environ.get("HALAB_PROJECT")
     if not INSTALLED:
         return Path(chosen).absolute() if chosen else ROOT
     folder = Path(chosen or ".").absolute()

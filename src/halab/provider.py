@@ -14,6 +14,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any, Protocol, runtime_checkable
 
+from halab.errors import HalabError
+
 Props = dict[str, Any]
 
 
@@ -89,7 +91,7 @@ class Created:
     outputs: Props
 
 
-class ProviderError(Exception):
+class ProviderError(HalabError):
     """An operation failed; the message is one the user can act on.
 
     `created` is set when the resource exists nevertheless (Pulumi's "initialization failed"): the engine then keeps it

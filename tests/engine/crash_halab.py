@@ -15,10 +15,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from halab.cli.app import run
-from halab.cli.options import workspace
+from halab.cli.options import reporter, workspace
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.embedded.hypervisor.paths import state_folder
-from halab.screen import text
 from halab.snapshot import disks, fork, golden, manifest, state
 from halab.stack import hypervisors, intent
 from halab.stack.workspace import Workspace
@@ -48,7 +47,7 @@ def main(note: Path, who: str, at: int, *command: str) -> int:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     if command[0] == "settle":
         found = workspace(command[1])
-        golden.settle(found, hypervisors.choose(found), text.console())
+        golden.settle(found, hypervisors.choose(found), reporter())
         return 0
     points = Points(at, "", act)
     points.around_libvirt()

@@ -9,9 +9,8 @@ import signal
 import subprocess
 import sys
 
-from halab.cli.options import workspace
+from halab.cli.options import reporter, workspace
 from halab.embedded.hypervisor import Hypervisor
-from halab.screen import text
 from halab.snapshot import golden, store
 from halab.stack import hypervisors
 
@@ -19,9 +18,8 @@ from halab.stack import hypervisors
 def main(name: str, *killed: str) -> None:
     tiny = workspace("tiny")
     hypervisor = Hypervisor("tiny", tiny.state, kvm=False)
-    hypervisor.enter()
     place = store.named(tiny.state, "tiny", name)
-    with golden.returning(tiny, hypervisors.choose(tiny), place, text.console()):
+    with golden.returning(tiny, hypervisors.choose(tiny), place, reporter()):
         for node in tiny.topology.nodes:
             subprocess.run(["virsh", "--quiet", "-c", hypervisor.uri, "destroy", node.domain], check=True)
         store.note_fenced(place, {"controller-1": 8.5})

@@ -16,6 +16,7 @@ from halab.cli import app, options
 from halab.components.topology import derive
 from halab.components.variant import load
 from halab.image import cache
+from halab.screen.progress import Reporter
 from halab.stack import image, pinned
 from halab.stack.workspace import Workspace, write_json, write_text
 from halab.up import down
@@ -111,11 +112,11 @@ def test_an_image_that_was_cut_short_is_named_and_built_again(
     built: list[str] = []
     monkeypatch.setattr(image, "_build", lambda layers, _: built.extend(x.name for x in layers if not cache.built(x)))
     said = Console(record=True, width=300, file=open(os.devnull, "w"))  # noqa: SIM115
-    image.ensure(workspace, said)
+    image.ensure(workspace, Reporter(said))
     assert built == []
     cut = cache.image_directory("controller") / "root.qcow2"
     os.truncate(cut, 4000)
-    image.ensure(workspace, said)
+    image.ensure(workspace, Reporter(said))
     assert built == ["controller"]
     assert f"image controller is damaged: {cut} has 4000 bytes, 5000 were written" in said.export_text()
 
@@ -150,7 +151,7 @@ def test_the_passphrase_survives_a_kill_while_it_is_written(tmp_path: Path) -> N
     code = (
         "import os, signal, sys; from pathlib import Path; from halab.stack import workspace\n"
         "os.link = lambda *_: os.kill(os.getpid(), signal.SIGKILL)\n"
-        "workspace.write_text(Path(sys.argv[1]), 'secret', anew=False)\n"
+        "workspace.write_text(Path(sys.argv[1]), 'secret', overwrite=False)\n"
     )
     done = subprocess.run(
         [sys.executable, "-c", code, str(tmp_path / "passphrase")],
@@ -158,5 +159,5 @@ def test_the_passphrase_survives_a_kill_while_it_is_written(tmp_path: Path) -> N
     )
     assert done.returncode == -9
     assert not (tmp_path / "passphrase").exists()
-    write_text(tmp_path / "passphrase", "secret", anew=False)
+    write_text(tmp_path / "passphrase", "secret", overwrite=False)
     assert (tmp_path / "passphrase").read_text() == "secret"

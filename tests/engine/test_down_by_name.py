@@ -12,6 +12,7 @@ from uuid import uuid4
 import libvirt  # type: ignore[import-untyped]
 import pytest
 
+from halab.cli.down import take_down
 from halab.components.identity import object_uuid
 from halab.components.topology import derive
 from halab.components.variant import load
@@ -26,7 +27,6 @@ from halab.stack import objects
 from halab.stack.keys import Keys
 from halab.stack.ownership import Owner
 from halab.stack.workspace import Workspace
-from halab.up import down
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 
 ROOT = Path(__file__).parents[2]
@@ -153,9 +153,7 @@ def test_a_file_that_somebody_put_into_the_stack_s_pool_stays_with_the_pool(hype
     assert (hypervisor.paths.pool / "halab-mine" / "thesis.qcow2").exists()
 
 
-def test_a_down_without_a_state_leaves_what_is_another_s_and_says_so(
-    hypervisor: Hypervisor, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_a_down_without_a_state_leaves_what_is_another_s_and_says_so(hypervisor: Hypervisor) -> None:
     mine = workspace_of("mine", hypervisor)
     define(mine, hypervisor.uri, owner("mine"))
     connection = libvirt.open(hypervisor.uri)
@@ -166,10 +164,8 @@ def test_a_down_without_a_state_leaves_what_is_another_s_and_says_so(
         "<os><type arch='x86_64' machine='pc'>hvm</type></os></domain>",
     )
     mine.note(hypervisor=hypervisor.uri)
-    assert down.run(mine, verbose=False, as_json=True) == 0
-    said = json.loads(capsys.readouterr().out)
-    assert said["left"] == []
-    assert said["not_ours"] == [f"domain {theirs} (without halab's mark)"]
+    assert not (said := take_down(mine)).left
+    assert said.not_ours == (f"domain {theirs} (without halab's mark)",)
     assert [domain.name() for domain in connection.listAllDomains()] == [theirs]
     connection.close()
 
@@ -218,7 +214,7 @@ DAMAGED: dict[str, Callable[[str], str | None]] = {
 
 @pytest.mark.parametrize("recorded", [True, False], ids=["recorded", "nothing-recorded"])
 def test_a_down_with_any_damage_to_its_state_takes_all_of_the_stack_and_nothing_else(
-    hypervisor: Hypervisor, recorded: bool, capsys: pytest.CaptureFixture[str]
+    hypervisor: Hypervisor, recorded: bool
 ) -> None:
     mine, other = (workspace_of(name, hypervisor) for name in ("mine", "mine-2"))
     # where an up would make it, which is what is left to go by
@@ -234,9 +230,8 @@ def test_a_down_with_any_damage_to_its_state_takes_all_of_the_stack_and_nothing_
             mine.checkpoint.write_text(left)
         if recorded:
             mine.note(hypervisor=hypervisor.uri)
-        assert down.run(mine, verbose=False, as_json=True) == 0, what
-        said = json.loads(capsys.readouterr().out)
-        assert (said["left"], said["not_ours"]) == ([], []), what
+        assert not (said := take_down(mine)).left, what
+        assert not said.not_ours, what
         assert named(mine, hypervisor) == [], what
         assert not mine.paths.root.exists(), what
         assert not mine.checkpoint.exists(), what
@@ -249,7 +244,7 @@ def test_a_down_of_a_stack_that_was_never_up_here_touches_none_of_its_name(hyper
     define(mine, hypervisor.uri, owner("mine"))
     found = named(mine, hypervisor)
     theirs = replace(asking_for(mine, hypervisor.uri), state=state)
-    assert down.run(theirs, verbose=False, as_json=True) == 0
+    assert not take_down(theirs).left
     assert named(mine, hypervisor) == found
 
 
@@ -262,7 +257,7 @@ def make_older(workspace: Workspace) -> Keys:
 
 @pytest.mark.parametrize("older", [False, True], ids=["with an id", "older"])
 def test_a_second_user_s_keys_record_and_stale_state_delete_nothing_of_the_first_user_s_cloud(
-    hypervisor: Hypervisor, state: Path, older: bool, capsys: pytest.CaptureFixture[str]
+    hypervisor: Hypervisor, state: Path, older: bool
 ) -> None:
     first = workspace_of("lab", hypervisor)
     second = replace(first, state=state)
@@ -278,10 +273,8 @@ def test_a_second_user_s_keys_record_and_stale_state_delete_nothing_of_the_first
     known_state(
         second, hypervisor.uri, ("pool:Pool", str(uuid4())), ("volume:Volume", disk), ("domain:Domain", node.uuid)
     )
-    assert down.run(second, verbose=False, as_json=True) == 0
-    assert (
-        f"domain {node.domain} (of another cloud with the same name)" in json.loads(capsys.readouterr().out)["not_ours"]
-    )
+    assert not (said := take_down(second)).left
+    assert f"domain {node.domain} (of another cloud with the same name)" in said.not_ours
     assert named(first, hypervisor) == found
     assert layer.exists()
     assert not second.paths.root.exists()
@@ -304,5 +297,5 @@ def test_an_older_cloud_is_known_by_its_state_or_by_the_ssh_key_in_its_seeds(
             connection.storagePoolLookupByName("halab-mine").refresh()
     mine.note(hypervisor=hypervisor.uri)
     assert {one.stranger for one in named(mine, hypervisor)} == {""}
-    assert down.run(mine, verbose=False, as_json=True) == 0
+    assert not take_down(mine).left
     assert named(mine, hypervisor) == []

@@ -181,13 +181,13 @@ def test_fencing_hears_the_nodes_again_on_a_bridge_that_was_made_anew() -> None:
             note(workspace, network.UUIDString())
             workspace.note(hypervisor="embedded", verified="2026-11-21T10:00:00Z")
             choice = Choice(True, hypervisor.uri, "")
-            assert networks.mend(workspace, choice, Deployed.of(workspace)) == []
+            assert networks.repair(workspace, choice, Deployed.of(workspace)) == []
             record = workspace.record()
             assert record is not None
             assert record.verified
 
             ip(hypervisor, "link", "delete", BRIDGE)
-            assert networks.mend(workspace, choice, Deployed.of(workspace)) == ["network lab had lost its bridge"]
+            assert networks.repair(workspace, choice, Deployed.of(workspace)) == ["network lab had lost its bridge"]
             record = workspace.record()
             assert record is not None
             assert not record.verified, "what was verified was on another bridge"

@@ -21,6 +21,7 @@ import libvirt  # type: ignore[import-untyped]
 import libvirt_qemu  # type: ignore[import-untyped]
 import pytest
 
+from halab.embedded.providers.libvirt.host import Host
 from halab.host.waiting import wait_for
 from halab.snapshot import disks, store
 from halab.snapshot.live import Live
@@ -289,7 +290,7 @@ def test_ctrl_c_is_heeded_when_nothing_that_was_begun_on_a_vm_is_under_way_any_m
         ended.append(domain.name())
 
     handler = signal.signal(signal.SIGINT, signal.default_int_handler)
-    live = Live(tiny.hypervisor.uri, tiny.workspace.topology.prefix, tiny.hypervisor.paths)
+    live = Live(host := Host(tiny.hypervisor.uri), tiny.workspace.topology.prefix, tiny.hypervisor.paths)
     try:
         with pytest.raises(KeyboardInterrupt):
             live.each("waiting", NODES, do)
@@ -297,7 +298,7 @@ def test_ctrl_c_is_heeded_when_nothing_that_was_begun_on_a_vm_is_under_way_any_m
     finally:
         given_up.set()
         signal.signal(signal.SIGINT, handler)
-        live.close()
+        host.close()
 
 
 def test_what_there_is_is_listed_and_what_nobody_used_is_pruned(tiny: Counting) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from io import StringIO
 from pathlib import Path
@@ -14,14 +14,15 @@ from rich.console import Console
 
 from halab.components.topology import Topology
 from halab.embedded.engine.events import Summary
+from halab.screen.progress import Reporter
 from halab.snapshot import golden
-from halab.snapshot.store import Place
+from halab.snapshot.store import Snapshot
 from halab.stack.hypervisors import Choice
 from halab.stack.timing import RunTimes
 from halab.stack.workspace import Workspace
 from halab.status import Health, Reason, ServiceLine, failures, waiting
 from halab.status import Report as Seen
-from halab.up import fencing
+from halab.up import acceptance, fencing
 from halab.up.acceptance import accept
 from halab.up.fence_proof import targets
 from halab.up.options import UpOptions
@@ -29,7 +30,7 @@ from halab.up.report import Accepted, Built, Parts
 from halab.verify import Finding, Report
 from halab.verify import command as verify
 
-GOLDEN = Place(Path("/state/golden/ab"), "", True)
+GOLDEN = Snapshot(Path("/state/golden/ab"), "", True)
 DONE = Summary({}, (), (), 1.0)
 NOTHING, CHANGED = Built(DONE, None, None), Built(DONE, RunTimes((), 2), None)
 SWITCHED_ON = replace(CHANGED, summary=replace(DONE, steps=(("update", "libvirt:index/domain:Domain::a-domain", {}),)))
@@ -54,50 +55,58 @@ class Played:
         self.workspace.note(verified=VERIFIED, fenced=dict.fromkeys(targets(self.workspace.topology), 8.0))
         self.workspace.hand_over()
 
-    async def look(self, workspace: Workspace, *, wait: bool = False) -> Seen:
+    def look(self, workspace: Workspace, *, wait: bool = False) -> Seen:
         self.story.append("wait" if wait else "look")
         return self.seen
 
-    async def clear_history(self, workspace: Workspace) -> None:
+    def clear_history(self, workspace: Workspace) -> None:
         self.story.append("clear history")
 
-    def ask(self, workspace: Workspace, console: Console) -> Report:
+    def ask(self, workspace: Workspace, reporter: Reporter, settling: float) -> Report:
         self.story.append("verify")
         workspace.note(verified=VERIFIED if self.works else "")
         return Report("collapsed", (Finding("token", self.works, "", 1.0),))
 
-    def keep(self, workspace: Workspace, choice: Choice, console: Console, *, anew: bool) -> Place | None:
+    def keep(self, workspace: Workspace, choice: Choice, reporter: Reporter, *, anew: bool) -> Snapshot | None:
         self.story.append("keep anew" if anew else "keep")
         return GOLDEN if self.room and workspace.untouched else None
 
     @contextmanager
-    def returning(self, workspace: Workspace, choice: Choice, place: Place, console: Console) -> Iterator[None]:
+    def returning(self, workspace: Workspace, choice: Choice, place: Snapshot, reporter: Reporter) -> Iterator[None]:
         assert place == GOLDEN
         yield
         self.story.append("bring back")
 
     def prove(
-        self, workspace: Workspace, nodes: tuple[str, ...], console: Console, kept: Place | None, *, disposable: bool
+        self,
+        workspace: Workspace,
+        nodes: tuple[str, ...],
+        reporter: Reporter,
+        kept: Snapshot | None,
+        *,
+        disposable: bool,
     ) -> dict[str, float]:
         self.story.append(f"fence {len(nodes)}{'' if disposable else ' that come back'}")
         return {node: 8.0 for node in nodes if node != self.stuck}
 
-    def accept(self, built: Built, source: Place | None = None, **options: Any) -> Accepted:
+    def accept(self, built: Built, source: Snapshot | None = None, **options: Any) -> Accepted:
         choice = Choice(True, "", "")
         return accept(
-            self.workspace, UpOptions(**options), choice, built, source, Parts(), Console(file=self.said, width=200)
+            self.workspace, UpOptions(**options), choice, built, source, Parts(), Reporter(Console(file=self.said))
         )
 
 
 @pytest.fixture
 def played(collapsed: Topology, state: Path, monkeypatch: pytest.MonkeyPatch) -> Played:
     found = Played(Workspace(Path(), collapsed, state))
-    monkeypatch.setattr(verify, "ask", found.ask)
+    monkeypatch.setattr(verify, "run", found.ask)
     monkeypatch.setattr(fencing, "prove", found.prove)
     monkeypatch.setattr(golden, "keep", found.keep)
     monkeypatch.setattr(golden, "returning", found.returning)
-    monkeypatch.setattr(waiting, "look", found.look)
+    monkeypatch.setattr(waiting, "health", found.look)
     monkeypatch.setattr(failures, "clear_history", found.clear_history)
+    monkeypatch.setattr(acceptance, "Connection", nullcontext)
+    monkeypatch.setattr(acceptance, "connected", lambda workspace, work: work(None))
     return found
 
 
@@ -163,7 +172,7 @@ def test_an_unchanged_cloud_is_looked_at_and_not_verified_again(played: Played) 
     ("built", "source"), [(NOTHING, None), (NOTHING, GOLDEN), (SWITCHED_ON, None), (CHANGED, None)]
 )
 def test_a_cloud_that_does_not_serve_fails_names_the_next_command_and_is_verified_no_longer(
-    played: Played, built: Built, source: Place | None, health: Health
+    played: Played, built: Built, source: Snapshot | None, health: Health
 ) -> None:
     played.in_use()
     played.seen = database(health, Reason.NO_PRIMARY)

@@ -143,7 +143,7 @@ def test_the_engine_s_own_word_for_a_newer_state_is_not_damaged(tmp_path: Path) 
 def test_a_snapshot_of_a_newer_halab_is_not_called_damaged(tmp_path: Path) -> None:
     (tmp_path / manifest.NAME).write_text(json.dumps({"format": manifest.FORMAT + 1, "snapshot": {}}))
     with pytest.raises(manifest.NewerSnapshotError, match=r"made by a newer halab .* use that halab, or remove it"):
-        store.read(store.Place(tmp_path, "mine", False))
+        store.read(store.Snapshot(tmp_path, "mine", False))
 
 
 def test_the_manifest_of_containers_opens_as_it_was_stored(tmp_path: Path) -> None:

@@ -16,8 +16,8 @@ from typing import Any
 import pytest
 from typer.main import get_command
 
-from halab.cli import settings
 from halab.cli.app import app, run
+from halab.stack import settings
 
 ROOT = Path(__file__).parents[2]
 BAD = """

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from halab import children
-from halab.cli.process import SHORT
+from halab.errors import EXHAUSTED
 
 _CHILD = """
 import signal, sys, time
@@ -62,4 +62,4 @@ def test_a_thread_that_starves_ends_halab_which_would_wait_for_it() -> None:
     starves = "threading.Thread(target=bytearray, args=(2**60,)).start(); threading.Event().wait()"
     program = f"import threading; from halab.cli import process; process.prepare(); {starves}"
     done = children.ask([sys.executable, "-c", program], env=children.environment(**children.modules()), timeout=60)
-    assert (done.returncode, done.stderr) == (1, f"halab: {SHORT}\n")
+    assert (done.returncode, done.stderr) == (1, f"halab: {EXHAUSTED}\n")

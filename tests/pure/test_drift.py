@@ -11,7 +11,6 @@ from typing import Any
 from xml.etree import ElementTree as ET
 
 import pytest
-from rich.console import Console
 
 from halab.components.cluster import cib
 from halab.components.cluster.files import cib_merge
@@ -20,6 +19,7 @@ from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
 from halab.errors import HalabError, RefusedError
+from halab.screen.progress import Callback
 from halab.stack.remote import Outcome
 from halab.status.drift import Drift, command, compare, facts
 from halab.status.drift.facts import Facts, Permissions, Reader, Unit
@@ -207,8 +207,8 @@ class Nodes:
         monkeypatch.setattr(repair.failures, "clear_history", settled)
         monkeypatch.setattr(repair.failures, "retry", settled)
         workspace: Any = SimpleNamespace(topology=COLLAPSED, plan=NO_STEPS, stack="collapsed", note=lambda **_: None)
-        remote: Any = self
-        return asyncio.run(repair.Repair(workspace, remote, Console(quiet=True)).run(0))
+        connection: Any = SimpleNamespace(workspace=workspace, topology=COLLAPSED, remote=self)
+        return asyncio.run(repair.Repair(connection, Callback(None)).run(0))
 
 
 def everywhere() -> dict[str, Facts | str]:

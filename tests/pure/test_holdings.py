@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from io import StringIO
 from pathlib import Path
 
@@ -12,6 +12,7 @@ from rich.console import Console
 from halab.components.topology import derive
 from halab.components.variant import load
 from halab.errors import RefusedError
+from halab.screen.progress import Reporter
 from halab.stack.workspace import Workspace
 from halab.up import holdings
 from halab.up.holdings import Answer, Holdings, judge, parse, questions
@@ -86,13 +87,9 @@ def test_up_is_refused_with_the_data_and_the_override_and_only_warned_of_a_silen
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     found = [Holdings(unasked=("a could not be asked",)), Holdings(lost=("a alone holds q",))]
-
-    async def ask(workspace: Workspace, going: Collection[str]) -> Holdings:
-        return found.pop(0)
-
-    monkeypatch.setattr(holdings, "_ask", ask)
+    monkeypatch.setattr(holdings, "connected", lambda workspace, work: found.pop(0))
     workspace, said = Workspace(ROOT, derive(load(ROOT, "collapsed")), tmp_path), StringIO()
-    holdings.require(workspace, [ONE], "./halab up --at-once", Console(file=said))
+    holdings.require(workspace, [ONE], "./halab up --at-once", Reporter(Console(file=said)))
     assert said.getvalue() == "warning: a could not be asked\n"
     with pytest.raises(RefusedError, match=r"a alone holds q\n.*\./halab up --at-once"):
-        holdings.require(workspace, [ONE], "./halab up --at-once", Console(file=said))
+        holdings.require(workspace, [ONE], "./halab up --at-once", Reporter(Console(file=said)))

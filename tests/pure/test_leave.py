@@ -11,15 +11,15 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from halab import children
 from halab.admission.impact import Change, refusal
 from halab.components.topology import derive
 from halab.components.variant import Variant, load
 from halab.errors import HalabError
-from halab.stack import cloud
+from halab.screen.progress import Reporter
+from halab.stack import remote
+from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
-from halab.up import leave, replace
-from halab.up import leaving as action
+from halab.up import leave
 from tests.recipe.test_cib import sized
 
 ROOT = Path(__file__).parents[2]
@@ -120,7 +120,7 @@ class Remote:
 
     async def __aexit__(self, *ended: object) -> None: ...
 
-    async def run(self, node: str, script: str) -> str:
+    async def run(self, node: str, script: str, limit: float) -> str:
         assert node in self.nodes
         self.asked.append(node)
         if node == "controller-4":
@@ -132,31 +132,15 @@ def test_a_node_that_cannot_be_reached_goes_as_it_is_and_the_others_leave(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     asked: list[str] = []
-    monkeypatch.setattr(cloud, "remote", lambda workspace: Remote(workspace, asked))
+    monkeypatch.setattr(remote.Remote, "of", lambda workspace, keys: Remote(workspace, asked))
     console = Console(width=200, record=True, file=io.StringIO())
     workspace = Workspace(ROOT, derive(load(ROOT, "keepalived")), tmp_path)
-    action.ahead(workspace, Change(removed=("controller-4", "controller-5"), rebuilt=("compute-1",)), console)
+    workspace.note(hypervisor="test:///default")
+    Keys.create("keepalived", tmp_path)
+    leave.ahead(workspace, Change(removed=("controller-4", "controller-5"), rebuilt=("compute-1",)), Reporter(console))
     assert asked == ["controller-4", "controller-5"]
     said = console.export_text()
-    assert "controller-4 goes as it is: controller-4: ssh to 10.0.0.1: No route to host" in said
+    assert (
+        "controller-4 is removed without stopping its services: controller-4: ssh to 10.0.0.1: No route to host" in said
+    )
     assert "controller-5 has left mariadb" in said
-
-
-@pytest.mark.parametrize(("fails", "done"), [("", 3), ("controller-2", 2)])
-def test_the_first_node_that_is_not_replaced_is_the_last_that_is_tried(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, capsys: pytest.CaptureFixture[str], fails: str, done: int
-) -> None:
-    names = ["controller-1", "controller-2", "controller-3"]
-    tried: list[list[str]] = []
-
-    def run(command: list[str], **rest: object) -> subprocess.CompletedProcess[str]:
-        tried.append(command[1:])
-        return subprocess.CompletedProcess(command, int(command[2] == fails))
-
-    monkeypatch.setattr(children, "run", run)
-    workspace = Workspace(ROOT, derive(load(ROOT, "collapsed")), tmp_path)
-    code = replace.each(workspace, names, verify=True, yes=True, as_json=False, engine="auto", discard=False)
-    assert [command[:2] for command in tried] == [["replace", name] for name in names[:done]]
-    assert all("--yes" in command for command in tried)
-    assert code == bool(fails)
-    assert ("to go on: ./halab replace controller-2 controller-3" in capsys.readouterr().err) is bool(fails)

@@ -15,10 +15,10 @@ import pytest
 from halab.cli.app import run
 from halab.components.topology import derive
 from halab.components.variant import load
-from halab.stack import cloud, logs
+from halab.stack import connection
 from halab.stack.console import log_file, plain
 from halab.stack.keys import Keys
-from halab.stack.remote import Outcome, RemoteError
+from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 
 ROOT = Path(__file__).parents[2]
@@ -35,12 +35,12 @@ class Nodes:
 
     async def __aexit__(self, *_: object) -> None: ...
 
-    async def execute(self, node: str, script: str, *, limit: float) -> Outcome:
+    async def run(self, node: str, script: str, *, limit: float) -> str:
         await asyncio.sleep(0)
         assert "journalctl" in script
         if node == "controller-2":
             raise RemoteError(node, f"no answer within {limit:.0f} s")
-        return Outcome(0, f"journal of {node}, password {self.secret}\n", "")
+        return f"journal of {node}, password {self.secret}\n"
 
 
 @pytest.fixture
@@ -54,8 +54,8 @@ def workspace(state: Path, monkeypatch: pytest.MonkeyPatch) -> Workspace:
     folder.mkdir(parents=True)
     for node in found.topology.nodes:
         (folder / f"{node.domain}-console.log").write_text(f"\x1b[1mlast words of {node.name}\x1b[0m\r\n")
-    monkeypatch.setattr(cloud, "reach", lambda _: None)
-    monkeypatch.setattr(cloud, "remote", lambda _: Nodes(own.secrets.value("KEYSTONE_DB")))
+    monkeypatch.setattr(connection, "running", lambda _: None)
+    monkeypatch.setattr(Remote, "of", lambda *_: Nodes(own.secrets.value("KEYSTONE_DB")))
     return found
 
 
@@ -67,7 +67,7 @@ def test_a_node_that_does_not_answer_is_in_the_bundle_with_its_console_log(
     (workspace.state / "log" / "install.log").write_text("what was installed\n")
     assert run(["logs", "--bundle", str(path)]) == 0
     said = capsys.readouterr().out
-    assert "controller-2: no answer within 120 s; the bundle has its console log instead" in said
+    assert "controller-2: no answer within 120 s; its console log is collected instead" in said
     assert "5 of 6 nodes answered" in said
     with tarfile.open(path) as tar:
         found = {name.partition("/")[2]: tar.extractfile(name) for name in tar.getnames()}
@@ -90,7 +90,7 @@ def test_a_bundle_is_for_its_owner_alone_and_whole_or_not_there(
     def broken(*_: object) -> bytes:
         raise OSError("disk full")
 
-    monkeypatch.setattr(logs, "_end", broken)
+    monkeypatch.setattr(tarfile.TarFile, "addfile", broken)
     with pytest.raises(OSError, match="disk full"):
         run(["logs", "--bundle", str(path)])
     assert list(tmp_path.iterdir()) == []
@@ -131,9 +131,7 @@ def test_a_console_on_another_host_says_where_its_log_is(
 
 _ATTACH = """
 import sys
-from halab.stack import cloud
 from halab.cli.app import run
-cloud.reach = lambda _: None
 sys.exit(run(["console", "controller-1", "--force"]))
 """
 

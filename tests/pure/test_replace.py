@@ -9,18 +9,21 @@ from pathlib import Path
 import pytest
 
 from halab.admission import impact
+from halab.cli import app
 from halab.components.cluster import fencing
 from halab.components.topology import Topology, derive
 from halab.components.variant import Service, load
 from halab.components.variant.loading import described
+from halab.embedded.engine.events import Summary
 from halab.embedded.hypervisor import Fence
 from halab.errors import RefusedError
-from halab.stack import cloud
+from halab.screen.progress import Callback
 from halab.stack.workspace import Workspace
-from halab.status import Health, Member, NodeLine, Reason, Report, ServiceLine
-from halab.status import command as status
+from halab.status import Health, Member, NodeLine, Reason, Report, ServiceLine, waiting
 from halab.up import holdings
-from halab.up.replace import each, refusals, run, scope, working
+from halab.up.options import UpOptions
+from halab.up.replace import refusals, run, scope, working
+from halab.up.report import Accepted, Built, UpResult
 
 ROOT = Path(__file__).parents[2]
 NAMES = ("controller-1", "controller-2", "controller-3")
@@ -69,12 +72,11 @@ def test_a_member_that_still_takes_its_state_has_no_vote_to_give(topology: Topol
 def test_the_only_storage_is_not_replaced_and_the_option_that_overrides_is_named(
     topology: Topology, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(cloud, "keys", lambda workspace: None)
-    monkeypatch.setattr(status, "look", lambda workspace: report())
+    monkeypatch.setattr(waiting, "health", lambda workspace: report())
     monkeypatch.setattr(holdings, "tell", lambda *arguments: holdings.Holdings())
     workspace = Workspace(ROOT, topology, tmp_path)
     with pytest.raises(RefusedError, match=r"storage-1 alone holds the images of glance.*\n.*storage-1 --discard-data"):
-        run(workspace, "storage-1", engine="auto", yes=True, verify=True, as_json=False, discard=False)
+        run(workspace, "storage-1", UpOptions(), Callback(None), False, lambda: True)
 
 
 def test_a_member_of_ovn_is_not_replaced_while_another_is_down() -> None:
@@ -102,22 +104,24 @@ def test_the_fence_daemon_of_an_older_cloud_takes_the_new_port_with_its_cluster(
         assert ("fencing" in scope(workspace, node)) is (port == 1229)
 
 
-def test_several_nodes_are_one_document_also_where_one_is_refused(
-    topology: Topology, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize(("failure", "code", "documents"), [("", 0, 3), ("refused", 2, 1), ("failed", 1, 2)])
+def test_several_nodes_give_one_document_and_the_first_failure_ends_the_command(
+    failure: str, code: int, documents: int, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    (tmp_path / "halab").write_text("""#!/bin/sh\n[ "$2" = controller-3 ] && exit 2\necho '{"ok": true}'\n""")
-    (tmp_path / "halab").chmod(0o755)
-    names = [f"controller-{number}" for number in (1, 2, 3)]
-    assert (
-        each(
-            Workspace(tmp_path, topology, tmp_path),
-            names,
-            verify=True,
-            yes=True,
-            as_json=True,
-            engine="auto",
-            discard=False,
+    tried = []
+
+    def replace_node(workspace: Workspace, name: str, *rest: object) -> UpResult:
+        tried.append(name)
+        ok = not failure or name != "controller-2"
+        if not ok and failure == "refused":
+            raise RefusedError("no quorum")
+        return UpResult(
+            "collapsed", ok, "", 1.0, {}, "embedded", Built(Summary({}, (), (), 1.0), None, None), Accepted(ok)
         )
-        == 2
-    )
-    assert json.loads(capsys.readouterr().out) == {"ok": False, "results": 2 * [{"ok": True}]}
+
+    monkeypatch.setattr("halab.up.replace.run", replace_node)
+    assert app.run(["replace", *NAMES, "--yes", "--json"]) == code
+    out, err = capsys.readouterr()
+    assert tried == list(NAMES[: 2 if failure else 3])
+    assert (json.loads(out)["ok"], len(json.loads(out)["results"])) == (not failure, documents)
+    assert ("to continue: ./halab replace controller-2 controller-3" in err) is bool(failure)

@@ -18,6 +18,7 @@ from halab.embedded.engine.events import (
     ResourceStarted,
     Summary,
 )
+from halab.screen.progress import Reporter
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
 from halab.up.display import RunDisplay
@@ -54,7 +55,7 @@ def show(tmp_path: Path, *, terminal: bool, verbose: bool = False, events: list[
     console = Console(file=out, force_terminal=terminal, width=120, highlight=False, _environ={"TERM": "xterm"})
     progress = Progress(1000.0, frozenset({DOMAIN, STEP}))
     log = tmp_path / "up.log"
-    with RunDisplay("up collapsed", progress, console, log, verbose=verbose, clock=lambda: 1004.0) as display:
+    with RunDisplay("up collapsed", progress, Reporter(console), log, verbose=verbose, clock=lambda: 1004.0) as display:
         for event in events:
             display.feed(event)
     return out.getvalue(), log.read_text()
@@ -77,10 +78,10 @@ def test_a_node_that_lets_nobody_in_is_told_with_where_its_last_words_are(tmp_pa
     errors = ("ssh root@10.0.0.1:22: awaited an SSH login, gave up at the limit after 1200 s", "exit status 1")
     for error, told in zip(errors, (True, False), strict=True):
         failed = Summary({}, (), (Failure(STEP, error),), 1.0)
-        tell(workspace, Built(failed, None, tmp_path / "up.log"), Console(file=out, width=200))
+        tell(workspace, Built(failed, None, tmp_path / "up.log"), Reporter(Console(file=out, width=200)))
         assert f"failed: galera.configure@controller-1: {error}\n" in out.getvalue()
         assert ("./halab console controller-1 --log --stack collapsed" in out.getvalue()) is told
-        assert "to go on: ./halab up --stack collapsed" in out.getvalue()
+        assert "to continue: ./halab up --stack collapsed" in out.getvalue()
         out.truncate(0)
 
 
@@ -109,7 +110,7 @@ def test_on_a_terminal_the_screen_names_what_runs_and_how_long_it_usually_takes(
         progress.feed(event)
     out = io.StringIO()
     console = Console(file=out, force_terminal=True, width=120, highlight=False, color_system=None)
-    console.print(RunDisplay("up collapsed", progress, console, Path("/dev/null"), clock=lambda: 1008.0))
+    console.print(RunDisplay("up collapsed", progress, Reporter(console), Path("/dev/null"), clock=lambda: 1008.0))
     shown = out.getvalue()
     assert "1 of 2 steps" in shown
     assert "galera.configure@controller-1" in shown

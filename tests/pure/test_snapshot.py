@@ -31,7 +31,7 @@ from halab.snapshot.fork import document
 from halab.snapshot.key import key
 from halab.snapshot.manifest import DamagedError, Guest, Host, Manifest
 from halab.snapshot.state import Names
-from halab.snapshot.store import Place
+from halab.snapshot.store import Snapshot
 from halab.stack import intent
 from halab.stack.intent import Intent, Phase
 from halab.stack.workspace import Workspace
@@ -243,7 +243,7 @@ def test_a_flipped_bit_a_cut_file_or_a_missing_one_is_found(
     saved: Path, damage: Callable[[Path], object], word: str
 ) -> None:
     damage(saved)
-    place = Place(saved, "collapsed", False)
+    place = Snapshot(saved, "collapsed", False)
     with pytest.raises(DamagedError, match=word) as caught:
         store.check(place, store.read(place))
     assert "\n" not in str(caught.value)
@@ -266,7 +266,7 @@ def test_a_file_that_another_snapshot_has_is_not_read_again(saved: Path, tmp_pat
 def test_a_manifest_that_is_none_is_refused(saved: Path, text: str) -> None:
     (saved / manifest.NAME).write_text(text)
     with pytest.raises(DamagedError, match="snapshot rm before"):
-        store.read(Place(saved, "collapsed", False))
+        store.read(Snapshot(saved, "collapsed", False))
 
 
 def test_a_changed_manifest_does_not_pass_for_one(saved: Path) -> None:
@@ -285,7 +285,7 @@ def test_ram_of_another_emulator_or_kind_of_vm_is_refused_with_the_reason() -> N
 
 
 def test_a_fencing_that_was_proven_later_is_noted_and_the_snapshot_is_whole_as_before(saved: Path) -> None:
-    place = Place(saved, "collapsed", False)
+    place = Snapshot(saved, "collapsed", False)
     store.note_fenced(place, {"controller-1": 8.5})
     store.note_fenced(place, {"compute-1": 7.0})
     found = store.read(place)
@@ -392,8 +392,8 @@ def test_a_snapshot_is_found_by_its_name_and_a_golden_one_by_the_start_of_its_ke
         store.find(tmp_path, "collapsed", "golden", "ef" * 32)
 
 
-def golden(name: str) -> Place:
-    return Place(Path("/state/golden") / name, "", True)
+def golden(name: str) -> Snapshot:
+    return Snapshot(Path("/state/golden") / name, "", True)
 
 
 def test_the_goldens_unused_for_longest_go_until_the_rest_fits() -> None:
@@ -422,13 +422,13 @@ def test_what_was_not_used_for_so_long_may_be_pruned() -> None:
 
 
 def test_the_limit_comes_from_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delenv(store.LIMIT, raising=False)
-    assert store.limit() == 40 * 1024**3
-    monkeypatch.setenv(store.LIMIT, "3")
-    assert store.limit() == 3 * 1024**3
-    monkeypatch.setenv(store.LIMIT, "3G")
+    monkeypatch.delenv(store.QUOTA, raising=False)
+    assert store.quota() == 40 * 1024**3
+    monkeypatch.setenv(store.QUOTA, "3")
+    assert store.quota() == 3 * 1024**3
+    monkeypatch.setenv(store.QUOTA, "3G")
     with pytest.raises(RefusedError, match=r"HALAB_SNAPSHOT_LIMIT: '3G'"):
-        store.limit()
+        store.quota()
 
 
 # Disks.
@@ -537,7 +537,7 @@ def test_a_save_that_would_fill_the_disk_is_refused_before_a_vm_is_touched(
         layers={"disk.qcow2": "~1"},
         pool=f"<pool><target><path>{pool}</path></target></pool>",
     )
-    place = Place(tmp_path / "snapshots" / "collapsed" / "x", "collapsed", False)
+    place = Snapshot(tmp_path / "snapshots" / "collapsed" / "x", "collapsed", False)
     monkeypatch.setattr(disks, "shares", lambda one, other: shares)
     monkeypatch.setattr(save, "free", lambda folder: needed << 20)
     save._refuse_full(site, live, place, draft)  # type: ignore[arg-type]

@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 from rich.console import Console
 
+from halab import Cloud
 from halab.admission import admission
 from halab.cli.app import run
 from halab.components.variant import Service
@@ -68,6 +69,9 @@ def test_while_a_fault_runs_all_that_would_change_the_stack_is_refused_in_one_li
     )
 
     def meanwhile(*_: object) -> int:
+        # As other processes see it: neither they nor their parents hold the lock.
+        monkeypatch.setattr(admission, "held_above", lambda file: False)
+        monkeypatch.setattr(Cloud, "_connect", lambda cloud: SimpleNamespace(workspace=mine))
         for command in others:
             assert run([*command, "--stack", "mine"]) == 2, command
             assert held.fullmatch(capsys.readouterr().err), command

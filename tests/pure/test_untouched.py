@@ -8,15 +8,16 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from rich.console import Console
 
 from halab.admission import admission, tags
 from halab.components.topology import Topology
-from halab.snapshot import golden, save, site
-from halab.snapshot.store import Place
-from halab.stack import cloud, console, env, ssh
+from halab.screen.progress import Callback
+from halab.snapshot import golden, save
+from halab.snapshot.store import Snapshot
+from halab.stack import console, env, ssh
 from halab.stack.hypervisors import Choice
 from halab.stack.keys import Keys
+from halab.stack.power import Power
 from halab.stack.workspace import Workspace
 from halab.up import down
 
@@ -52,7 +53,7 @@ def attach(workspace: Workspace) -> None:
     terminal = SimpleNamespace(isatty=lambda: True)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(console, "sys", SimpleNamespace(stdin=terminal, stdout=terminal, stderr=None))
-        patch.setattr(cloud, "domains", lambda workspace, uri: {"controller-1": "running"})
+        patch.setattr(Power, "states", lambda power: {"controller-1": "running"})
         console.run(workspace, None, log=False, lines=1, force=False)
 
 
@@ -104,18 +105,18 @@ def test_a_fresh_up_replaces_the_golden_cloud_only_by_an_untouched_one(
         manifest.parent.mkdir(parents=True)
         manifest.write_text(content)
 
-    def saving(where: object, place: Place, *told: object) -> None:
+    def saving(where: object, place: Snapshot, *told: object) -> None:
         write("new")
         if entered == "while it is saved":
             workspace.mark_touched()
 
-    monkeypatch.setattr(site, "Site", lambda *arguments: SimpleNamespace(kind="system"))
+    monkeypatch.setattr(golden, "Site", lambda *arguments: SimpleNamespace(kind="system", seconds={}))
     monkeypatch.setattr(golden, "key", lambda *arguments: "ab")
     monkeypatch.setattr(save, "save", saving)
     write("old")
     unfinished_up(workspace)
     if entered == "before":
         workspace.mark_touched()
-    kept = golden.keep(workspace, Choice(False, URI, ""), Console(quiet=True), anew=True)
+    kept = golden.keep(workspace, Choice(False, URI, ""), Callback(None), anew=True)
     assert bool(kept) is (left == "new")
     assert (manifest.read_text() if manifest.exists() else None) == left

@@ -18,10 +18,11 @@ from halab.components.secrets import Secrets
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
 from halab.errors import RefusedError
+from halab.screen.progress import Callback, Progress
 from halab.verify import Context, Finding, Report, checks, run
 from halab.verify.checks.cluster import fencing
 from halab.verify.checks.guide import checklists
-from halab.verify.command import line
+from halab.verify.command import show
 from halab.verify.context import Check
 
 ROOT = Path(__file__).parents[2]
@@ -95,7 +96,9 @@ def test_what_an_architecture_does_not_do_by_design_is_told_and_fails_nothing() 
     assert (suite.get("failures"), suite.get("skipped")) == ("0", "1")
     (skipped,) = suite.findall("testcase/skipped")
     assert skipped.get("message") == "by design: Keystone HA"
-    assert line(aside).plain == "limit  a revoked token is refused everywhere: accepted by b (Keystone HA)"
+    lines: list[Progress] = []
+    show(Callback(lines.append), aside)
+    assert lines == [Progress("limit  a revoked token is refused everywhere: accepted by b (Keystone HA)", "warning")]
     assert (report.summary, report.next_commands) == ("1 passed, 1 known limitation", ())
 
 

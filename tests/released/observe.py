@@ -9,6 +9,7 @@ import io
 import json
 import os
 import shutil
+import sys
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, redirect_stdout
 from dataclasses import asdict
@@ -145,13 +146,18 @@ def documents(project: Path, folder: Path) -> dict[str, Any]:
         for name, function, answer in (
             ("host.doctor", "examine", []),
             ("up.preview", "changes", summary),
-            ("status.command", "look", status),
-            ("verify.command", "ask", findings),
             ("bench.command", "_take", []),
         ):
             patches.enter_context(mock.patch.object(module(name), function, return_value=answer))
-        verify = module("verify.command")
-        patches.enter_context(mock.patch.object(getattr(verify, "hypervisors", None) or verify.cloud, "reach"))
+        if handle := getattr(sys.modules["halab"], "Cloud", None):
+            patches.enter_context(
+                mock.patch.multiple(handle, status=lambda _: status, verify=lambda *_, **__: findings)
+            )
+        else:  # the first two releases
+            verify = module("verify.command")
+            patches.enter_context(mock.patch.object(module("status.command"), "look", return_value=status))
+            patches.enter_context(mock.patch.object(verify, "ask", return_value=findings))
+            patches.enter_context(mock.patch.object(getattr(verify, "hypervisors", None) or verify.cloud, "reach"))
         lines = {
             name: name
             for name in (
@@ -172,13 +178,18 @@ def _built(workspace: Any, summary: object) -> dict[str, Any]:
     """Documents of commands that change a cloud, from the functions that build them."""
     report, store, result = module("up.report"), module("snapshot.store"), module("fault.result")
     place = store.find(workspace.state, STACK, SNAPSHOT)
-    told = (workspace, place, store.read(place), "saved", 0.0, mock.Mock(seconds={}), True)
-    snapshot = _printed(module("snapshot.command")._told, *told)
-    runner, built = mock.Mock(outputs=dict), report.Built(summary, None, None)
-    accepted = mock.Mock(ok=True, proof={}, checks=())
+    built, accepted = report.Built(summary, None, None), mock.Mock(ok=True, proof={}, checks=())
+    if hasattr(report, "UpResult"):
+        saved = module("snapshot.command").SnapshotResult(STACK, place, 1, 1, 0.0, {})
+        snapshot = _printed(module("snapshot.display").result, saved, "", True)
+        up = report.document(report.UpResult(STACK, True, "", 0.0, {}, "embedded", built, accepted))
+    else:  # the first two releases
+        told = (workspace, place, store.read(place), "saved", 0.0, mock.Mock(seconds={}), True)
+        snapshot = _printed(module("snapshot.command")._told, *told)
+        up = report.document(workspace, mock.Mock(outputs=dict), built, accepted, report.Parts())
     (fault,) = map(asdict, result.read_all(workspace.state, [STACK]))
     return {
-        "up without golden": report.document(workspace, runner, built, accepted, report.Parts()),
+        "up without golden": up,
         "snapshot save": snapshot,
         "snapshot restore": snapshot,
         "fault run": fault,

@@ -14,9 +14,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from rich.console import Console
-
 from halab import children
+from halab.cli.options import reporter
 from halab.components.definition import POOLS, define
 from halab.components.identity import object_uuid
 from halab.components.images import Image, ImageFile, Tree
@@ -106,7 +105,7 @@ class Cloud:
     def down(self) -> list[str]:
         """What is left afterwards."""
         self._provider.close()
-        left = down.take_down(self.workspace, Console(stderr=True)).left
+        left = down.take_down(self.workspace, reporter(True)).left
         places = ("/etc/apparmor.d/libvirt/libvirt-*", "/var/log/libvirt/qemu/halab-*", "/sys/fs/cgroup/machine/lxc-*")
         loaded = Path("/sys/kernel/security/apparmor/profiles").read_text().splitlines()
         return [
@@ -159,7 +158,7 @@ def container() -> dict[str, Any]:
     cloud.power.freeze(node)
     seen["frozen by a fault"] = [cloud.power.vms()[node].state, ticks()]
     cloud.power.thaw(node)
-    with Site(cloud.workspace, cloud.choice).live() as live:
+    with Site(cloud.workspace, cloud.choice, reporter(True)).live() as live:
         live.suspend([node])
         seen["frozen by a snapshot"] = [live.states()[node], ticks()]
         live.resume([node])
@@ -209,20 +208,20 @@ def embedded_vm() -> dict[str, Any]:
     node, ram = cloud.node.name, cloud.workspace.state / "ram"
     seen: dict[str, Any] = {"speaks": speaks(cloud), "label": label(qemu(cloud.own).pid)}
     ram.mkdir()
-    with Site(cloud.workspace, cloud.choice).live() as live:
+    with Site(cloud.workspace, cloud.choice, reporter(True)).live() as live:
         live.suspend([node])
         live.save_ram(ram, [node])
         live.load_ram(ram, [node])
         pool, networks, definition = live.pool(), live.networks(), live.definition(node)
     stack = replace(cloud.topology.stack, name="fork", fork_of=cloud.topology.stack.name)
     fork = Workspace(ROOT, derive(stack), cloud.workspace.state)
-    site = Site(fork, hypervisors.Choice(True, "", ""))
+    site = Site(fork, hypervisors.Choice(True, "", ""), reporter(True))
     assert site.embedded is not None
     site.embedded.kvm = True
     site.start()
     shutil.copytree(cloud.workspace.paths.pool, fork.paths.pool, copy_function=shutil.copyfile, dirs_exist_ok=True)
     with site.live() as live:
-        live.define_networks(networks)
+        live.define_networks(networks, site.prefix)
         live.define_pool(pool)
         live.define_domains({node: definition})
         live.load_ram(ram, [node])
@@ -230,7 +229,7 @@ def embedded_vm() -> dict[str, Any]:
         seen["fork"] = live.states()[node]
         live.clear([])
     seen["label after the fork is off"] = label(qemu(cloud.own).pid)
-    seen["left of the fork"] = list(down.take_down(fork, Console(stderr=True)).left)
+    seen["left of the fork"] = list(down.take_down(fork, reporter(True)).left)
     return seen | {"left": cloud.down()}
 
 

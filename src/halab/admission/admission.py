@@ -197,8 +197,8 @@ def _note(workspace: Workspace, at: str, engine: str, *, anew: bool) -> None:
     workspace.note(hypervisor=at, engine=engine, **begun)
     if first and not workspace.made:
         workspace.mark_untouched()
-    if workspace.file != workspace.description:
-        write_text(workspace.description, workspace.file.read_text())
+    if workspace.text or workspace.file != workspace.description:
+        workspace.describe()
 
 
 @contextmanager

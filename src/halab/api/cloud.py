@@ -1,42 +1,124 @@
-"""The handle to one cloud."""
+"""The handle to one cloud. Its methods import what they need, so that a command loads only its own part of halab."""
 
 from __future__ import annotations
 
-import asyncio
 import os
+import shutil
 import threading
-from collections.abc import Mapping
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack
 
-from halab import project as projects
+from halab.api import inputs
+from halab.api.inputs import Folder, translated
 from halab.api.node import Node
 from halab.components.topology import Topology
-from halab.errors import RefusedError
+from halab.components.variant import Service, stack_file
+from halab.errors import HalabError, RefusedError
+from halab.screen.progress import Callback, Progress, Reporter
 from halab.stack.connection import Connection
-from halab.stack.workspace import Workspace
-from halab.status import NodeAnswer, Report, pacing
-from halab.status import command as status
+from halab.stack.workspace import DERIVED, Workspace
+
+if TYPE_CHECKING:
+    from openstack.connection import Connection as OpenStack
+    from pymysql import Connection as MySql
+    from pymysql.cursors import Cursor
+
+    from halab.recover.command import Recovery
+    from halab.snapshot.command import SnapshotResult
+    from halab.snapshot.store import Snapshot
+    from halab.status import Report as Status
+    from halab.up.down import DownResult
+    from halab.up.report import UpResult
+    from halab.verify import Report as Verification
+
+OnProgress = Callable[[Progress], object] | None
 
 
-class Cloud:
-    """A cloud on this host. Every method blocks, works from any thread, and raises only HalabError."""
+class UpArguments(TypedDict, total=False):
+    """The options of `halab up`, with the same defaults."""
 
-    def __init__(self, workspace: Workspace) -> None:
+    engine: Literal["auto", "cli", "embedded"]
+    until: tuple[str, ...]
+    verify: bool
+    fence_proof: bool
+    doctor: bool
+    install: bool
+    refresh: bool
+    repair: bool
+    verbose: bool
+    parallel: int
+    overcommit: bool
+    at_once: bool
+    golden: bool
+    fresh: bool
+
+
+class Cloud(AbstractContextManager["Cloud"]):
+    """A cloud on this host. Every method blocks, works from any thread, and raises only HalabError.
+
+    At the end of a `with` block, a cloud that this handle created is taken down; any other keeps running.
+    """
+
+    def __init__(self, workspace: Workspace, reporter: Reporter | None = None) -> None:
         """Use `Cloud.up` or `Cloud.attach`."""
-        self._workspace = workspace
+        self._workspace, self._reporter = workspace, reporter or Callback(None)
         self._opened: Connection | None = None
-        self._opening = threading.Lock()
+        self._opening, self._owned = threading.Lock(), False
+        #: For a fork: the restore that created it.
+        self.source: SnapshotResult | None = None
 
     @classmethod
-    def attach(
-        cls, stack: str, *, project: str | os.PathLike[str] | None = None, state: str | os.PathLike[str] | None = None
+    @translated()
+    def up(
+        cls,
+        stack: str = "collapsed",
+        *,
+        name: str | None = None,
+        set: Mapping[str, object] | None = None,
+        project: Folder = None,
+        state: Folder = None,
+        keep: bool = False,
+        progress: OnProgress = None,
+        **options: Unpack[UpArguments],
     ) -> Cloud:
+        """Bring an architecture, an example or a stack of the project up, and verify it.
+
+        With `name`, `stack` is only the template. `set` overrides keys of its file, as in {"timers.token": 3000}.
+        Unless `keep`, a new cloud is taken down if its start fails, and at the end of a `with` block.
+        `progress` gets the lines of this and of later operations, from any thread, and must not use the cloud.
+        """
+        name = stack if name is None else name
+        workspace = inputs.workspace(stack, name, set or {}, *inputs.folders(name, project, state))
+        cloud = cls(workspace, Callback(progress))
+        with cloud._starting(keep) as admitted:
+            cloud._up(workspace, options, admitted)
+        return cloud
+
+    @classmethod
+    @translated()
+    def attach(cls, stack: str, *, project: Folder = None, state: Folder = None, progress: OnProgress = None) -> Cloud:
         """Open a cloud that is up. `project` and `state` default to $HALAB_PROJECT and $HALAB_STATE."""
-        folder = Path(project) if project else projects.current()
-        cloud = cls(Workspace.standing(folder, stack, Path(state) if state else None))
+        folder, root = inputs.folders(stack, project, state)
+        cloud = cls(Workspace.standing(folder, stack, root), Callback(progress))
         cloud._connect()
         return cloud
+
+    @translated()
+    def update(self, **options: Unpack[UpArguments]) -> UpResult:
+        """Run `up` again: start what is off, and apply changes of the stack file. Raises UpError if that fails."""
+        return self._up(self._desired(), options, lambda: None)
+
+    @translated()
+    def down(self, *, verbose: bool = False) -> DownResult:
+        """Remove the cloud; its snapshots stay. Raises DownError if anything else is left."""
+        from halab.up import down
+
+        self.close()
+        if (result := down.take_down(self._deployed(), self._reporter, verbose=verbose)).left:
+            raise down.DownError(result)
+        return result
 
     def close(self) -> None:
         """Close the connections. The cloud keeps running, and the next call opens them again."""
@@ -45,19 +127,22 @@ class Cloud:
         if opened:
             opened.close()
 
-    def _connect(self) -> Connection:
-        with self._opening:
-            self._opened = self._opened or Connection(self._workspace.as_it_stands())
-            return self._opened
+    def __exit__(self, *error: object) -> None:
+        self.close()
+        if self._owned:
+            self.down()
+
+    def __repr__(self) -> str:
+        return f"<halab.Cloud {self.name}>"
+
+    @property
+    def name(self) -> str:
+        return self._workspace.stack
 
     @property
     def connection(self) -> Connection:
         """For halab's own packages; it is not part of the stable API."""
         return self._connect()
-
-    @property
-    def name(self) -> str:
-        return self._workspace.stack
 
     @property
     def topology(self) -> Topology:
@@ -67,7 +152,7 @@ class Cloud:
     @property
     def nodes(self) -> tuple[Node, ...]:
         return tuple(
-            Node(node.name, str(node.role), str(node.ip), tuple(map(str, node.services)), self._connect)
+            Node(node.name, str(node.role), str(node.ip), tuple(map(str, node.services)), self._use)
             for node in self.topology.nodes
         )
 
@@ -79,20 +164,206 @@ class Cloud:
 
     def network(self) -> AbstractContextManager[None]:
         """Within the block, the calling thread and the threads and programs that it starts reach the cloud."""
-        return self._connect().inside()
+        return self._use().inside()
 
-    def status(self) -> Report:
+    @translated()
+    def status(self) -> Status:
         """Check the cloud's health, as `halab status` does."""
-        connection = self._connect()
-        connection.refresh()
+        from halab.status import waiting
 
-        async def poll() -> tuple[Mapping[str, NodeAnswer], Report]:
-            states = {name: vm.state for name, vm in (await asyncio.to_thread(connection.power.vms)).items()}
-            return await status.ask(connection.workspace, connection.remote, states)
+        return (connection := self._connect()).wait(waiting.look(connection))
 
-        return connection.wait(pacing.confirmed(poll))
-
+    @translated()
     def wait_healthy(self, timeout: float = 600.0) -> None:
         """Raises HalabError after `timeout` seconds, or earlier if only an operator can repair the cloud."""
-        connection = self._connect()
-        connection.wait(status.until_healthy(connection.workspace, timeout))
+        from halab.status.command import until_healthy
+
+        (connection := self._connect()).wait(until_healthy(connection.workspace, timeout))
+
+    @translated()
+    def verify(self, only: str | Sequence[str] = (), *, tempest: bool | str = False) -> Verification:
+        """Run the checks of the subjects `only`, or all. `tempest`: also its smoke tests, or those matching a regex."""
+        from halab.verify import command
+
+        tests = "." if tempest is True else tempest or None
+        checks = command.select([only] if isinstance(only, str) else only, tests)
+        return command.run(self._connect(), self._reporter, checks, tests)
+
+    @translated()
+    def logs(self, folder: str | os.PathLike[str]) -> tuple[Path, ...]:
+        """Write the logs of the nodes, the hypervisor and halab's runs into a folder, with secrets masked."""
+        from halab.stack import logs
+
+        files = logs.collect(self._deployed(), self._reporter).files
+        for name, content in files.items():
+            Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
+            Path(folder, name).write_bytes(content)
+        return tuple(Path(folder, name) for name in files)
+
+    @translated()
+    def snapshot(self, name: str, *, as_it_is: bool = False) -> SnapshotResult:
+        """Save the cloud, which keeps running. An unhealthy cloud is refused unless `as_it_is`."""
+        from halab.snapshot import command
+
+        return command.save(self._deployed(), name, self._reporter, as_it_is=as_it_is)
+
+    @translated()
+    def snapshots(self) -> tuple[Snapshot, ...]:
+        from halab.snapshot import store
+
+        return store.of_stack(self._workspace.state, self.name, self._workspace.topology.stack.cloud)
+
+    @translated()
+    def delete_snapshot(self, name: str) -> int:
+        """Returns the bytes of disk that were freed."""
+        from halab.snapshot import command, store
+
+        return store.remove(command.find(self._desired(), name))
+
+    @translated()
+    def restore(self, name: str = "golden", *, overcommit: bool = False) -> SnapshotResult:
+        """Replace the cloud by a snapshot, also after `down`. "golden" is the cloud as its first `up` left it."""
+        from halab.snapshot import command
+
+        workspace = self._desired()
+        return command.restore(workspace, command.find(workspace, name), self._reporter, overcommit=overcommit)
+
+    @translated()
+    def fork(
+        self, name: str, snapshot: str = "golden", *, keep: bool = False, overcommit: bool = False, file: bool = False
+    ) -> Cloud:
+        """Restore a snapshot as a second cloud. `keep` is that of `up`; `file` writes a stack file into the project."""
+        from halab.snapshot import fork
+
+        workspace, source = fork.plan(self._desired(), name, snapshot, file=file)
+        cloud = Cloud(workspace, self._reporter)
+        with cloud._starting(keep) as admitted:
+            cloud.source = fork.run(workspace, source, self._reporter, overcommit=overcommit, began=admitted)
+        return cloud
+
+    @translated()
+    def replace(
+        self,
+        node: Node | str,
+        *,
+        engine: Literal["auto", "cli", "embedded"] = "auto",
+        verify: bool = True,
+        discard_data: bool = False,
+        confirm: Callable[[], bool] | None = None,
+    ) -> UpResult:
+        """Rebuild a node with an empty disk, unless that would lose a quorum or data. `confirm` follows the preview."""
+        from halab.up import options, replace, report
+
+        chosen, ask = options.UpOptions(engine=engine, verify=verify), confirm or (lambda: True)
+        if not (result := replace.run(self._desired(), str(node), chosen, self._reporter, discard_data, ask)).ok:
+            raise report.UpError(result)
+        return result
+
+    @translated()
+    def recover(self, *, trust: Node | str | None = None, dry_run: bool = False) -> Recovery:
+        """Restart the database and the queue after all members stopped. `trust`: whose data wins if they disagree."""
+        from halab.recover import command
+
+        command.check(self._deployed(), str(trust or ""))
+        return command.run(self._connect(), self._reporter, trust=str(trust or ""), dry_run=dry_run)
+
+    def openstack(self, *, timeout: float = 60.0) -> OpenStack:
+        """An openstacksdk connection as admin, for any thread. It ignores the host's proxies and OS_* variables."""
+        from halab.api import clients
+
+        return clients.openstack(self._use, timeout)
+
+    def mysql(
+        self, node: Node | str | None = None, *, database: str | None = None, timeout: float = 60.0
+    ) -> MySql[Cursor]:
+        """A PyMySQL connection with all privileges and autocommit: through the VIP, or to the member on `node`."""
+        from halab.api import clients
+
+        if node and Service.GALERA not in self.node(str(node)).services:
+            raise RefusedError(f"node: {str(node)!r}: it runs no database")
+        with self._querying(node):
+            return clients.mysql(self._use(), str(node) if node else None, database, timeout)
+
+    def sql(
+        self, statement: str, node: Node | str | None = None, *, args: Sequence[object] = (), timeout: float = 60.0
+    ) -> list[tuple[Any, ...]]:
+        """The rows of one statement, run on a new connection. `args` fill its %s placeholders."""
+        with self._querying(node), self.mysql(node, timeout=timeout) as database, database.cursor() as cursor:
+            cursor.execute(statement, tuple(args) or None)
+            return list(cursor.fetchall())
+
+    @contextmanager
+    def _querying(self, node: Node | str | None) -> Iterator[None]:
+        from pymysql import MySQLError
+
+        try:
+            yield
+        except (MySQLError, OSError) as error:
+            raise HalabError(f"the database {f'on {node}' if node else 'VIP'} of {self.name}: {error}") from error
+
+    @translated()
+    def _connect(self) -> Connection:
+        if (opened := self._opened) and opened.obsolete:
+            self.close()
+        with self._opening:
+            self._opened = self._opened or Connection(self._deployed())
+            self._opened.refresh()
+            return self._opened
+
+    def _use(self) -> Connection:
+        """The connection, for something that may change the cloud."""
+        (connection := self._connect()).workspace.mark_touched()
+        return connection
+
+    def _deployed(self) -> Workspace:
+        return self._workspace.as_it_stands() if self._workspace.description.exists() else self._workspace
+
+    def _desired(self) -> Workspace:
+        """The stack as its file describes it now; as it is deployed if the file is gone."""
+        workspace = self._workspace
+        if workspace.text.startswith(DERIVED):
+            return workspace
+        if not stack_file(workspace.project, self.name).exists():
+            return self._deployed()
+        return Workspace.load(workspace.project, self.name, workspace.state)
+
+    def _up(self, workspace: Workspace, options: UpArguments, admitted: Callable[[], None]) -> UpResult:
+        from halab.up import report, up
+        from halab.up.options import UpOptions
+
+        if not (result := up.run(workspace, UpOptions(**options), self._reporter, admitted)).ok:
+            raise report.UpError(result)
+        return result
+
+    @contextmanager
+    def _starting(self, keep: bool) -> Iterator[Callable[[], None]]:
+        """Yields the function to call under the stack's lock, where it is certain whether the cloud is a new one."""
+        from halab.up.report import UpError
+
+        def admitted() -> None:
+            self._owned = not keep and self._workspace.record() is None and not self._workspace.made
+
+        try:
+            try:
+                yield admitted
+            except UpError as error:
+                if error.result.built.summary.cancelled:
+                    raise KeyboardInterrupt from None
+                raise
+        except BaseException as error:
+            if self._owned:
+                self._clean_up(error)
+            raise
+
+    def _clean_up(self, error: BaseException) -> None:
+        folder = self._workspace.logs.with_name(f"{self.name}.failed")
+        if isinstance(error, HalabError):
+            with suppress(HalabError):
+                shutil.rmtree(folder, ignore_errors=True)
+                self.logs(folder)
+                error.add_note(f"the logs are in {folder}")
+        try:
+            self.down()
+            error.add_note(f"{self.name} was taken down again; keep=True would have kept it")
+        except HalabError as failure:
+            error.add_note(f"{failure}; run ./halab down --stack {self.name}")

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from halab.stack.connection import Connection
 from halab.stack.power import Vm
-from halab.stack.remote import Outcome, RemoteError
+
+if TYPE_CHECKING:
+    from halab.stack.remote import Outcome
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,11 +32,7 @@ class Node:
         Raises RemoteError if the node does not answer within `timeout` seconds, or with `check` if the script fails.
         """
         connection = self._connect()
-        outcome = connection.wait(connection.remote.execute(self.name, script, limit=timeout))
-        if check and outcome.status:
-            lines = (outcome.stderr.strip() or outcome.stdout.strip() or "no output").splitlines()
-            raise RemoteError(self.name, f"exit {outcome.status}: {' | '.join(lines[-3:])}", outcome.status)
-        return outcome
+        return connection.wait(connection.remote.execute(self.name, script, limit=timeout, check=check))
 
     def power_state(self) -> Vm:
         """The node as its hypervisor sees it."""

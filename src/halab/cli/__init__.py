@@ -9,8 +9,9 @@ import sys
 def main(arguments: list[str] | None = None) -> None:
     """Run one command and exit: 0 done, 1 failed, 2 bad input or a missing requirement."""
     from halab.children import terminable
-    from halab.cli import process, settings
+    from halab.cli import process
     from halab.cli.app import run
+    from halab.stack import settings
 
     os.environ.update(settings.paths(os.environ))
     process.prepare()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import errno
 import os
 import sys
 from importlib import import_module
@@ -10,10 +9,11 @@ from typing import Annotated, Any
 
 import typer
 
-from halab.cli import fault, fence_daemon, image, process, settings, snapshot
+from halab.cli import fault, fence_daemon, image, snapshot
 from halab.components.variant import StackError
-from halab.errors import DONE, FAILED, REFUSED, HalabError
+from halab.errors import DONE, FAILED, REFUSED, HalabError, of_host
 from halab.project import VERSION
+from halab.stack import settings
 
 _HELP = ["-h", "--help"]
 app = typer.Typer(
@@ -56,7 +56,6 @@ def _options(
 
 #: What typer makes of a KeyboardInterrupt.
 _INTERRUPTED = 130
-_FULL = (errno.ENOSPC, errno.EDQUOT, errno.EROFS)
 
 
 def _say(text: str) -> None:
@@ -108,31 +107,7 @@ def run(arguments: list[str]) -> int:
         _say(str(error))
         return error.code
     except Exception as error:
-        if process.is_short(error):
-            _say(process.SHORT)
-            return FAILED
-        if isinstance(error, OSError) and error.errno in _FULL:
-            _say(f"{error.filename or 'a file'}: {error.strerror}: make room (df -h), then run it again")
-            return FAILED
-        if isinstance(error, PermissionError) and error.filename:
-            _say(f"{error.filename}: {error.strerror}: run it as the file's owner, or in a folder of your own")
-            return REFUSED
-        if not _expected(error):
+        if not (known := of_host(error)):
             raise
-        _say(str(error))
-        return REFUSED if type(error).__name__ in ("LockedError", "NewerStateError", "PassphraseError") else FAILED
-
-
-def _expected(error: Exception) -> bool:
-    """Errors of halab's own packages are written for the user; their modules are loaded if one was raised."""
-    names = {f"{kind.__module__}.{kind.__qualname__}" for kind in type(error).__mro__}
-    return bool(
-        names
-        & {
-            "halab.embedded.engine.errors.EngineError",
-            "halab.embedded.hypervisor.paths.HypervisorError",
-            "halab.provider.ProviderError",
-            "halab.host.install.InstallError",
-            "halab.host.pulumi_cli.PulumiCliError",
-        }
-    )
+        _say(str(known))
+        return known.code

@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
+import json
+from typing import TYPE_CHECKING
+
 import typer
 
 from halab.cli import options
+from halab.errors import DONE, FAILED
+
+if TYPE_CHECKING:
+    from halab.stack.workspace import Workspace
+    from halab.up.down import DownResult
 
 HELP = options.prose(
     """Take a stack down and check that none of its nodes, networks or keys is left.
@@ -32,7 +40,21 @@ def down(
     verbose: options.Verbose = False,
     as_json: options.Json = False,
 ) -> int:
-    found = options.standing(stack)
-    from halab.up.down import run
+    result = take_down(options.standing(stack), verbose=verbose, as_json=as_json)
+    if as_json:
+        kept = [snapshot.name for snapshot in result.kept]
+        document = {"stack": stack, "left": result.left, "not_ours": result.not_ours, "kept": kept}
+        print(json.dumps({**document, "seconds": round(result.seconds, 1)}, indent=1))
+    return FAILED if result.left else DONE
 
-    return run(found, verbose=verbose, as_json=as_json)
+
+def take_down(workspace: Workspace, *, verbose: bool = False, as_json: bool = False) -> DownResult:
+    from halab.up.down import DownError, show
+
+    try:
+        result = options.cloud(workspace, as_json).down(verbose=verbose)
+    except DownError as error:
+        result = error.result
+    if not as_json:
+        show(result, options.reporter())
+    return result

@@ -8,6 +8,7 @@ import typer
 
 from halab import project
 from halab.cli import options
+from halab.components.variant import stack_file
 
 HELP = options.prose(
     """Have the same cloud a second time, beside the first: its golden cloud, or a snapshot, as a stack of its own.
@@ -39,7 +40,15 @@ def fork(
     ] = None,
     overcommit: Annotated[bool, typer.Option("--overcommit", help="Go on even if memory or disk is short.")] = False,
     as_json: options.Json = False,
-) -> int:
-    from halab.snapshot.fork import run
+) -> None:
+    with options.cloud(options.workspace(origin), as_json) as cloud:
+        from halab.snapshot import display
 
-    return run(project.current(), origin, name, snapshot, overcommit=overcommit, as_json=as_json)
+        forked = cloud.fork(name, snapshot or "golden", overcommit=overcommit, keep=True, file=True)
+    assert forked.source, "a fork has a source"
+    file = stack_file(project.current(), name)
+    display.result(forked.source, "is up from", as_json, of=origin, file=str(file))
+    if not as_json:
+        print(
+            f"  its file: {file.relative_to(project.current())}; next: ./halab status · ./halab down   (--stack {name})"
+        )

@@ -43,8 +43,8 @@ def graph(
         Literal["text", "dot", "svg"], typer.Option("--format", help="Print it in this format.")
     ] = "text",
     stack: options.Stack = options.DEFAULT_STACK,
-) -> int:
+) -> None:
     found = options.workspace(stack)
     from halab.up.graph import run
 
-    return run(found, "constraints" if constraints else kind, format_)
+    run(found, "constraints" if constraints else kind, format_)

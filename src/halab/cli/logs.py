@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
+import io
+import tarfile
+import time
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from halab.cli import options
+from halab.errors import RefusedError
+from halab.screen.text import counted
+
+if TYPE_CHECKING:
+    from halab.stack.workspace import Workspace
 
 HELP = options.prose(
     """Logs: of the last run on this host, of a node, or everything as one file for a bug report (secrets masked)."""
@@ -31,8 +39,42 @@ def logs(
     bundle: Annotated[Path | None, options.output("Write a .tar.gz of everything there.")] = None,
     lines: Annotated[int, typer.Option("--lines", "-n", min=1, help="Print this many lines of each log.")] = 100,
     stack: options.Stack = options.DEFAULT_STACK,
-) -> int:
+) -> None:
     found = options.standing(stack)
-    from halab.stack.logs import run
+    if node and bundle:
+        raise RefusedError("NODE and --bundle: a bundle has the logs of all nodes; leave one of the two out")
+    if bundle:
+        _bundle(found, bundle, lines * 20)
+    elif node:
+        from halab.stack import logs, ssh
 
-    return run(found, node, bundle, lines)
+        print(logs.of_node(found, ssh.node(found, node).name, lines), end="")
+    elif runs := sorted(found.logs.glob("*.log"), key=lambda path: path.stat().st_mtime):
+        print("\n".join(runs[-1].read_text(errors="replace").splitlines()[-lines:]))
+        print(f"\n{runs[-1]}; {len(runs) - 1} earlier in {found.logs}")
+    else:
+        raise RefusedError(f"{stack}: no run was logged on this host in {found.logs}")
+
+
+def _bundle(workspace: Workspace, path: Path, lines: int) -> None:
+    from halab.host import owner
+    from halab.stack import logs
+
+    reporter, part = options.reporter(), path.with_name(f".{path.name}.part")
+    found, top = logs.collect(workspace, reporter, lines), f"halab-{workspace.stack}-{time.strftime('%Y%m%dT%H%M%S')}"
+    try:
+        part.unlink(missing_ok=True)
+        part.touch(mode=0o600)
+        owner.hand_back(part)
+        with tarfile.open(part, "w:gz") as tar:
+            for name, content in found.files.items():
+                info = tarfile.TarInfo(f"{top}/{name}")
+                info.size, info.mtime, info.mode = len(content), int(time.time()), 0o600
+                tar.addfile(info, io.BytesIO(content))
+        part.replace(path)
+    finally:
+        part.unlink(missing_ok=True)
+    size, nodes = sum(map(len, found.files.values())) // 1024, counted(len(workspace.topology.nodes), "node")
+    reporter.say(
+        f"{path}: {size} KiB of logs, {found.answered} of {nodes} answered, {counted(found.masked, 'secret')} masked"
+    )

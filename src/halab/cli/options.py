@@ -13,6 +13,8 @@ import typer
 from halab import project
 
 if TYPE_CHECKING:
+    from halab.api.cloud import Cloud
+    from halab.screen.progress import Reporter
     from halab.stack.workspace import Workspace
 
 DEFAULT_STACK = "collapsed"
@@ -88,6 +90,20 @@ def standing(stack: str) -> Workspace:
         found = Workspace.standing(project.current(), stack)
         refuse_newer(found.state, stack)
         return found
+
+
+def reporter(as_json: bool = False) -> Reporter:
+    """Prints progress; on stderr if stdout is for JSON."""
+    from halab.screen import progress, text
+
+    return progress.Reporter(text.console(error=as_json))
+
+
+def cloud(found: Workspace, as_json: bool = False) -> Cloud:
+    """The handle of a stack, which prints its progress."""
+    from halab.api.cloud import Cloud
+
+    return Cloud(found, reporter(as_json))
 
 
 def prose(text: str) -> str:

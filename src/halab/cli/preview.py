@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 
 from halab.cli import options
+from halab.errors import DONE, FAILED
 
 HELP = options.prose(
     """Show what a stack is and what `up` would do: its VMs, its steps as waves, and the changes property by property.
@@ -41,4 +42,4 @@ def preview(
     found = options.workspace(stack)
     from halab.up.preview import run
 
-    return run(found, model_only=model, as_json=as_json)
+    return DONE if run(found, model_only=model, as_json=as_json) else FAILED

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import json
+from dataclasses import asdict
 from typing import Annotated
 
 import typer
 
 from halab.cli import options
+from halab.errors import DONE, FAILED
 
 HELP = options.prose(
     """Bring database and queue back after all their members stopped.
@@ -44,7 +47,16 @@ def recover(
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what is seen and decided; change nothing.")] = False,
     as_json: options.Json = False,
 ) -> int:
-    found = options.standing(stack)
-    from halab.recover.command import run
-
-    return run(found, trust=trust, dry_run=dry_run, as_json=as_json)
+    with options.cloud(options.standing(stack), as_json) as cloud:
+        done = cloud.recover(trust=trust, dry_run=dry_run)
+    if as_json:
+        document = {
+            "stack": stack,
+            "seen": {"galera": [*map(asdict, done.databases)], "rabbitmq": [*map(asdict, done.queues)]},
+            "decisions": {service: asdict(decision) for service, decision in done.decisions.items()},
+            "carried_out": not dry_run,
+            "problem": done.problem,
+            "health": done.health.health,
+        }
+        print(json.dumps(document, indent=1, default=sorted))
+    return DONE if done.ok else FAILED

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import json
+import sys
+import textwrap
+from functools import partial
 from typing import Annotated, Literal
 
 import typer
 
 from halab.cli import options
+from halab.errors import DONE, FAILED, HalabError, RefusedError
 
 HELP = options.prose(
     """Replace a node by a new VM of the same name and address, while the cloud works on; several one after the other.
@@ -45,8 +50,39 @@ def replace(
     as_json: options.Json = False,
 ) -> int:
     found = options.workspace(stack)
-    from halab.up import replace as action
+    from halab.stack import ssh
+    from halab.up import report
 
-    if len(node) > 1:
-        return action.each(found, node, engine=engine, yes=yes, verify=verify, as_json=as_json, discard=discard)
-    return action.run(found, node[0], engine=engine, yes=yes, verify=verify, as_json=as_json, discard=discard)
+    for name in node:
+        ssh.node(found, name)
+    several, documents, code = len(node) > 1, [], DONE
+    if several and not yes and not _confirmed(", ".join(node)):
+        raise RefusedError(f"replace {', '.join(node)}: not confirmed; nothing was done")
+    with options.cloud(found, as_json) as cloud:
+        for done, name in enumerate(node):
+            confirm = None if yes or several else partial(_confirmed, name)
+            try:
+                result = cloud.replace(name, engine=engine, verify=verify, discard_data=discard, confirm=confirm)
+            except report.UpError as error:
+                result, code = error.result, FAILED
+            except HalabError as error:
+                if not several:
+                    raise
+                result, code = None, error.code
+                print(textwrap.indent(str(error), "halab: "), file=sys.stderr)
+            if result:
+                report.show(result, options.reporter(as_json).console, advice=not as_json)
+                documents.append(report.document(result))
+            if code and several:
+                left = " ".join(node[done:])
+                print(f"not replaced: {left}; to continue: ./halab replace {left} --stack {stack}", file=sys.stderr)
+                break
+    if as_json and documents:
+        print(json.dumps({**documents[-1], "ok": not code, **({"results": documents} if several else {})}, indent=1))
+    return code
+
+
+def _confirmed(nodes: str) -> bool:
+    if not sys.stdin.isatty():
+        raise RefusedError(f"replace {nodes}: needs a confirmation, and there is no terminal: use --yes")
+    return typer.confirm(f"replace {nodes}?", err=True)

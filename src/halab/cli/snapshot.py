@@ -7,6 +7,8 @@ from typing import Annotated
 import typer
 
 from halab.cli import options
+from halab.errors import DONE, FAILED
+from halab.screen.text import size
 
 app = typer.Typer(
     help=options.prose(
@@ -41,12 +43,12 @@ def save(
         bool, typer.Option("--as-it-is", help="Save it even if it is not healthy, to study a fault later.")
     ] = False,
     as_json: options.Json = False,
-) -> int:
+) -> None:
     """Save the cloud of a stack; it goes on running."""
-    found = options.standing(stack)
-    from halab.snapshot import command as snapshot
+    with options.cloud(options.standing(stack), as_json) as cloud:
+        from halab.snapshot import display
 
-    return snapshot.save(found, name, as_it_is=as_it_is, as_json=as_json)
+        display.result(cloud.snapshot(name, as_it_is=as_it_is), "is saved as", as_json)
 
 
 @app.command("restore")
@@ -57,39 +59,37 @@ def restore(
     stack: options.Stack = options.DEFAULT_STACK,
     overcommit: Annotated[bool, typer.Option("--overcommit", help="Go on even if memory or disk is short.")] = False,
     as_json: options.Json = False,
-) -> int:
+) -> None:
     """Bring a cloud back. What runs of the stack is lost; a damaged snapshot is refused before that."""
-    found = options.workspace(stack)
-    from halab.snapshot import command as snapshot
+    with options.cloud(options.workspace(stack), as_json) as cloud:
+        from halab.snapshot import display
 
-    return snapshot.restore(found, name, overcommit=overcommit, as_json=as_json)
+        display.result(cloud.restore(name, overcommit=overcommit), "is restored from", as_json)
 
 
 @app.command("list")
-def listing(as_json: options.Json = False) -> int:
+def listing(as_json: options.Json = False) -> None:
     """All snapshots of this host and what they take."""
     from halab.embedded.hypervisor.paths import state_folder
-    from halab.snapshot import command as snapshot
+    from halab.snapshot import display
 
-    return snapshot.listing(state_folder(), as_json=as_json)
+    display.listing(state_folder(), as_json=as_json)
 
 
 @app.command("show")
 def show(name: Name, stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = False) -> int:
     """What is in a snapshot; every file is compared with its checksum."""
     found = options.workspace(stack)
-    from halab.snapshot import command as snapshot
+    from halab.snapshot import command, display
 
-    return snapshot.show(found, name, as_json=as_json)
+    return DONE if display.show(command.find(found, name), as_json=as_json) else FAILED
 
 
 @app.command("rm")
-def remove(name: Name, stack: options.Stack = options.DEFAULT_STACK) -> int:
+def remove(name: Name, stack: options.Stack = options.DEFAULT_STACK) -> None:
     """Remove a snapshot. A cloud that was brought back from it runs on."""
-    found = options.workspace(stack)
-    from halab.snapshot import command as snapshot
-
-    return snapshot.remove(found, name)
+    freed = options.cloud(options.workspace(stack)).delete_snapshot(name)
+    print(f"{name} is removed: {size(freed)} of disk freed")
 
 
 @app.command("prune")
@@ -99,9 +99,9 @@ def prune(
     ] = "7d",
     named: Annotated[bool, typer.Option("--named", help="Take named snapshots too, not only golden clouds.")] = False,
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Remove what is shown.")] = False,
-) -> int:
+) -> None:
     """Show golden clouds nobody needed lately, and what dead saves left; with --yes, remove them."""
     from halab.embedded.hypervisor.paths import state_folder
-    from halab.snapshot import command as snapshot
+    from halab.snapshot import display
 
-    return snapshot.prune(state_folder(), older_than, yes=yes, named=named)
+    display.prune(state_folder(), older_than, yes=yes, named=named)

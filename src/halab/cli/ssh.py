@@ -35,8 +35,8 @@ def ssh(
     ] = None,
     command: Annotated[list[str] | None, typer.Argument(metavar="COMMAND")] = None,
     stack: options.Stack = options.DEFAULT_STACK,
-) -> int:
+) -> None:
     found = options.standing(stack)
     from halab.stack.ssh import run
 
-    return run(found, node, tuple(command or ()))
+    run(found, node, tuple(command or ()))

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from typing import Annotated
 
 import typer
 
 from halab.cli import options
+from halab.errors import DONE, FAILED
 
 HELP = options.prose(
     """One screen: how the cloud is now. Nodes, VIP owners, services, fence devices, gateway.
@@ -42,7 +44,20 @@ def status(
     found = options.standing(stack)
     if drift:
         from halab.status.drift.command import run
-    else:
-        from halab.status.command import run
 
-    return run(found, as_json=as_json)
+        return run(found, as_json=as_json)
+    from halab.screen import text
+    from halab.stack import nodes
+    from halab.status import advice, display, document
+
+    with options.cloud(found) as cloud:
+        report, kind = cloud.status(), nodes.foreseen(found)
+    command = advice.next_command(found.topology, report)
+    if as_json:
+        print(json.dumps({**document.document(report), "domain_type": kind.domain_type, "next": command}, indent=1))
+    else:
+        text.console().print(f"{kind}\n")
+        text.console().print(display.screen(report))
+        if command:
+            options.reporter().say(f"next: {command}")
+    return DONE if report.healthy else FAILED

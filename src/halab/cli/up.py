@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from typing import Annotated, Literal
 
 import typer
 
 from halab.cli import options
-from halab.errors import RefusedError
+from halab.errors import DONE, FAILED
 
 HELP = options.prose(
     """Bring a stack up, or bring it to what its file says now, and verify it.
@@ -90,15 +91,11 @@ def up(
     verbose: options.Verbose = False,
     as_json: options.Json = False,
 ) -> int:
-    if repair and until:
-        raise RefusedError("--repair: not with --until: a repair needs every step of the stack")
-    found = options.workspace(stack)
-    from halab.up.options import UpOptions
-    from halab.up.up import run
+    cloud = options.cloud(options.workspace(stack), as_json)
+    from halab.up import report
 
-    return run(
-        found,
-        UpOptions(
+    try:
+        result = cloud.update(
             engine=engine,
             until=tuple(until or ()),
             verify=verify,
@@ -107,13 +104,16 @@ def up(
             install=install,
             refresh=refresh,
             repair=repair,
-            every_step=every_step,
             verbose=verbose,
-            json=as_json,
             parallel=parallel,
             overcommit=overcommit,
             at_once=at_once,
             golden=keep,
             fresh=fresh,
-        ),
-    )
+        )
+    except report.UpError as error:
+        result = error.result
+    report.show(result, options.reporter(as_json).console, every_step=every_step, advice=not as_json)
+    if as_json:
+        print(json.dumps(report.document(result), indent=1))
+    return DONE if result.ok else FAILED

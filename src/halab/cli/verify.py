@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import json
+from dataclasses import asdict
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from halab.cli import options
+from halab.errors import DONE, FAILED
+from halab.host import owner
 
 HELP = options.prose(
     """Check that everything in the cloud works, and print the evidence.
@@ -52,7 +56,12 @@ def verify(
     ] = None,
     as_json: options.Json = False,
 ) -> int:
-    found = options.standing(stack)
-    from halab.verify.command import run
-
-    return run(found, only=only or (), junit=junit, tempest=tests or ("." if tempest else None), as_json=as_json)
+    with options.cloud(options.standing(stack), as_json) as cloud:
+        report = cloud.verify(only=only or (), tempest=tests or tempest)
+    if junit:
+        report.write_junit(junit)
+        owner.hand_back(junit)
+    if as_json:
+        checks = [asdict(finding) for finding in report.findings]
+        print(json.dumps({"stack": stack, "ok": report.ok, "checks": checks, "next": report.next_commands}, indent=1))
+    return DONE if report.ok else FAILED

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from halab import children
+from halab.errors import HalabError
 from halab.host import apt
 from halab.host.requirements import (
     CODENAME,
@@ -27,7 +28,7 @@ _POLICY = "#!/bin/sh\n# halab, while it installs packages\nexit 101\n"
 _SEARCH = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/local/sbin", "/usr/sbin", "/sbin"])
 
 
-class InstallError(Exception):
+class InstallError(HalabError):
     """A package could not be installed; the message names the command, its log and what to try."""
 
 

@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from halab import children
+from halab.errors import HalabError
 from halab.host import pins
 from halab.host.apt import version_tuple
 
@@ -27,7 +28,7 @@ _ALGORITHMS = {40: "sha1", 64: "sha256", 128: "sha512"}
 _TIMEOUT = 20.0
 
 
-class PulumiCliError(Exception):
+class PulumiCliError(HalabError):
     """The CLI or a plugin could not be fetched, verified or installed."""
 
 

@@ -20,7 +20,7 @@ from typing import TextIO
 
 from halab import children
 from halab.components.variant.problems import shown
-from halab.errors import RefusedError
+from halab.errors import HalabError, RefusedError
 from halab.host import rootless
 from halab.image import archives, cache, spec
 from halab.image.kernel import vmlinux
@@ -38,7 +38,7 @@ class Progress:
     text: str
 
 
-class ImageBuildError(RuntimeError):
+class ImageBuildError(HalabError):
     """A build failed; the message is one line with what failed, what was seen and where the log is."""
 
 

@@ -138,7 +138,7 @@ class Update:
         """Pulumi compares the program with the state, so by itself it would leave a stopped cloud as it is."""
         stack, stopped = self.workspace.stack, self._stopped()
         if any(state != "absent" for state in stopped.values()):
-            for line in networks.mend(self.workspace, self.choice, self.deployed):
+            for line in networks.repair(self.workspace, self.choice, self.deployed):
                 invocation.warn(f"{line}; it was restored")
         power, started = Power(self.workspace.topology, self.choice.uri), []
         for node, state in stopped.items():

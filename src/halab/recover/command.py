@@ -1,31 +1,45 @@
-"""Bring database and queue back after all their members stopped, and say what was decided and why."""
+"""Restart the database and the message queue after all their members have stopped."""
 
 from __future__ import annotations
 
 import asyncio
-import json
 from collections.abc import Mapping, Sequence
 from contextlib import nullcontext
-from dataclasses import asdict
-
-from rich.console import Console
-from rich.text import Text
+from dataclasses import dataclass
+from functools import partial
 
 from halab import recover
 from halab.admission import admission
 from halab.components.variant import Service
-from halab.errors import DONE, FAILED, HalabError, RefusedError
+from halab.errors import HalabError, RefusedError
 from halab.recover import Decision, What, carry_out
 from halab.recover.display import awaited, decision_lines, seen_table
 from halab.screen import text
-from halab.stack import cloud
+from halab.screen.progress import Reporter
+from halab.stack.connection import Connection
 from halab.stack.workspace import Workspace
 from halab.status import Reason, Report, failures, waiting
 
 _ASKED = (Service.GALERA, Service.RABBITMQ)
 
 
-def run(workspace: Workspace, *, trust: str, dry_run: bool, as_json: bool) -> int:
+@dataclass(frozen=True, slots=True)
+class Recovery:
+    """`databases` and `queues`: what each member reported. `decisions`: by service, unless Pacemaker decides.
+
+    `problem`: why a member did not start. `ok`: the cloud serves; after a dry run also that it could be recovered.
+    """
+
+    ok: bool
+    databases: tuple[recover.Database, ...]
+    queues: tuple[recover.Queue, ...]
+    decisions: Mapping[str, Decision]
+    problem: str
+    health: Report
+
+
+def check(workspace: Workspace, trust: str) -> None:
+    """Raises RefusedError for a member that cannot be trusted in this stack."""
     members = {node.name for service in _ASKED for node in workspace.topology.voters(service)}
     if trust and trust not in members:
         raise RefusedError(
@@ -36,67 +50,51 @@ def run(workspace: Workspace, *, trust: str, dry_run: bool, as_json: bool) -> in
             f"--trust: {trust!r}: Pacemaker's agents choose the first member in stack {workspace.stack}; "
             "without --trust, recover names the members that they wait for"
         )
-    cloud.reach(workspace)
+
+
+def run(connection: Connection, reporter: Reporter, *, trust: str, dry_run: bool) -> Recovery:
     if not dry_run:
-        workspace.mark_touched()
-    with nullcontext() if dry_run else admission.alone(workspace):
-        return asyncio.run(_run(workspace, trust, dry_run, as_json))
+        connection.workspace.mark_touched()
+    with nullcontext() if dry_run else admission.alone(connection.workspace):
+        return connection.wait(_run(connection, reporter, trust, dry_run))
 
 
-async def _run(workspace: Workspace, trust: str, dry_run: bool, as_json: bool) -> int:
-    topology, console = workspace.topology, text.console(error=as_json)
-    async with cloud.remote(workspace) as remote:
-        seen = await carry_out.look(topology, remote.run)
-        console.print(seen_table(seen))
-        mine = [service for service in _ASKED if not topology.managed(service)]
-        databases = seen.databases
-        if Service.GALERA in mine and not dry_run:
-            databases = await carry_out.positions(remote.run, databases)
-        decisions = {
-            service: recover.galera(databases, trust)
-            if service is Service.GALERA
-            else recover.rabbitmq(seen.queues, trust)
-            for service in mine
-        }
-        for service in _ASKED:
-            if service in mine:
-                console.print(decision_lines(service, decisions[service]))
-            elif trust:
-                console.print(f"{service}: --trust does not apply; Pacemaker's agent chooses the first member")
-        problem = "" if dry_run else await _carry_out(workspace, remote.run, decisions, console)
-    refused = [service for service, decision in decisions.items() if decision.what is What.REFUSE]
-    if problem:
-        console.print(Text(problem, style="bold red"))
+async def _run(connection: Connection, reporter: Reporter, trust: str, dry_run: bool) -> Recovery:
+    topology, remote = connection.topology, connection.remote
+    seen = await carry_out.look(topology, remote.run)
+    reporter.console.print(seen_table(seen))
+    databases, decisions = seen.databases, dict[str, Decision]()
+    if not topology.managed(Service.GALERA):
+        databases = databases if dry_run else await carry_out.positions(remote.run, databases)
+        decisions[Service.GALERA] = recover.galera(databases, trust)
+    if not topology.managed(Service.RABBITMQ):
+        decisions[Service.RABBITMQ] = recover.rabbitmq(seen.queues, trust)
+    for service in _ASKED:
+        if service in decisions:
+            reporter.console.print(decision_lines(service, decisions[service]))
+        elif trust:
+            reporter.say(f"{service}: --trust does not apply; Pacemaker's agent chooses the first member")
+    if problem := "" if dry_run else await _carry_out(connection, decisions, reporter):
+        reporter.say(problem, "error")
+    refused = any(decision.what is What.REFUSE for decision in decisions.values())
     acted = any(decision.what is not What.NOTHING for decision in decisions.values())
-    report = await _outcome(workspace, console, may_wait=not (dry_run or refused or problem), acted=acted)
-    advice = _advice(report, databases, refused=bool(refused), dry_run=dry_run)
+    report = await _outcome(connection, reporter, may_wait=not (dry_run or refused or problem), acted=acted)
     for line in awaited(topology, report):
-        console.print(Text(line, style="bold red"))
-    console.print(Text(waiting.summary(topology, report, advice)))
-    # A dry run of a recovery that would be carried out has succeeded.
+        reporter.say(line, "error")
+    reporter.say(waiting.summary(topology, report, _advice(report, databases, refused=refused, dry_run=dry_run)))
     serves = report.serves or (dry_run and acted and not awaited(topology, report))
-    if as_json:
-        document = {
-            "stack": workspace.stack,
-            "seen": {"galera": [asdict(one) for one in databases], "rabbitmq": [_plain(one) for one in seen.queues]},
-            "decisions": {str(service): asdict(decision) for service, decision in decisions.items()},
-            "carried_out": not dry_run,
-            "problem": problem,
-            "health": report.health,
-        }
-        print(json.dumps(document, indent=1))
-    return DONE if serves and not refused and not problem else FAILED
+    return Recovery(serves and not refused and not problem, databases, seen.queues, decisions, problem, report)
 
 
-async def _outcome(workspace: Workspace, console: Console, *, may_wait: bool, acted: bool) -> Report:
+async def _outcome(connection: Connection, reporter: Reporter, *, may_wait: bool, acted: bool) -> Report:
     """The cloud's health. With `may_wait`, Pacemaker first gets another try and time for it."""
-    report = await waiting.look(workspace)
-    cleared = await failures.retry(workspace) if may_wait and report.history else 0
+    report = await waiting.look(connection)
+    cleared = await failures.retry(connection.workspace) if may_wait and report.history else 0
     if cleared:
-        console.print(f"asked Pacemaker to clear {text.counted(cleared, 'failure record')}")
+        reporter.say(f"asked Pacemaker to clear {text.counted(cleared, 'failure record')}")
     if may_wait and not report.healthy and (acted or cleared or not report.serves):
-        console.print("waiting for the services")
-        report = await waiting.look(workspace, wait=True)
+        reporter.say("waiting for the services")
+        report = await waiting.look(connection, wait=True)
     return report
 
 
@@ -114,26 +112,14 @@ def _advice(report: Report, databases: Sequence[recover.Database], *, refused: b
     return ""
 
 
-def _plain(one: recover.Queue) -> dict[str, object]:
-    return {**asdict(one), "members": sorted(one.members), "running": sorted(one.running)}
-
-
-async def _carry_out(
-    workspace: Workspace, run: carry_out.Run, decisions: Mapping[Service, Decision], console: Console
-) -> str:
-    """Both clusters at once; what went wrong, a line each."""
-
-    def say(line: str) -> None:
-        console.print(Text(f"  {line}"))
-
-    jobs = []
-    for service, decision in decisions.items():
-        if decision.what is not What.REFUSE:
-            jobs.append(
-                carry_out.galera(workspace.topology, run, decision, say)
-                if service is Service.GALERA
-                else carry_out.rabbitmq(run, decision, say)
-            )
+async def _carry_out(connection: Connection, decisions: Mapping[str, Decision], reporter: Reporter) -> str:
+    """Both clusters at once. Returns a line for each failure."""
+    actions = {Service.GALERA: partial(carry_out.galera, connection.topology), Service.RABBITMQ: carry_out.rabbitmq}
+    jobs = [
+        action(connection.remote.run, decisions[service], lambda line: reporter.say(f"  {line}"))  # type: ignore[operator]
+        for service, action in actions.items()
+        if service in decisions and decisions[service].what is not What.REFUSE
+    ]
     ends = await asyncio.gather(*jobs, return_exceptions=True)
     errors = [end for end in ends if isinstance(end, BaseException)]
     for error in errors:

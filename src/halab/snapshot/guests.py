@@ -6,8 +6,10 @@ import asyncio
 import time
 from collections.abc import Collection
 
-from halab.components.topology import Cluster, Topology
+from halab.components.topology import Cluster
+from halab.components.variant import Service
 from halab.errors import HalabError
+from halab.stack.connection import Connection
 from halab.stack.remote import Remote, RemoteError
 from halab.status import crm
 
@@ -16,16 +18,26 @@ ANSWER_LIMIT = 45.0
 #: Seconds for nodes that were brought back to let somebody in, and for clusters to be quorate again, and those for each
 #: node: emulated ones have all their code to translate anew, at the same time.
 _RETURN_LIMIT, _EACH = 60.0, 20.0
+#: A statement that makes every member record its position. After a CREATE TABLE ... SELECT the member that ran it has
+#: not: booted from those files it would run it again, and leave the cluster as inconsistent.
+_CHECKPOINT = "mysql -e 'DROP DATABASE IF EXISTS halab_checkpoint; FLUSH ENGINE LOGS'\n"
 
 
 def _return_limit(nodes: int) -> float:
     return _RETURN_LIMIT + _EACH * nodes
 
 
-async def problems(topology: Topology, remote: Remote) -> list[str]:
-    """Why a cloud is not well enough to be saved, a line each: what a restore would bring back for ever."""
-    found = await asyncio.gather(*(_problem(cluster, remote) for cluster in topology.clusters))
+async def problems(connection: Connection) -> list[str]:
+    """A line for each cluster that lacks its quorum or a node. Every restore would bring that problem back."""
+    found = await asyncio.gather(*(_problem(cluster, connection.remote) for cluster in connection.topology.clusters))
     return [problem for problem in found if problem]
+
+
+async def checkpoint(connection: Connection) -> None:
+    """Bring the files of the database members that answer up to date, since containers are restored by a boot."""
+    members = connection.topology.running(Service.GALERA)
+    requests = (connection.remote.execute(node.name, _CHECKPOINT, limit=10.0) for node in members)
+    await asyncio.gather(*requests, return_exceptions=True)
 
 
 async def _problem(cluster: Cluster, remote: Remote) -> str | None:
@@ -54,11 +66,11 @@ def _wrong(cluster: Cluster, state: crm.ClusterState) -> str | None:
     return f"cluster {cluster.name}: {', '.join(bad)}" if bad else None
 
 
-async def wait_until_well(topology: Topology, remote: Remote) -> None:
+async def wait_for_quorum(connection: Connection) -> None:
     """Until every cluster is quorate with all its nodes online. Raises HalabError with what was seen last."""
-    limit = _return_limit(len(topology.nodes))
+    limit = _return_limit(len(connection.topology.nodes))
     deadline = time.monotonic() + limit
-    while wrong := await problems(topology, remote):
+    while wrong := await problems(connection):
         if time.monotonic() > deadline:
             raise HalabError(
                 f"awaited for {limit:.0f} s that all nodes are online in a quorate cluster, saw: "
@@ -67,19 +79,17 @@ async def wait_until_well(topology: Topology, remote: Remote) -> None:
         await asyncio.sleep(0.5)
 
 
-async def set_clocks(remote: Remote, nodes: Collection[str]) -> dict[str, str]:
-    """Give each node this host's time; node to why it could not be. Monotonic clocks, by which cluster, database and
+async def set_clocks(connection: Connection, nodes: Collection[str]) -> list[str]:
+    """Give each node this host's time; returns the failures. Monotonic clocks, by which cluster, database and
     queue measure, went on from where they stopped; certificates, tokens and logs go by the time of day.
     """
-    limit = _return_limit(len(nodes))
+    limit, remote = _return_limit(len(nodes)), connection.remote
 
-    async def one(node: str) -> tuple[str, str]:
-        try:
-            # a login takes seconds; only then is the time known that will be set
-            await remote.dial(node, limit=limit)
-            done = await remote.execute(node, f"date -u -s @{time.time():.3f} >/dev/null", limit=limit)
-        except RemoteError as error:
-            return node, str(error)
-        return node, "" if done.status == 0 else f"{node}: {done.stderr.strip() or done.status}"
+    async def set_clock(node: str) -> None:
+        await remote.dial(node, limit=limit)  # a login takes seconds, so the time is read after it
+        await remote.run(node, f"date -u -s @{time.time():.3f} >/dev/null", limit=limit)
 
-    return {node: problem for node, problem in await asyncio.gather(*map(one, nodes)) if problem}
+    # The stack file may have lost some of the nodes, and with them their addresses.
+    known = [node.name for node in connection.topology.nodes if node.name in nodes]
+    errors = await asyncio.gather(*map(set_clock, known), return_exceptions=True)
+    return [f"the clock was not set on {error}" for error in errors if error]

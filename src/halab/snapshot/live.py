@@ -6,7 +6,7 @@ import importlib
 import json
 import re
 import signal
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
@@ -15,12 +15,13 @@ from typing import Any, TypeVar
 
 from lxml import etree
 
+from halab import children
 from halab.components.variant import Role
 from halab.embedded.hypervisor import INSIDE_POOL, Paths
 from halab.embedded.hypervisor.links import links
 from halab.embedded.providers.libvirt.domain import remove, switch_off
 from halab.embedded.providers.libvirt.domain_live import paused, set_paused
-from halab.embedded.providers.libvirt.host import api, define, find
+from halab.embedded.providers.libvirt.host import Host, api, define, find
 from halab.embedded.providers.libvirt.network import stop_bridgeless
 from halab.errors import HalabError, again
 from halab.host.waiting import wait_for
@@ -40,17 +41,8 @@ class Live:
     hypervisor is the embedded one, whose pool is elsewhere than it thinks; None on a system's libvirtd.
     """
 
-    def __init__(self, uri: str, prefix: str, paths: Paths | None) -> None:
-        libvirt = api()
-        libvirt.registerErrorHandler(lambda _context, _error: None, None)
-        self._libvirt, self._prefix, self._paths = libvirt, prefix, paths
-        try:
-            self._connection = libvirt.open(uri)
-        except libvirt.libvirtError as error:
-            raise HalabError(f"libvirt on {uri}: {error.get_error_message()}") from None
-
-    def close(self) -> None:
-        self._connection.close()
+    def __init__(self, host: Host, prefix: str, paths: Paths | None) -> None:
+        self._libvirt, self._connection, self._prefix, self._paths = api(), host.connection(), prefix, paths
 
     def here(self, seen: Path) -> Path:
         """A path in the hypervisor's pools as this process sees it."""
@@ -108,7 +100,7 @@ class Live:
             return {}
         if missing := [node for node in wanted if node not in domains]:
             raise HalabError(f"{what}: there is no VM {', '.join(missing)}")
-        with _interrupted_later(), ThreadPoolExecutor(len(wanted)) as pool:
+        with _deferring_signals(), ThreadPoolExecutor(len(wanted)) as pool:
             begun = {node: pool.submit(do, node, domains[node]) for node in wanted}
         failed = {node: error for node, one in begun.items() if (error := one.exception())}
         for node, error in failed.items():
@@ -199,13 +191,13 @@ class Live:
         for node in domains.keys() - set(kept):
             remove(domains[node])
 
-    def define_networks(self, networks: Mapping[str, str]) -> None:
+    def define_networks(self, networks: Mapping[str, str], prefix: Sequence[str]) -> None:
         """These networks run, as defined, on their bridges. No VM may be on one that is otherwise.
 
-        To be called where their bridges are (Site.start).
+        `prefix` runs a command in the namespace of their bridges.
         """
         flag = self._libvirt.VIR_NETWORK_XML_INACTIVE
-        there = links()
+        there = links(prefix)
         for name, xml in networks.items():
             found = find(lambda name=name: self._connection.networkLookupByName(name), "VIR_ERR_NO_NETWORK")  # type: ignore[misc]
             same = found is not None and found.XMLDesc(flag) == xml
@@ -242,18 +234,11 @@ class Live:
 
 
 @contextmanager
-def _interrupted_later() -> Iterator[None]:
-    """Ctrl-C and SIGTERM take effect at the end of the block: what was begun on a VM would go on behind the back of
-    what undoes it, which looks at what there is. For the main thread.
-    """
+def _deferring_signals() -> Iterator[None]:
+    """Ctrl-C and SIGTERM take effect after the block: an operation on a node must not outlive the cleanup."""
     came: list[int] = []
-    both = (signal.SIGINT, signal.SIGTERM)
-    before = {number: signal.signal(number, lambda number, _frame: came.append(number)) for number in both}
-    try:
+    with children.handling(lambda number, _frame: came.append(number), signal.SIGINT, signal.SIGTERM):
         yield
-    finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)
     for one in came[:1]:
         signal.raise_signal(one)
 

@@ -5,11 +5,10 @@ Of containers, which are suspended together too, only what they have written is 
 
 from __future__ import annotations
 
-import asyncio
 import os
 import secrets
 import shutil
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from dataclasses import asdict, replace
 from datetime import UTC, datetime
@@ -21,13 +20,14 @@ from halab.embedded.engine.lock import locked
 from halab.errors import HalabError, RefusedError, again
 from halab.host.capacity import free, occupied
 from halab.image import cache
-from halab.snapshot import cold, disks, folders, guests, host, manifest, ram, state, store
+from halab.snapshot import disks, folders, guests, host, manifest, ram, state, store
 from halab.snapshot.live import Live, pool_folder
 from halab.snapshot.live import disks as disks_of
 from halab.snapshot.manifest import Guest, Manifest
-from halab.snapshot.site import Say, Site, Step
-from halab.snapshot.store import Place
+from halab.snapshot.site import Site
+from halab.snapshot.store import Snapshot
 from halab.stack import consistency, intent
+from halab.stack.connection import connected
 from halab.stack.intent import Intent, Phase
 from halab.stack.workspace import now as taken
 
@@ -36,34 +36,36 @@ _MIB = 1024**2
 _RESERVE = ".reserve"
 
 
-def save(site: Site, place: Place, step: Step, say: Say, *, as_it_is: bool = False) -> Manifest:
+def save(site: Site, snapshot: Snapshot, *, as_it_is: bool = False) -> Manifest:
     """The cloud goes on where it was; on any failure too, and then nothing is kept.
 
     `as_it_is`: its clusters are not asked. Raises RefusedError for one that cannot be saved, LockedError, HalabError.
     """
     workspace = site.workspace
-    if place.exists():
-        raise RefusedError(f"snapshot {place.name} of {workspace.stack} exists: ./halab snapshot rm {place.name} first")
-    with locked(site.workspace.checkpoint, say), site.live() as live:
-        draft = _draft(site, place, live, as_it_is)
+    if snapshot.exists():
+        raise RefusedError(
+            f"snapshot {snapshot.name} of {workspace.stack} exists: ./halab snapshot rm {snapshot.name} first"
+        )
+    with locked(site.workspace.checkpoint, site.warn), site.live() as live:
+        draft = _draft(site, snapshot, live, as_it_is)
         if not as_it_is:
-            _refuse_unwell(site, step)
-        _refuse_full(site, live, place, draft)
-        with store.writing(place) as folder:
+            _refuse_unhealthy(site)
+        _refuse_full(site, live, snapshot, draft)
+        with store.writing(snapshot) as folder:
             for image in folders.images(draft):
-                cache.pin(image, place.folder)
-            (_copy if draft.containers else _freeze)(site, live, draft, folder, step, say)
-            with step("files linked, checksums taken"):
+                cache.pin(image, snapshot.folder)
+            (_copy if draft.containers else _freeze)(site, live, draft, folder)
+            with site.step("files linked, checksums taken"):
                 _gather(site, live, draft, folder)
                 made = replace(
                     draft, files=manifest.measure(folder, manifest.contents(folder), store.sums(workspace.state))
                 )
                 manifest.write(folder, made)
-        place.touch()
+        snapshot.touch()
     return made
 
 
-def _draft(site: Site, place: Place, live: Live, as_it_is: bool) -> Manifest:
+def _draft(site: Site, snapshot: Snapshot, live: Live, as_it_is: bool) -> Manifest:
     """Everything about the snapshot but its files. Raises RefusedError for a cloud that cannot be saved."""
     workspace = site.workspace
     record = workspace.record()
@@ -89,8 +91,8 @@ def _draft(site: Site, place: Place, live: Live, as_it_is: bool) -> Manifest:
     return Manifest(
         stack=workspace.stack,
         cloud=workspace.topology.stack.cloud,
-        name=place.name,
-        golden=place.folder.name if place.golden else "",
+        name=snapshot.name,
+        golden=snapshot.folder.name if snapshot.golden else "",
         created=taken(),
         root=str(workspace.paths.root),
         host=host.here(site.kind, domain_type),
@@ -108,13 +110,9 @@ def name_of(xml: str) -> str:
     return etree.fromstring(xml).findtext("name") or ""
 
 
-def _refuse_unwell(site: Site, step: Step) -> None:
-    async def ask() -> list[str]:
-        async with site.remote() as remote:
-            return await guests.problems(site.workspace.topology, remote)
-
-    with step("clusters asked"):
-        wrong = asyncio.run(ask())
+def _refuse_unhealthy(site: Site) -> None:
+    with site.step("clusters asked"):
+        wrong = connected(site.workspace, guests.problems)
     if wrong:
         raise RefusedError(
             f"{site.workspace.stack}: not healthy: {'; '.join(wrong)}; ./halab status shows it, --as-it-is saves it "
@@ -122,15 +120,15 @@ def _refuse_unwell(site: Site, step: Step) -> None:
         )
 
 
-def _refuse_full(site: Site, live: Live, place: Place, draft: Manifest) -> None:
+def _refuse_full(site: Site, live: Live, snapshot: Snapshot, draft: Manifest) -> None:
     """RAM images are at most as large as RAM; disks cost nothing where they can be linked."""
     pool = live.here(pool_folder(draft.pool))
     needed = (occupied(pool) if draft.containers else draft.memory * _MIB) + _reserve(draft)
-    if not disks.shares(pool, place.folder):
+    if not disks.shares(pool, snapshot.folder):
         needed += sum(path.stat().st_blocks * 512 for path in pool.iterdir() if path.is_file())
-    if (short := needed - free(place.folder)) > 0:
+    if (short := needed - free(snapshot.folder)) > 0:
         raise RefusedError(
-            f"{place.folder.parent}: {-(-short // _MIB)} MiB short of the {needed // _MIB} MiB that a snapshot of "
+            f"{snapshot.folder.parent}: {-(-short // _MIB)} MiB short of the {needed // _MIB} MiB that a snapshot of "
             f"{site.workspace.stack} may take; ./halab snapshot prune makes room"
         )
 
@@ -139,36 +137,36 @@ def _reserve(draft: Manifest) -> int:
     return (1 + len(draft.layers)) * _MIB
 
 
-def _copy(site: Site, live: Live, draft: Manifest, folder: Path, step: Step, say: Say) -> None:
+def _copy(site: Site, live: Live, draft: Manifest, folder: Path) -> None:
     """What containers have written, all at one moment; they run on afterwards, also when it fails."""
     nodes = list(draft.guests)
     if draft.well:
-        asyncio.run(cold.checkpoint(site))
+        connected(site.workspace, guests.checkpoint)
     store.need(folder, intent.file(site.workspace))
     # Nothing of the cloud changes: whoever finds this cut short has only to resume it.
     intent.note(site.workspace, Intent("save", str(folder), Phase.RESUMING, {}))
-    with _or_back(site, step, say):
-        with step(f"{len(nodes)} containers frozen, their files copied, resumed"):
+    with _undone_on_failure(site):
+        with site.step(f"{len(nodes)} containers frozen, their files copied, resumed"):
             site.fence.hold()
             live.suspend(nodes)
             folders.pack(live.here(pool_folder(draft.pool)), folder / "pool")
             live.resume(nodes)
-        awake(site, nodes, step, say)
+        awake(site, nodes)
 
 
 @contextmanager
-def _or_back(site: Site, step: Step, say: Say) -> Iterator[None]:
+def _undone_on_failure(site: Site) -> Iterator[None]:
     """After the block no save is under way: it is done, or the cloud is brought back."""
     try:
         yield
     except BaseException as error:
         if found := intent.read(site.workspace):
             _make_room(Path(found.folder))
-        say(f"{error or 'interrupted'}: the VMs are brought back")
+        site.warn(f"{error or 'interrupted'}: the VMs are brought back")
         # the libvirtd that was asked may be what has died
         site.start()
         with site.live() as anew:
-            bring_back(site, anew, step, say)
+            undo(site, anew)
         raise
     intent.forget(site.workspace)
 
@@ -179,7 +177,7 @@ def _make_room(folder: Path) -> None:
         path.unlink(missing_ok=True)
 
 
-def _freeze(site: Site, live: Live, draft: Manifest, folder: Path, step: Step, say: Say) -> None:
+def _freeze(site: Site, live: Live, draft: Manifest, folder: Path) -> None:
     """RAM on disk, disks under new overlays, VMs running again; the same VMs running when it fails."""
     workspace, nodes = site.workspace, list(draft.guests)
     now = Intent("save", str(folder), Phase.SAVING, draft.layers)
@@ -195,42 +193,37 @@ def _freeze(site: Site, live: Live, draft: Manifest, folder: Path, step: Step, s
         raise HalabError(f"{folder}: {error.strerror}; ./halab snapshot prune makes room") from None
     store.need(folder, intent.file(workspace))
     reached(Phase.SAVING)
-    with _or_back(site, step, say):
-        with step("fencing held off, all VMs suspended"):
+    with _undone_on_failure(site):
+        with site.step("fencing held off, all VMs suspended"):
             site.fence.hold()
             live.suspend(nodes)
-        with step(f"RAM of {len(nodes)} VMs written"):
+        with site.step(f"RAM of {len(nodes)} VMs written"):
             live.save_ram(folder / "ram", nodes)
-        with step("disks frozen"):
+        with site.step("disks frozen"):
             seen = pool_folder(draft.pool)
             reached(Phase.FREEZING)
             for disk, layer in draft.layers.items():
                 disks.freeze(live.here(seen), seen, disk, layer)
             reached(Phase.RETURNING)
-        with step("VMs back and resumed"):
+        with site.step("VMs back and resumed"):
             live.load_ram(folder / "ram", nodes)
             reached(Phase.RESUMING)
             live.resume(nodes)
-        awake(site, nodes, step, say)
+        awake(site, nodes)
     (folder / _RESERVE).unlink()
 
 
-def awake(site: Site, nodes: Iterable[str], step: Step, say: Say) -> None:
+def awake(site: Site, nodes: Collection[str]) -> None:
     """What follows when VMs have been resumed: their clocks, then fencing."""
-
-    async def clocks() -> dict[str, str]:
-        async with site.remote() as remote:
-            return await guests.set_clocks(remote, site.known(nodes))
-
-    if not site.containers:  # which have the host's
-        with step("clocks set"):
-            for problem in asyncio.run(clocks()).values():
-                say(f"its clock is late: {problem}")
-    with step("fencing on"):
+    if not site.containers:  # they use the host's clock
+        with site.step("clocks set"):
+            for problem in connected(site.workspace, lambda connection: guests.set_clocks(connection, nodes)):
+                site.warn(problem)
+    with site.step("fencing on"):
         site.fence.release(site.prefix)
 
 
-def bring_back(site: Site, live: Live, step: Step, say: Say) -> None:
+def undo(site: Site, live: Live) -> None:
     """After a save that was cut short anywhere: the same VMs run, from their RAM wherever that is whole.
 
     Goes by the intent on disk, may itself be cut short and repeated. What the save had written goes.
@@ -253,18 +246,18 @@ def bring_back(site: Site, live: Live, step: Step, say: Say) -> None:
             disks.overlay(live.here(seen), seen, disk, found.layers[disk])
         states = live.states()
     if found.phase is not Phase.RESUMING:
-        with step("VMs back from their RAM"):
+        with site.step("VMs back from their RAM"):
             off = [node for node, word in states.items() if word == "off"]
             live.load_ram(folder, [node for node in off if ram.is_whole(ram.image(folder, node))])
         intent.note(workspace, replace(found, phase=Phase.RESUMING))
         states = live.states()
     asleep, off = ([node for node, word in states.items() if word == which] for which in ("paused", "off"))
     if off:
-        say(f"of {', '.join(off)} no RAM is left: booted from disk")
-    with step("VMs resumed"):
+        site.warn(f"of {', '.join(off)} no RAM is left: booted from disk")
+    with site.step("VMs resumed"):
         live.resume(asleep)
         live.start(off)
-    awake(site, asleep, step, say)
+    awake(site, asleep)
     intent.forget(workspace)
     shutil.rmtree(found.folder, ignore_errors=True)
 

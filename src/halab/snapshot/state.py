@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from halab.components.variant import standing
 from halab.embedded.engine import checkpoint, values
 from halab.embedded.engine.checkpoint import Loaded, Sealer, Store
 from halab.embedded.engine.cipher import Cipher
@@ -69,8 +70,10 @@ def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
     seed = workspace.paths.keys / "seed.json"
     write_text(seed, (folder / SEED).read_text())
     seed.parent.chmod(0o700)
-    described = folder / DESCRIPTION if was.stack == now.stack else workspace.file
-    write_text(workspace.description, described.read_text())
+    if was.stack == now.stack and standing(now.stack, folder / DESCRIPTION) != workspace.topology.stack:
+        write_text(workspace.description, (folder / DESCRIPTION).read_text())
+    else:
+        workspace.describe()
     store = Store(workspace.checkpoint, f"organization/{_PROJECT}/{workspace.stack}")
     store.write(sealer, loaded.resources, loaded.pending)
     return loaded

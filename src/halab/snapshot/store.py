@@ -22,16 +22,16 @@ from halab.snapshot.manifest import DamagedError, Manifest, NewerSnapshotError
 
 NAME = re.compile(r"[a-z0-9][a-z0-9._-]{0,62}")
 GOLDEN = "golden"
-LIMIT = "HALAB_SNAPSHOT_LIMIT"
-DEFAULT_LIMIT = 40
+QUOTA = "HALAB_SNAPSHOT_LIMIT"
+DEFAULT_QUOTA = 40
 """GiB of disk for all snapshots of a host."""
 _PARTIAL, _LOCK, _NEEDED, _USED = ".partial", ".lock", ".needed", ".used"
 _GIB = 1024**3
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
-    """One snapshot's folder. `golden`: a golden cloud, whose name is its key."""
+class Snapshot:
+    """A saved cloud. A `golden` one was kept by `up`, and its name derives from its key."""
 
     folder: Path
     stack: str
@@ -47,6 +47,11 @@ class Place:
         """When it was saved or last brought back, seconds since the epoch."""
         marks = [path for path in (self.folder / _USED, self.folder / manifest.NAME) if path.exists()]
         return max((path.stat().st_mtime for path in marks), default=0.0)
+
+    @property
+    def size(self) -> int:
+        """Bytes of disk, including the files that it shares with clouds and other snapshots."""
+        return sum(self.inodes().values())
 
     def touch(self) -> None:
         """Note that it is used now."""
@@ -65,29 +70,45 @@ class Place:
         return found
 
 
-def named(state: Path, stack: str, name: str) -> Place:
+def named(state: Path, stack: str, name: str) -> Snapshot:
     """Raises RefusedError for a name that cannot be one."""
     if NAME.fullmatch(name) is None or name.split("-")[0] == GOLDEN:
         raise RefusedError(
             f"snapshot: {name!r}: up to 63 of a-z, 0-9, '.', '_' and '-', the first a letter or digit, are needed, and "
             f"{GOLDEN} is what golden clouds are called"
         )
-    return Place(state / "snapshots" / stack / name, stack, False)
+    return Snapshot(state / "snapshots" / stack / name, stack, False)
 
 
-def golden(state: Path, key: str) -> Place:
-    return Place(state / GOLDEN / key, "", True)
+def golden(state: Path, key: str) -> Snapshot:
+    return Snapshot(state / GOLDEN / key, "", True)
 
 
-def every(state: Path) -> list[Place]:
+def at(state: Path, folder: Path) -> Snapshot:
+    return (
+        golden(state, folder.name) if folder.parent == state / GOLDEN else Snapshot(folder, folder.parent.name, False)
+    )
+
+
+def of_stack(state: Path, stack: str, cloud: str) -> tuple[Snapshot, ...]:
+    """The stack's named snapshots, and the golden ones of its cloud."""
+    found = []
+    for snapshot in every(state):
+        with suppress(DamagedError):
+            if read(snapshot).cloud == cloud if snapshot.golden else snapshot.stack == stack:
+                found.append(snapshot)
+    return tuple(found)
+
+
+def every(state: Path) -> list[Snapshot]:
     """All snapshots on this host that were finished: named ones by stack and name, then goldens, last used first."""
     folders = [path.parent for path in sorted(state.glob(f"snapshots/*/*/{manifest.NAME}"))]
-    found = [Place(folder, folder.parent.name, False) for folder in folders if not _is_partial(folder)]
+    found = [Snapshot(folder, folder.parent.name, False) for folder in folders if not _is_partial(folder)]
     goldens = [golden(state, path.parent.name) for path in state.glob(f"{GOLDEN}/*/{manifest.NAME}")]
     return found + sorted((one for one in goldens if not _is_partial(one.folder)), key=lambda one: -one.used)
 
 
-def find(state: Path, stack: str, name: str, key: str = "") -> Place:
+def find(state: Path, stack: str, name: str, key: str = "") -> Snapshot:
     """The snapshot a user means: a name of the stack's, `golden` (that of `key`), or `golden-<start of a key>`.
 
     Raises RefusedError where there is none, naming those there are.
@@ -112,50 +133,50 @@ def find(state: Path, stack: str, name: str, key: str = "") -> Place:
     raise RefusedError(f"snapshot {name!r} of {stack}: {'several fit' if fitting else 'no such'}; there are: {known}")
 
 
-def read(place: Place) -> Manifest:
+def read(snapshot: Snapshot) -> Manifest:
     """Its manifest. Raises DamagedError that says what to do."""
     try:
-        return manifest.read(place.folder)
+        return manifest.read(snapshot.folder)
     except NewerSnapshotError as error:
-        raise NewerSnapshotError(f"{error}, or remove it: {_removal(place)}") from None
+        raise NewerSnapshotError(f"{error}, or remove it: {_removal(snapshot)}") from None
     except DamagedError as error:
-        raise DamagedError(f"{error}; remove it: {_removal(place)}") from None
+        raise DamagedError(f"{error}; remove it: {_removal(snapshot)}") from None
 
 
-def note_fenced(place: Place, fenced: Mapping[str, float]) -> None:
+def note_fenced(snapshot: Snapshot, fenced: Mapping[str, float]) -> None:
     """A snapshot's record of its cloud says from now on that these fencings were proven too (node to seconds).
 
     Nothing where it has gone meanwhile. Raises DamagedError.
     """
-    if place.exists():
-        found = read(place)
+    if snapshot.exists():
+        found = read(snapshot)
         known = {**found.record.get("fenced", {}), **fenced}
-        manifest.write(place.folder, replace(found, record={**found.record, "fenced": known}))
+        manifest.write(snapshot.folder, replace(found, record={**found.record, "fenced": known}))
 
 
 def sums(state: Path) -> dict[manifest.Inode, manifest.File]:
     """The files of all snapshots that can be read, by (device, inode)."""
     found = {}
-    for place in every(state):
+    for snapshot in every(state):
         with suppress(DamagedError):
-            for name, file in manifest.read(place.folder).files.items():
+            for name, file in manifest.read(snapshot.folder).files.items():
                 with suppress(OSError):
-                    status = (place.folder / name).stat()
+                    status = (snapshot.folder / name).stat()
                     found[status.st_dev, status.st_ino] = file
     return found
 
 
-def _removal(place: Place) -> str:
-    return f"./halab snapshot rm {place.name}{'' if place.golden else f' --stack {place.stack}'}"
+def _removal(snapshot: Snapshot) -> str:
+    return f"./halab snapshot rm {snapshot.name}{'' if snapshot.golden else f' --stack {snapshot.stack}'}"
 
 
-def check(place: Place, found: Manifest) -> None:
+def check(snapshot: Snapshot, found: Manifest) -> None:
     """Every file against its checksum. Raises DamagedError that says what to do."""
     try:
-        manifest.check(place.folder, found)
+        manifest.check(snapshot.folder, found)
     except DamagedError as error:
         raise DamagedError(
-            f"snapshot {place.name} is damaged and was not touched: {error}; remove it: {_removal(place)}"
+            f"snapshot {snapshot.name} is damaged and was not touched: {error}; remove it: {_removal(snapshot)}"
         ) from None
 
 
@@ -163,14 +184,14 @@ def check(place: Place, found: Manifest) -> None:
 
 
 @contextmanager
-def writing(place: Place) -> Iterator[Path]:
+def writing(snapshot: Snapshot) -> Iterator[Path]:
     """A folder to write a snapshot in, which takes its place when the block ends well and goes when it does not.
 
     Its lock goes with this process: what a dead one left is known by that. While a stack needs it (`need`) it stays.
     """
-    place.folder.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    clear_partials(place.folder.parent)
-    partial = place.folder.with_name(f".{place.folder.name}.{os.getpid()}{_PARTIAL}")
+    snapshot.folder.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+    clear_partials(snapshot.folder.parent)
+    partial = snapshot.folder.with_name(f".{snapshot.folder.name}.{os.getpid()}{_PARTIAL}")
     partial.mkdir(mode=0o700)
     lock = os.open(partial / _LOCK, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
@@ -178,7 +199,7 @@ def writing(place: Place) -> Iterator[Path]:
         yield partial
         for mark in (_LOCK, _NEEDED):
             (partial / mark).unlink(missing_ok=True)
-        os.rename(partial, place.folder)
+        os.rename(partial, snapshot.folder)
     except BaseException:
         if not is_needed(partial):
             shutil.rmtree(partial, ignore_errors=True)
@@ -234,27 +255,27 @@ def _locked(lock: Path) -> bool:
 # Room.
 
 
-def limit() -> int:
+def quota() -> int:
     """Bytes of disk that all snapshots may take: $HALAB_SNAPSHOT_LIMIT in GiB. Raises RefusedError."""
-    given = os.environ.get(LIMIT) or str(DEFAULT_LIMIT)
+    given = os.environ.get(QUOTA) or str(DEFAULT_QUOTA)
     if not given.isdigit():
-        raise RefusedError(f"{LIMIT}: {given!r}: a whole number of GiB is needed, 0 for no golden clouds")
+        raise RefusedError(f"{QUOTA}: {given!r}: a whole number of GiB is needed, 0 for no golden clouds")
     return int(given) * _GIB
 
 
-def use(places: Iterable[Mapping[tuple[int, int], int]]) -> int:
+def use(snapshots: Iterable[Mapping[tuple[int, int], int]]) -> int:
     """Bytes of disk that snapshots take together, a file that several share counted once."""
     together: dict[tuple[int, int], int] = {}
-    for one in places:
+    for one in snapshots:
         together |= one
     return sum(together.values())
 
 
 def evicted(
-    goldens: Iterable[tuple[Place, float, Mapping[tuple[int, int], int]]],
+    goldens: Iterable[tuple[Snapshot, float, Mapping[tuple[int, int], int]]],
     others: Iterable[Mapping[tuple[int, int], int]],
     bound: int,
-) -> list[Place]:
+) -> list[Snapshot]:
     """The goldens that go, those unused for longest first, for all that stay to fit into `bound` bytes. Pure.
 
     `goldens`: each with when it was last used and its files; `others`: the files of snapshots that stay.
@@ -267,15 +288,15 @@ def evicted(
     return gone
 
 
-def unused(places: Iterable[tuple[Place, float]], seconds: float, now: float | None = None) -> list[Place]:
+def unused(snapshots: Iterable[tuple[Snapshot, float]], seconds: float, now: float | None = None) -> list[Snapshot]:
     """Those that were not used for so long. Pure but for the clock."""
     moment = time.time() if now is None else now
-    return [place for place, used in places if moment - used > seconds]
+    return [snapshot for snapshot, used in snapshots if moment - used > seconds]
 
 
-def alone(place: Place) -> int:
+def exclusive_size(snapshot: Snapshot) -> int:
     """Bytes of disk that nothing else shares: neither a cloud that is up nor another snapshot."""
-    files = (path.stat() for path in place.folder.rglob("*") if path.is_file())
+    files = (path.stat() for path in snapshot.folder.rglob("*") if path.is_file())
     return sum(status.st_blocks * 512 for status in files if status.st_nlink == 1)
 
 
@@ -284,11 +305,11 @@ def folders(state: Path) -> list[Path]:
     return [path for path in (*sorted(state.glob("snapshots/*")), state / GOLDEN) if path.is_dir()]
 
 
-def remove(place: Place) -> int:
+def remove(snapshot: Snapshot) -> int:
     """Delete a snapshot; the bytes of disk that came free, since clouds and other snapshots may share its files."""
-    freed = alone(place)
+    freed = exclusive_size(snapshot)
     # out of sight at once: half a snapshot must never look like one
-    going = place.folder.with_name(f".{place.folder.name}.{os.getpid()}{_PARTIAL}")
-    os.rename(place.folder, going)
+    going = snapshot.folder.with_name(f".{snapshot.folder.name}.{os.getpid()}{_PARTIAL}")
+    os.rename(snapshot.folder, going)
     shutil.rmtree(going)
     return freed

@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Any
 
 from halab.components.services import keystone
-from halab.errors import RefusedError
 from halab.labels import name_of
 from halab.stack.deployed import Deployed, properties
 from halab.stack.keys import Keys
@@ -36,11 +35,8 @@ def login(workspace: Workspace) -> Login:
 
     Raises RefusedError for a stack without keys.
     """
-    keys = Keys.load(workspace.stack, workspace.state)
-    if keys is None:
-        raise RefusedError(f"{workspace.stack}: no keys, so it is not up; run ./halab up --stack {workspace.stack}")
     account = keystone.HALAB if _has_account(workspace) else keystone.ADMINISTRATOR
-    return Login(account.name, keys.secrets.value(account.secret), keystone.PROJECT)
+    return Login(account.name, Keys.of(workspace).secrets.value(account.secret), keystone.PROJECT)
 
 
 def note(workspace: Workspace) -> None:

@@ -11,7 +11,8 @@ from urllib.parse import urlsplit
 
 from halab.components.topology import Node
 from halab.errors import DONE, RefusedError
-from halab.stack import cloud, hypervisors, ssh
+from halab.stack import hypervisors, ssh
+from halab.stack.connection import Connection
 from halab.stack.workspace import Workspace
 
 #: Where a libvirtd that is not our own has its console logs.
@@ -31,8 +32,8 @@ def run(workspace: Workspace, name: str | None, *, log: bool, lines: int, force:
         raise RefusedError(f"{node.name}: a console needs a terminal; its log is in ./halab console {node.name} --log")
     if shutil.which("virsh") is None:
         raise RefusedError("virsh is not installed; run ./halab doctor")
-    uri = cloud.enter(workspace)
-    state = cloud.domains(workspace, uri)[node.name]
+    with Connection(workspace) as connection:
+        uri, state = connection.uri, connection.power.states()[node.name]
     if state != "running":
         raise RefusedError(f"{node.name}: its VM is {state}; ./halab up starts it; --log shows its last words")
     workspace.mark_touched()

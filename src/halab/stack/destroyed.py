@@ -48,7 +48,7 @@ def _has_vms(root: Path, at: str, cloud: str) -> bool:
         return True
 
 
-def told(stack: str) -> str:
+def advice(stack: str) -> str:
     """What there is to know of such a stack, and to do."""
     return (
         "destroyed by pulumi: its VMs are gone, its keys and logs are left: "

@@ -17,7 +17,8 @@ from halab.components.services import keystone
 from halab.components.variant.problems import shown
 from halab.embedded.hypervisor.hypervisor import Hypervisor
 from halab.errors import DONE, RefusedError
-from halab.stack import cloud
+from halab.stack.connection import network, running
+from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace, write_text
 
 _PROXIES = {"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"}
@@ -28,8 +29,8 @@ def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> i
 
     Raises RefusedError for a stack that is not up, and for a program that is not there.
     """
-    hypervisor = cloud.running(workspace)
-    own = cloud.keys(workspace)
+    hypervisor = running(workspace)
+    own = Keys.of(workspace)
     workspace.mark_touched()
     documents = clients.documents(workspace.topology, str(own.ca), own.secrets.value(keystone.ADMIN))
     if document:
@@ -58,10 +59,9 @@ def _become(command: Sequence[str], environment: Mapping[str, str], hypervisor: 
     program = shutil.which(command[0], path=environment["PATH"])
     if program is None:
         raise RefusedError(f"COMMAND: {shown(command[0])}: no such program on this host (--stack names a stack)")
-    if hypervisor:
-        hypervisor.enter()
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and so would the program
-    os.execve(program, list(command), environment)
+    with network(hypervisor):
+        os.execve(program, list(command), environment)
 
 
 def _settings(workspace: Workspace, file: Path, environ: Mapping[str, str]) -> dict[str, str]:

@@ -8,34 +8,34 @@ from pathlib import Path
 
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
-from rich.text import Text
 
 from halab import image as images
 from halab.embedded.engine.lock import Lock
-from halab.errors import DONE, HalabError, RefusedError
+from halab.errors import DONE, RefusedError
 from halab.host.capacity import occupied
 from halab.image import cache, spec
 from halab.screen import text
 from halab.screen.model import table
+from halab.screen.progress import Reporter
 from halab.stack import hypervisors, nodes, pinned
 from halab.stack.deployed import Deployed
 from halab.stack.workspace import Workspace
 
 
-def ensure(workspace: Workspace, console: Console, *, containers: bool = False) -> None:
+def ensure(workspace: Workspace, reporter: Reporter, *, containers: bool = False) -> None:
     """Build the images that the stack needs and does not keep yet, where the cache lacks them."""
     kept = pinned.kept(workspace, Deployed.of(workspace), containers=containers)
     for line in pinned.outdated(workspace, kept):
-        console.print(Text.assemble(("note: ", "yellow"), line))
+        reporter.warn(line, "note: ")
     names = [name for name in pinned.names(workspace.topology) if name not in kept]
     layers = {name: spec.top(name, containers=containers) for name in names}
     missing = [name for name, layer in layers.items() if cache.built(layer) is None]
     for name in missing:
         if not containers and (folder := cache.image_directory(name)).exists():
-            console.print(f"image {name} is damaged: {cache.damage(folder)}")
+            reporter.say(f"image {name} is damaged: {cache.damage(folder)}")
     if missing:
-        console.print(f"building {text.counted(len(missing), 'image')}, once for this host: {', '.join(missing)}")
-    _build(list(layers.values()), console)
+        reporter.say(f"building {text.counted(len(missing), 'image')}, once for this host: {', '.join(missing)}")
+    _build(list(layers.values()), reporter.console)
 
 
 def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
@@ -85,11 +85,8 @@ def tree(name: str, console: Console) -> Path:
 
 
 def _build(layers: Sequence[spec.Layer], console: Console, *, fresh: bool = False) -> list[Path]:
-    try:
-        with _Bars(console) as bars:
-            return images.build(layers, bars.show, fresh=fresh)
-    except images.ImageBuildError as error:
-        raise HalabError(str(error)) from None
+    with _Bars(console) as bars:
+        return images.build(layers, bars.show, fresh=fresh)
 
 
 def show(workspace: Workspace, *, as_json: bool) -> int:

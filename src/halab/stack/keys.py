@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import json
-import os
 import secrets as random
-import tempfile
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -13,24 +11,14 @@ from pathlib import Path
 from halab.components.secrets import Secrets
 from halab.components.topology import Topology
 from halab.embedded.hypervisor.paths import Paths
-from halab.errors import HalabError
+from halab.errors import HalabError, RefusedError
+from halab.stack.workspace import Workspace, write_text
 
 _SEED = "seed.json"
 
 
 class KeysError(HalabError):
     """The stack's keys cannot be read."""
-
-
-def _write(path: Path, text: str, mode: int = 0o600) -> None:
-    """Replace a file at once; leave one that is right alone."""
-    if path.exists() and path.read_text() == text and path.stat().st_mode & 0o777 == mode:
-        return
-    fd, temporary = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
-    with os.fdopen(fd, "w") as out:
-        os.fchmod(fd, mode)
-        out.write(text)
-    os.replace(temporary, path)
 
 
 def read_seed(path: Path) -> Secrets:
@@ -75,6 +63,14 @@ class Keys:
             raise KeysError(f"{path}: not the seed of stack {stack} ({error}): ./halab down --stack {stack}") from error
 
     @classmethod
+    def of(cls, workspace: Workspace) -> Keys:
+        """The keys of a stack that is up, with their files written. Raises RefusedError if there are none."""
+        if (found := cls.load(stack := workspace.stack, workspace.state)) is None:
+            raise RefusedError(f"{stack}: no keys, so it is not up; run ./halab up --stack {stack}")
+        found.write_files(workspace.topology)
+        return found
+
+    @classmethod
     def ephemeral(cls, stack: str, state: Path | None = None) -> Keys:
         """Keys that exist nowhere else."""
         made = datetime.now(UTC).replace(microsecond=0)
@@ -90,17 +86,7 @@ class Keys:
         keys.folder.mkdir(parents=True, exist_ok=True)
         keys.folder.chmod(0o700)
         seed = {"version": keys.secrets.version, "seed": keys.secrets.seed.hex(), "made": keys.secrets.made.isoformat()}
-        fd, temporary = tempfile.mkstemp(prefix=f".{_SEED}.", dir=keys.folder)
-        try:
-            with os.fdopen(fd, "w") as out:
-                json.dump(seed, out)
-                out.flush()
-                os.fsync(fd)
-            os.link(temporary, keys.folder / _SEED)
-        except FileExistsError:
-            pass
-        finally:
-            os.unlink(temporary)
+        write_text(keys.folder / _SEED, json.dumps(seed), overwrite=False)
         made = cls.load(stack, state)
         assert made is not None, "the seed was there a moment ago"
         return made
@@ -111,9 +97,10 @@ class Keys:
             f"{node.name},{node.name}.{topology.domain},{node.ip} {self.secrets.ssh_public(node.name)}\n"
             for node in topology.nodes
         )
-        _write(self.client, self.secrets.ssh_private("client"))
-        _write(self.known_hosts, "".join(known))
-        _write(self.ca, self.secrets.ca_pem)
+        client, ca = self.secrets.ssh_private("client"), self.secrets.ca_pem
+        for path, text in {self.client: client, self.known_hosts: "".join(known), self.ca: ca}.items():
+            if not (path.exists() and path.read_text() == text and path.stat().st_mode & 0o777 == 0o600):
+                write_text(path, text)
 
     def remove(self) -> None:
         """Delete every file of the stack's keys, and the folder unless another's file is in it."""

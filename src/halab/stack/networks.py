@@ -23,7 +23,7 @@ from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Workspace
 
 
-def mend(workspace: Workspace, choice: Choice, deployed: Deployed) -> list[str]:
+def repair(workspace: Workspace, choice: Choice, deployed: Deployed) -> list[str]:
     """Have all networks that the stack's state has run as they were made, its VMs on them, and fencing hear them.
 
     What was wrong, a line each. Raises HalabError, RefusedError where a network of that name is another's.

@@ -90,6 +90,10 @@ class Power:
                 found[fields[1]] = Vm(fields[0].strip("-"), "paused" if frozen else fields[2].strip())
         return {node.name: found.get(node.domain, Vm("", "absent")) for node in self._topology.nodes}
 
+    def states(self) -> dict[str, str]:
+        """libvirt's word for the state of each node, or "absent"."""
+        return {node: vm.state for node, vm in self.vms().items()}
+
     def _domain(self, node: str) -> str:
         return self._topology.node(node).domain
 

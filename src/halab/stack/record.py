@@ -28,7 +28,7 @@ VERSIONS: Mapping[str, int] = {FILE: 1, "keys/seed.json": 2, "snapshot.json": 1,
 #: The last version of Pulumi's checkpoints that the embedded engine reads (its checkpoint.py, which costs an import).
 STATE_VERSION = 4
 _NUMBER = re.compile(rb'\s*\{\s*"version"\s*:\s*([0-9]{1,9})\b')
-_PROVIDER = "pulumi:providers:libvirt"
+_PROVIDER, _STACK = "pulumi:providers:libvirt", "pulumi:pulumi:Stack"
 #: Bytes of a state without resources, at most: it has a salt and the names of things.
 _BARE = 16384
 
@@ -102,9 +102,17 @@ def resources_in(file: Path) -> list[dict[str, Any]] | None:
     """What a state has but the stack itself, None without one that can be read."""
     try:
         latest = json.loads(file.read_bytes())["checkpoint"].get("latest") or {}
-        return [one for one in latest.get("resources") or [] if one["type"] != "pulumi:pulumi:Stack"]
+        return [one for one in latest.get("resources") or [] if one["type"] != _STACK]
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
         return None
+
+
+def outputs_in(file: Path) -> dict[str, Any]:
+    """A state's stack outputs, with "[secret]" for those that are encrypted."""
+    with suppress(OSError, ValueError, KeyError, StopIteration):
+        state = json.loads(file.read_bytes(), object_hook=lambda tree: "[secret]" if "ciphertext" in tree else tree)
+        return dict(next(r for r in state["checkpoint"]["latest"]["resources"] if r["type"] == _STACK)["outputs"])
+    return {}
 
 
 def _told(state: Path, stack: str) -> Record | None:

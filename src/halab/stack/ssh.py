@@ -10,7 +10,8 @@ from halab.components.topology import Node
 from halab.components.variant import Role
 from halab.components.variant.problems import did_you_mean, shown
 from halab.errors import RefusedError
-from halab.stack import cloud
+from halab.stack.connection import network, running
+from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 
 #: Names that one line of a refusal lists.
@@ -31,7 +32,7 @@ def node(workspace: Workspace, name: str | None) -> Node:
 
 
 def command(workspace: Workspace, target: Node) -> list[str]:
-    own = cloud.keys(workspace)
+    own = Keys.of(workspace)
     options = {
         "IdentityFile": _quoted(own.client),
         "IdentitiesOnly": "yes",
@@ -50,12 +51,12 @@ def _quoted(path: Path) -> str:
     return '"{}"'.format(str(path).replace("\\", "\\\\").replace('"', '\\"').replace("%", "%%"))
 
 
-def run(workspace: Workspace, name: str | None, arguments: tuple[str, ...]) -> int:
+def run(workspace: Workspace, name: str | None, arguments: tuple[str, ...]) -> None:
     """Becomes ssh, whose exit code is the command's."""
     target = node(workspace, name)
     if shutil.which("ssh") is None:
         raise RefusedError("ssh is not installed; run ./halab doctor")
-    cloud.reach(workspace)
-    line = command(workspace, target)
-    workspace.mark_touched()
-    os.execvp(line[0], [*line, "--", *arguments] if arguments else line)
+    with network(running(workspace)):
+        line = command(workspace, target)
+        workspace.mark_touched()
+        os.execvp(line[0], [*line, "--", *arguments] if arguments else line)

@@ -15,6 +15,8 @@ from pathlib import Path
 from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
 from halab.components.variant import StackError, load, stack_file, standing
+from halab.components.variant.keys import STACK_NAME
+from halab.components.variant.loading import described
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import RefusedError
 from halab.stack.record import FILE, UNTOUCHED, checkpoint, emptied, known_record
@@ -22,20 +24,26 @@ from halab.stack.record import Record as Record
 from halab.stack.record import now as now
 
 DESCRIPTION = "stack.yaml"
+#: Begins the description of a stack that has no file in the project. The description is then its stack file.
+DERIVED = "# Written by halab.Cloud. This is the stack's file until the cloud is down.\n"
 
 
 @dataclass(frozen=True)
 class Workspace:
-    """`state` is the folder of all stacks ($HALAB_STATE); nothing in it is made before it is needed."""
+    """`state` is the folder of all stacks ($HALAB_STATE). `text`: the stack file's content, if not to be read."""
 
     project: Path
     topology: Topology
     state: Path
+    text: str = ""
 
     @classmethod
-    def load(cls, project: Path, stack: str) -> Workspace:
-        """Raises StackError with every problem of the stack's file."""
-        return cls(project, derive(load(project, stack)), state_folder())
+    def load(cls, project: Path, stack: str, state: Path | None = None) -> Workspace:
+        """The stack as its file describes it. Raises StackError with every problem of that file."""
+        folder = state or state_folder()
+        if STACK_NAME.fullmatch(stack) and (text := _derived(file := folder / "stacks" / stack / DESCRIPTION)):
+            return cls(project, derive(described(stack, text.encode(), str(file))), folder, text)
+        return cls(project, derive(load(project, stack)), folder)
 
     @classmethod
     def standing(cls, project: Path, stack: str, state: Path | None = None) -> Workspace:
@@ -45,8 +53,8 @@ class Workspace:
         Raises StackError when there is neither cloud nor file.
         """
         folder = state or state_folder()
-        if found := standing(stack, Paths.of(stack, folder).root / DESCRIPTION):
-            return cls(project, derive(found), folder)
+        if found := standing(stack, file := Paths.of(stack, folder).root / DESCRIPTION):
+            return cls(project, derive(found), folder, _derived(file))
         try:
             return cls(project, derive(load(project, stack)), folder)
         except StackError:
@@ -70,9 +78,13 @@ class Workspace:
 
     @property
     def file(self) -> Path:
-        """The stack file, else what is kept of it."""
+        """The stack file in the project; the description if there is none, or if Python has derived the stack."""
         own = stack_file(self.project, self.stack)
-        return own if own.exists() else self.description
+        return own if own.exists() and not _derived(self.description) else self.description
+
+    def describe(self) -> None:
+        """Keep the stack file's content as the description."""
+        write_text(self.description, self.text or self.file.read_text())
 
     @property
     def up_lock(self) -> Path:
@@ -183,15 +195,23 @@ class Workspace:
             made = secrets.token_hex(24)
             if not keep:
                 return made
-            write_text(path, made + "\n", anew=False)
+            write_text(path, made + "\n", overwrite=False)
         try:
             return path.read_text().strip()
         except OSError as error:
             raise RefusedError(f"PULUMI_CONFIG_PASSPHRASE_FILE: {path}: {error.strerror}") from None
 
 
-def write_text(path: Path, text: str, *, anew: bool = True) -> None:
-    """Replace a file at once, mode 0600, on disk when it returns. Not `anew`: one that is there already stays."""
+def _derived(description: Path) -> str:
+    """The text of a description that Python has derived, otherwise ""."""
+    with suppress(OSError, ValueError):
+        if (text := description.read_text()).startswith(DERIVED):
+            return text
+    return ""
+
+
+def write_text(path: Path, text: str, *, overwrite: bool = True) -> None:
+    """Write a file atomically and durably, with mode 0600. Without `overwrite` an existing file stays."""
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     fd, temporary = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
     try:
@@ -199,7 +219,7 @@ def write_text(path: Path, text: str, *, anew: bool = True) -> None:
             out.write(text)
             out.flush()
             os.fsync(out.fileno())
-        if anew:
+        if overwrite:
             os.replace(temporary, path)
         else:
             with suppress(FileExistsError):

@@ -1,25 +1,23 @@
-"""`halab status`, and the polls of a cloud's health that other commands make."""
+"""Polls of a cloud's health."""
 
 from __future__ import annotations
 
 import asyncio
-import json
 from collections import defaultdict
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
 
-from halab.errors import DONE, FAILED, HalabError
-from halab.screen import text
-from halab.stack import account, cloud, nodes
+from halab.errors import HalabError
+from halab.stack import account, nodes
+from halab.stack.connection import Connection
+from halab.stack.keys import Keys
 from halab.stack.remote import Remote
 from halab.stack.workspace import Workspace
 from halab.status import assess, pacing
 from halab.status.advice import next_command
 from halab.status.answers import NodeAnswer
 from halab.status.apis import Apis
-from halab.status.display import screen
-from halab.status.document import document
 from halab.status.model import Reason, Report
 from halab.status.poll import Poll, request_timeout, stretched
 from halab.status.session import Session
@@ -35,27 +33,9 @@ _SESSIONS: defaultdict[Path, Session] = defaultdict(Session)
 _ANSWERS: dict[Path, Mapping[str, NodeAnswer]] = {}
 
 
-def run(workspace: Workspace, *, as_json: bool) -> int:
-    report, kind = look(workspace), nodes.foreseen(workspace)
-    advice = next_command(workspace.topology, report)
-    if as_json:
-        print(json.dumps({**document(report), "domain_type": kind.domain_type, "next": advice}, indent=1))
-    else:
-        text.console().print(f"{kind}\n")
-        text.console().print(screen(report))
-        if advice:
-            text.console().print(f"next: {advice}", markup=False, soft_wrap=True)
-    return DONE if report.healthy else FAILED
-
-
-def look(workspace: Workspace) -> Report:
-    """Enters the stack's network. Raises RefusedError for a stack that is not up."""
-    return asyncio.run(_look(workspace, cloud.domains(workspace, cloud.enter(workspace))))
-
-
-async def _look(workspace: Workspace, vms: Mapping[str, str]) -> Report:
-    async with cloud.remote(workspace) as remote:
-        return await pacing.confirmed(partial(ask, workspace, remote, vms))
+async def poll(connection: Connection) -> tuple[Mapping[str, NodeAnswer], Report]:
+    """One poll, which begins by asking libvirt which nodes run."""
+    return await ask(connection.workspace, connection.remote, await asyncio.to_thread(connection.power.states))
 
 
 async def ask(workspace: Workspace, remote: Remote, vms: Mapping[str, str]) -> tuple[Mapping[str, NodeAnswer], Report]:
@@ -64,7 +44,7 @@ async def ask(workspace: Workspace, remote: Remote, vms: Mapping[str, str]) -> t
     timeout = stretched(usual_timeout(workspace), _ANSWERS.get(folder, {}).values())
     running = tuple(node for node in topology.nodes if vms.get(node.name) == "running")
     apis = Apis(topology, running, _SESSIONS[folder], lambda: account.login(workspace), timeout)
-    answers, shared = await Poll(topology, remote, cloud.keys(workspace), vms, timeout).collect(apis)
+    answers, shared = await Poll(topology, remote, Keys.of(workspace), vms, timeout).collect(apis)
     _ANSWERS[folder], record = answers, workspace.record()
     proofs = record.fenced if record else {}
     return answers, assess.report(topology, answers, proofs, shared, containers=nodes.contained(workspace))
@@ -82,7 +62,7 @@ async def until_healthy(workspace: Workspace, timeout: float = 600.0) -> None:
     """
     running, changing = {node.name: "running" for node in workspace.topology.nodes}, 0.0
     _SESSIONS[workspace.paths.root].forget_refusal()
-    async with cloud.remote(workspace) as remote:
+    async with Remote.of(workspace) as remote:
         async for poll in pacing.rounds(partial(ask, workspace, remote, running), timeout):
             if (report := poll.report).healthy:
                 return

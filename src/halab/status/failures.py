@@ -6,7 +6,6 @@ import shlex
 from collections.abc import Callable, Iterable
 
 from halab.components.topology import Cluster, Topology
-from halab.stack import cloud
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 from halab.status import clusters, crm
@@ -28,7 +27,7 @@ async def retry(workspace: Workspace) -> int:
 
 async def _clear_all(workspace: Workspace, choose: Choice) -> int:
     timeout = 12 * usual_timeout(workspace)
-    async with cloud.remote(workspace) as remote:
+    async with Remote.of(workspace) as remote:
         return sum(
             [await clear(workspace.topology, one, remote, choose, timeout) for one in workspace.topology.clusters]
         )

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Mapping
+from functools import partial
 
 from halab.components.topology import Topology
-from halab.stack import cloud, hypervisors, nodes
+from halab.stack.connection import Connection, connected
+from halab.stack.nodes import EMULATED
 from halab.stack.workspace import Workspace
-from halab.status import NodeAnswer, Reason, Report, pacing
+from halab.status import Reason, Report, pacing
 from halab.status import command as status
 from halab.status.advice import next_command
 
@@ -24,19 +24,15 @@ _TIMEOUT = 600.0
 _SHOWN = 6
 
 
-async def look(workspace: Workspace, *, wait: bool = False) -> Report:
-    """The cloud's health, from inside its network. With `wait`: once it is healthy or has stopped changing."""
-    uri = hypervisors.choose(workspace).uri
-    async with cloud.remote(workspace) as remote:
+async def look(connection: Connection, *, wait: bool = False) -> Report:
+    """The cloud's health. With `wait`: once it is healthy or has stopped changing."""
+    poll, slowdown = partial(status.poll, connection), _EMULATED_SLOWDOWN if connection.domain_type == EMULATED else 1
+    return await (settled(poll, slowdown) if wait else pacing.confirmed(poll))
 
-        async def ask() -> tuple[Mapping[str, NodeAnswer], Report]:
-            vms = await asyncio.to_thread(cloud.domains, workspace, uri)
-            return await status.ask(workspace, remote, vms)
 
-        if not wait:
-            return await pacing.confirmed(ask)
-        emulated = nodes.expected(workspace) == nodes.EMULATED
-        return await settled(ask, _EMULATED_SLOWDOWN if emulated else 1)
+def health(workspace: Workspace, *, wait: bool = False) -> Report:
+    """The same on a new connection."""
+    return connected(workspace, partial(look, wait=wait))
 
 
 async def settled(ask: pacing.Ask, slowdown: int) -> Report:

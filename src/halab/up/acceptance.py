@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-import asyncio
 from contextlib import nullcontext
 from dataclasses import replace
 
-from rich.console import Console
-from rich.text import Text
-
+from halab.screen.progress import Reporter
 from halab.snapshot import golden
-from halab.snapshot.store import Place
+from halab.snapshot.store import Snapshot
+from halab.stack.connection import Connection, connected
 from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Record, Workspace
 from halab.status import Report, failures, waiting
+from halab.up import fence_proof, fencing
 from halab.up.options import UpOptions
 from halab.up.report import Accepted, Built, Parts
+from halab.verify import command as verify
 
 
 def accept(
@@ -23,9 +23,9 @@ def accept(
     options: UpOptions,
     hypervisor: Choice,
     built: Built,
-    source: Place | None,
+    source: Snapshot | None,
     parts: Parts,
-    console: Console,
+    reporter: Reporter,
 ) -> Accepted:
     """Verify the cloud, keep it as a golden one, fire the fencing that never was, and say how it is then.
 
@@ -37,19 +37,19 @@ def accept(
     found = Accepted(True)
     if options.verify:
         with parts.timed("verification"):
-            found = _verify(workspace, built, console, starting=source is not None or options.repair)
+            found = _verify(workspace, built, reporter, starting=source is not None or options.repair)
     if found.ok and found.checks and options.golden:
         with parts.timed("saving"):
             anew = options.fresh or (bool(missing) and workspace.untouched)
-            found = replace(found, kept=golden.keep(workspace, hypervisor, console, anew=anew))
+            found = replace(found, kept=golden.keep(workspace, hypervisor, reporter, anew=anew))
             if found.kept:
-                found = _seen(found, _look(workspace, wait=True))
+                found = _seen(found, waiting.health(workspace, wait=True))
     if found.ok and missing and found.health and not found.health.healthy:
-        console.print(f"the fence proof of {', '.join(missing)} is left to the next up of a healthy cloud")
+        reporter.say(f"the fence proof of {', '.join(missing)} is left to the next up of a healthy cloud")
     elif found.ok and missing:
         same = found.kept or (source if built.times is None else None)
-        found = _prove(workspace, options, hypervisor, missing, same, found, parts, console)
-    _tell(workspace, found, options, console)
+        found = _prove(workspace, options, hypervisor, missing, same, found, parts, reporter)
+    _tell(workspace, found, options, reporter)
     return found
 
 
@@ -58,91 +58,82 @@ def _prove(
     options: UpOptions,
     hypervisor: Choice,
     missing: tuple[str, ...],
-    same: Place | None,
+    same: Snapshot | None,
     found: Accepted,
     parts: Parts,
-    console: Console,
+    reporter: Reporter,
 ) -> Accepted:
     """`same`: a golden cloud that equals the running one, and is restored after the proof."""
-    from halab.up import fencing
-
     with parts.timed("fencing"):
-        with golden.returning(workspace, hypervisor, same, console) if same else nullcontext():
-            proof = fencing.prove(workspace, missing, console, same, disposable=same is not None)
+        with golden.returning(workspace, hypervisor, same, reporter) if same else nullcontext():
+            proof = fencing.prove(workspace, missing, reporter, same, disposable=same is not None)
         found = replace(found, ok=len(proof) == len(missing), proof=proof, health=None)
         if found.ok and options.verify:
-            found = _seen(found, _look(workspace, wait=True))
+            found = _seen(found, waiting.health(workspace, wait=True))
     if same and len(proof) < len(missing):
-        console.print(
+        reporter.say(
             f"the cloud is as it was before any VM was fenced; ./halab up --stack {workspace.stack} fences those again "
             "that did not come back, and leaves them as they are then"
         )
     if not same and found.ok and options.verify:
         with parts.timed("verification"):
-            found = _check(workspace, found, console)
+            found = _check(workspace, found, reporter)
     return found
 
 
 def _unproven(workspace: Workspace) -> tuple[str, ...]:
     """Nodes that can be fenced and whose fencing was never fired."""
-    from halab.up.fence_proof import targets
-
     known = (workspace.record() or Record()).fenced
-    return tuple(node for node in targets(workspace.topology) if node not in known)
+    return tuple(node for node in fence_proof.targets(workspace.topology) if node not in known)
 
 
-def _verify(workspace: Workspace, built: Built, console: Console, *, starting: bool) -> Accepted:
+def _verify(workspace: Workspace, built: Built, reporter: Reporter, *, starting: bool) -> Accepted:
     """A cloud that is unchanged since its last verification only has to serve; any other has to pass every check.
 
     `starting`: a restore or a repair may have started services.
     """
     switched_on = any(op == "update" and "domain:Domain::" in urn for op, urn, _ in built.summary.steps)
     if switched_on:
-        console.print("nodes were switched on: waiting for their services (./halab status shows them)")
+        reporter.say("nodes were switched on: waiting for their services (./halab status shows them)")
     found = Accepted(True)
     if switched_on or built.times is None:
-        found = _seen(found, _look(workspace, wait=switched_on or starting))
+        found = _seen(found, waiting.health(workspace, wait=switched_on or starting))
     if not found.ok:
         return found
     if switched_on and found.health and found.health.history:
-        asyncio.run(failures.clear_history(workspace))
+        connected(workspace, lambda connection: failures.clear_history(workspace))
     if built.times is None and (verified := (workspace.record() or Record()).verified):
-        console.print(f"last verified {verified}; ./halab verify repeats every check")
+        reporter.say(f"last verified {verified}; ./halab verify repeats every check")
         return found
-    found = _check(workspace, found, console)
+    found = _check(workspace, found, reporter)
     # Verification does not see what a user has set by hand, such as an unmanaged resource.
     if found.ok and found.health is None and not workspace.untouched:
-        return _seen(found, _look(workspace, wait=True))
+        return _seen(found, waiting.health(workspace, wait=True))
     return found
 
 
-def _check(workspace: Workspace, found: Accepted, console: Console) -> Accepted:
+def _check(workspace: Workspace, found: Accepted, reporter: Reporter) -> Accepted:
     """`found` with the result of a verification; after a failed one also with the health, which names the cause."""
-    from halab.verify import command as verify
-
-    report = verify.ask(workspace, console)
-    checks = [{"check": one.check, "ok": one.ok, "evidence": one.evidence} for one in report.findings]
-    return replace(found, ok=report.ok, checks=checks, health=found.health if report.ok else _look(workspace))
-
-
-def _look(workspace: Workspace, *, wait: bool = False) -> Report:
-    return asyncio.run(waiting.look(workspace, wait=wait))
+    with Connection(workspace) as connection:
+        report = verify.run(connection, reporter, settling=verify.SETTLING)
+    health = found.health if report.ok else waiting.health(workspace)
+    return replace(found, ok=report.ok, checks=report.findings, health=health)
 
 
 def _seen(found: Accepted, health: Report) -> Accepted:
     return replace(found, ok=found.ok and health.serves, health=health)
 
 
-def _tell(workspace: Workspace, found: Accepted, options: UpOptions, console: Console) -> None:
+def _tell(workspace: Workspace, found: Accepted, options: UpOptions, reporter: Reporter) -> None:
     """The last look's result. A cloud that does not serve no longer counts as verified."""
     stack, health = workspace.stack, found.health
     if not options.verify:
-        console.print(f"health was not checked (--no-verify); ./halab status --stack {stack} shows it")
+        reporter.say(f"health was not checked (--no-verify); ./halab status --stack {stack} shows it")
     elif health and not health.healthy:
-        console.print(Text(waiting.summary(workspace.topology, health), "yellow" if health.serves else "red"))
+        reporter.say(waiting.summary(workspace.topology, health), "warning" if health.serves else "error")
         if not health.serves:
             workspace.note(verified="")
     elif health and not found.ok:
-        console.print(f"every service answers, but checks failed; next: ./halab status --drift --stack {stack}")
+        reporter.say(f"every service answers, but checks failed; next: ./halab status --drift --stack {stack}")
     elif health:
-        console.print(waiting.summary(workspace.topology, health))
+        reporter.say(waiting.summary(workspace.topology, health))

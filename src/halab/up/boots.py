@@ -6,7 +6,6 @@ import threading
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import AbstractContextManager, suppress
-from types import TracebackType
 from typing import Protocol
 
 from halab.components.steps import BOOT, StepGraph
@@ -77,9 +76,7 @@ class Boots(AbstractContextManager["Boots"]):
                 self._power.thaw(node)
                 self._held.remove(node)
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *error: object) -> None:
         with self._lock:
             self._waiting.clear()
             for node in sorted(self._held):

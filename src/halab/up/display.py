@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from pathlib import Path
-from types import TracebackType
+from signal import SIGINT
 from typing import TextIO
 
 from rich.console import Console, ConsoleOptions, Group, RenderResult
@@ -16,9 +16,12 @@ from rich.progress_bar import ProgressBar
 from rich.table import Table
 from rich.text import Text
 
+from halab import children
 from halab.embedded.engine.events import Diagnostic, Event, Planned, ResourceFinished, ResourceLog, ResourceStarted
 from halab.labels import label, readable
+from halab.screen.progress import Reporter
 from halab.screen.text import duration
+from halab.stack.engines import Runner
 from halab.up.progress import Progress
 
 _SHOWN = 12
@@ -31,13 +34,14 @@ class RunDisplay(AbstractContextManager["RunDisplay"]):
         self,
         title: str,
         progress: Progress,
-        console: Console,
+        reporter: Reporter,
         log: Path,
         *,
         verbose: bool = False,
         clock: Callable[[], float] = time.time,
     ) -> None:
-        self.title, self.progress, self.console, self.verbose = title, progress, console, verbose
+        self.title, self.progress, self.reporter, self.verbose = title, progress, reporter, verbose
+        self.interrupts, console = 0, reporter.console
         self._log_path, self._clock, self._lock = log, clock, threading.RLock()
         self._log: TextIO | None = None
         self._live = Live(self, console=console, refresh_per_second=2, transient=True) if console.is_terminal else None
@@ -48,9 +52,7 @@ class RunDisplay(AbstractContextManager["RunDisplay"]):
             self._live.start(refresh=True)
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *error: object) -> None:
         if self._live:
             self._live.stop()
         if self._log:
@@ -63,14 +65,27 @@ class RunDisplay(AbstractContextManager["RunDisplay"]):
             done = self.progress.feed(event)
             if isinstance(event, ResourceFinished) and not event.ok:
                 first = event.error.strip().splitlines() or ["no reason given"]
-                self.console.print(Text.assemble(("failed ", "bold red"), label(event.urn), ": ", readable(first[0])))
+                self.reporter.say(f"{label(event.urn)}: {readable(first[0])}", "error", "failed ")
             elif done is not None and self._live is None:
-                self.console.print(self._line(done.label, done.seconds))
+                self.reporter.say(self._line(done.label, done.seconds))
             elif isinstance(event, ResourceLog) and (self.verbose or event.severity in ("warning", "error")):
-                self.console.print(Text.assemble((f"{label(event.urn)}: ", "dim"), readable(event.line)))
+                self.reporter.say(f"{label(event.urn)}: {readable(event.line)}")
             elif isinstance(event, Diagnostic) and event.severity in ("warning", "error"):
-                style = "red" if event.severity == "error" else "yellow"
-                self.console.print(Text.assemble((f"{event.severity}: ", style), readable(event.text.rstrip())))
+                self.reporter.say(readable(event.text.rstrip()), event.severity, f"{event.severity}: ")
+
+    def interruptible(self, runner: Runner) -> AbstractContextManager[None]:
+        """After one Ctrl-C the engine starts nothing new; after two it abandons its running operations."""
+
+        def interrupt(*signal: object) -> None:
+            self.interrupts += 1
+            runner.cancel()
+            self.reporter.say(
+                "interrupted: waiting for the running steps (Ctrl-C again aborts them)"
+                if self.interrupts == 1
+                else "interrupted again: aborting"
+            )
+
+        return children.handling(interrupt, SIGINT)
 
     def _line(self, what: str, seconds: float) -> str:
         progress, width = self.progress, len(str(self.progress.total))
@@ -96,7 +111,7 @@ class RunDisplay(AbstractContextManager["RunDisplay"]):
         try:
             self._log.write(f"{stamp} {text.rstrip()}\n")
         except OSError as error:
-            self.console.print(Text(f"{self._log_path}: {error.strerror}: not written any further", style="yellow"))
+            self.reporter.warn(f"{self._log_path}: {error.strerror}: the log ends here")
             self._log = None
 
     def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import shutil
 import time
@@ -10,19 +9,18 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from rich.console import Console
-from rich.text import Text
-
 from halab.admission import admission
-from halab.embedded.engine.errors import EngineError, LockedError
+from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import locked
 from halab.embedded.hypervisor import Fence, Hypervisor
-from halab.embedded.hypervisor.paths import HypervisorError
-from halab.errors import DONE, FAILED, HalabError
+from halab.errors import HalabError
 from halab.labels import is_work, label
 from halab.screen import text
-from halab.snapshot import command as snapshot
-from halab.stack import engines, hypervisors, nodes, objects
+from halab.screen.progress import Reporter
+from halab.snapshot import disks, store
+from halab.snapshot.store import Snapshot
+from halab.stack import claims, engines, hypervisors, intent, nodes, objects
+from halab.stack.deployed import Deployed
 from halab.stack.destroyed import is_destroyed
 from halab.stack.keys import Keys, KeysError
 from halab.stack.ownership import Owner
@@ -30,7 +28,6 @@ from halab.stack.record import FILE, IMAGES
 from halab.stack.workspace import DESCRIPTION, Workspace
 from halab.up import traces
 from halab.up.display import RunDisplay
-from halab.up.interrupt import interruptible
 from halab.up.progress import Progress
 
 #: What `down` proves to be gone, in the order in which it says so, and the word a leftover's line begins with.
@@ -53,33 +50,30 @@ _OF_ROOT = ("logs", "AppArmor profiles")
 
 
 class InterruptedDownError(HalabError):
-    """The user wants no more to be deleted now."""
+    """The user has interrupted the deletion."""
 
 
 @dataclass(frozen=True, slots=True)
-class Gone:
-    """What a down found at its end, a line each: `left` of the stack, and `strangers` that only bear its names."""
+class DownResult:
+    """`left`: what remains of the stack. `not_ours`: foreign objects with its names. `kept`: its snapshots."""
 
+    stack: str
     left: tuple[str, ...]
-    strangers: tuple[str, ...]
+    not_ours: tuple[str, ...]
+    kept: tuple[Snapshot, ...]
     seconds: float
 
 
-def run(workspace: Workspace, *, verbose: bool, as_json: bool) -> int:
-    console = text.console(error=as_json)
-    gone = take_down(workspace, console, verbose=verbose)
-    if as_json:
-        kept = [place.name for place in snapshot.kept(workspace)]
-        document = {"stack": workspace.stack, "left": gone.left, "not_ours": gone.strangers, "kept": kept}
-        print(json.dumps({**document, "seconds": round(gone.seconds, 1)}, indent=1))
-    else:
-        show(workspace, gone, console)
-        snapshot.tell_kept(workspace, console)
-    return FAILED if gone.left else DONE
+class DownError(HalabError):
+    """Something of the stack remains on this host."""
+
+    def __init__(self, result: DownResult) -> None:
+        self.result = result
+        super().__init__(f"{result.stack} was not fully removed; left: {'; '.join(result.left)}")
 
 
-def take_down(workspace: Workspace, console: Console, *, verbose: bool = False) -> Gone:
-    """Raises LockedError while another command changes the stack, ProviderError where its libvirt does not answer."""
+def take_down(workspace: Workspace, reporter: Reporter, *, verbose: bool = False) -> DownResult:
+    """Raises LockedError while another command changes the stack, ProviderError if its libvirt does not answer."""
     began = time.monotonic()
     uri = _where(workspace)
     record = workspace.record()
@@ -87,14 +81,15 @@ def take_down(workspace: Workspace, console: Console, *, verbose: bool = False) 
     by_cli = record is not None and record.engine == "cli"
     elsewhere = by_cli and not workspace.checkpoint.exists() and not is_destroyed(workspace)
     with admission.alone(workspace):
-        problems = _take_down(workspace, uri, owner, console, verbose)
+        problems = _take_down(workspace, uri, owner, reporter, verbose)
     if elsewhere:
         forget = f"pulumi stack rm --force --preserve-config {workspace.stack}"
-        console.print(f"its state is in another Pulumi backend than halab's, and no longer true: {forget}")
+        reporter.say(f"its state is in another Pulumi backend than halab's, and no longer true: {forget}")
     bearing = _bearing_its_names(workspace, uri, owner)
     left = sorted({*problems, *leftovers(workspace, bearing)})
     strangers = sorted(str(one) for one in bearing if one.stranger)
-    return Gone(tuple(left), tuple(strangers), time.monotonic() - began)
+    kept = store.of_stack(workspace.state, workspace.stack, workspace.topology.stack.cloud)
+    return DownResult(workspace.stack, tuple(left), tuple(strangers), kept, time.monotonic() - began)
 
 
 def _where(workspace: Workspace) -> str:
@@ -107,7 +102,7 @@ def _where(workspace: Workspace) -> str:
     return workspace.paths.uri if at in ("", hypervisors.EMBEDDED) else at
 
 
-def _take_down(workspace: Workspace, uri: str, owner: Owner, console: Console, verbose: bool) -> list[str]:
+def _take_down(workspace: Workspace, uri: str, owner: Owner, reporter: Reporter, verbose: bool) -> list[str]:
     """Everything goes, in order; what cannot is a line of the answer, and the rest goes nevertheless."""
     record = workspace.record()
     embedded = Hypervisor(workspace.stack, workspace.state)
@@ -115,21 +110,21 @@ def _take_down(workspace: Workspace, uri: str, owner: Owner, console: Console, v
     bearing = [] if own else objects.named(workspace.topology, uri, owner)
     # The engine deletes volumes by their paths, which are another cloud's now.
     displaced = any(one.stranger == objects.NAMESAKE for one in bearing)
-    unfinished = snapshot.let_go(workspace, hypervisors.EMBEDDED if own else uri, console, sweep=not displaced)
+    unfinished = _drop_snapshots(workspace, hypervisors.EMBEDDED if own else uri, reporter, sweep=not displaced)
     remains = traces.Traces() if displaced else traces.of(workspace, uri, owner, bearing)
     if nodes.contained(workspace):
         # All that the engine would delete one by one goes with the hypervisor, and a folder needs no libvirtd for that.
-        with locked(workspace.checkpoint, console.print):
+        with locked(workspace.checkpoint, reporter.say):
             embedded.stop()
     elif workspace.checkpoint.exists() and not displaced:
         try:
             if own:
                 embedded.start()
-            _destroy(workspace, record.engine if record else "", uri, console, verbose)
+            _destroy(workspace, record.engine if record else "", uri, reporter, verbose)
         except (LockedError, InterruptedDownError):
             raise
-        except (HalabError, EngineError, HypervisorError, OSError) as error:
-            console.print(Text(f"{error}; going on without the state", style="yellow"))
+        except (HalabError, OSError) as error:
+            reporter.warn(f"{error}; continuing without the state")
     problems: list[str] = []
     if not own:
         # What the engine left on a libvirt that is not our own, because the state was missing or it failed.
@@ -145,28 +140,37 @@ def _take_down(workspace: Workspace, uri: str, owner: Owner, console: Console, v
     return problems
 
 
-def _destroy(workspace: Workspace, engine: str, uri: str, console: Console, verbose: bool) -> None:
+def _destroy(workspace: Workspace, engine: str, uri: str, reporter: Reporter, verbose: bool) -> None:
     chosen = engines.choose("auto" if engine == "cli" else "embedded")
     choice = hypervisors.Choice(workspace.paths.serve(uri), uri, "")
     runner = engines.runner(workspace, chosen, choice)
-    progress = Progress(time.time(), _urns(workspace))
+    urns = (resource["urn"] for resource in Deployed.of(workspace).resources)
+    progress = Progress(time.time(), frozenset(filter(is_work, urns)))
     log = workspace.new_log("down")
-    display = RunDisplay(f"down {workspace.stack}", progress, console, log, verbose=verbose)
-    with display, interruptible(runner, console) as interrupted:
+    display = RunDisplay(f"down {workspace.stack}", progress, reporter, log, verbose=verbose)
+    with display, display.interruptible(runner):
         summary = runner.destroy(display.feed)
-    if interrupted:
-        raise InterruptedDownError(f"{workspace.stack}: interrupted: ./halab down --stack {workspace.stack} goes on")
+    if display.interrupts:
+        raise InterruptedDownError(f"{workspace.stack}: interrupted: ./halab down --stack {workspace.stack} continues")
     for failure in summary.failures:
-        console.print(Text(f"not deleted by the engine: {label(failure.urn)}: {failure.error.strip()}", style="yellow"))
+        reporter.warn(f"not deleted by the engine: {label(failure.urn)}: {failure.error.strip()}")
 
 
-def _urns(workspace: Workspace) -> frozenset[str]:
-    """What the state has of what takes time to delete."""
-    try:
-        resources = json.loads(workspace.checkpoint.read_text())["checkpoint"]["latest"]["resources"]
-        return frozenset(one["urn"] for one in resources if is_work(one["urn"]))
-    except (OSError, ValueError, KeyError, TypeError):
-        return frozenset()
+def _drop_snapshots(workspace: Workspace, at: str, reporter: Reporter, *, sweep: bool) -> str:
+    """Discard an interrupted save or restore, and with `sweep` the pool's links to the layers of snapshots.
+
+    Returns the stack file of an interrupted fork, which is to be deleted last, or "".
+    """
+    pool = admission.pool_folder(workspace.topology, at, workspace.paths.pool)
+    # Only root can read a system libvirtd's pool, and only root can have saved a snapshot there.
+    layers = sweep and claims.on_this_host(at) and os.access(pool, os.R_OK | os.X_OK)
+    if not layers and not intent.file(workspace).exists():
+        return ""
+    with locked(workspace.checkpoint, reporter.say):
+        made = intent.discard(workspace)
+        if layers:
+            disks.sweep(pool, ())
+    return made
 
 
 def _forget(workspace: Workspace) -> None:
@@ -232,24 +236,23 @@ def _bearing_its_names(workspace: Workspace, uri: str, owner: Owner) -> list[obj
     return [one for at in sorted(there) for one in objects.named(workspace.topology, at, owner)]
 
 
-def show(workspace: Workspace, gone: Gone, console: Console) -> None:
-    for line in gone.strangers:
-        console.print(f"left alone, since it is not this stack's: {line}")
-    for line in gone.left:
-        console.print(Text(f"left: {line}", style="bold red"))
-    unseen = () if os.geteuid() == 0 else _OF_ROOT
-    clean = [kind for kind, words in KINDS.items() if not any(line.startswith(words) for line in gone.left)]
-    clean = [kind for kind in clean if kind not in unseen]
-    if unseen:
-        console.print(f"not looked for, because only root can remove them: libvirt's {' and '.join(unseen)}")
-    if clean:
-        console.print(f"none left: {', '.join(clean)}")
-    console.print(
-        Text.assemble(
-            (f"{workspace.stack} is down", "bold green")
-            if not gone.left
-            else (f"{workspace.stack} is not gone", "bold red"),
-            f" after {text.duration(gone.seconds)}",
-            "" if not gone.left else "; run ./halab down again, or remove what is listed by hand",
-        )
-    )
+def show(result: DownResult, reporter: Reporter) -> None:
+    for line in result.not_ours:
+        reporter.say(f"not removed, since it is not this stack's: {line}")
+    for line in result.left:
+        reporter.say(f"left: {line}", "error")
+    unchecked = () if os.geteuid() == 0 else _OF_ROOT
+    dirty = {kind for kind, words in KINDS.items() if any(line.startswith(words) for line in result.left)}
+    if unchecked:
+        reporter.say(f"not checked, because only root can remove them: libvirt's {' and '.join(unchecked)}")
+    if clean := [kind for kind in KINDS if kind not in (*dirty, *unchecked)]:
+        reporter.say(f"none left: {', '.join(clean)}")
+    after = f" after {text.duration(result.seconds)}"
+    if result.left:
+        advice = "; run ./halab down again, or remove what is listed by hand"
+        reporter.say(after + advice, "error", f"{result.stack} is not gone")
+    else:
+        reporter.say(after, "success", f"{result.stack} is down")
+    for snapshot in result.kept:
+        removal = f"./halab snapshot rm {snapshot.name} --stack {result.stack}"
+        reporter.say(f"kept: {snapshot.name}, {text.size(snapshot.size)}; to remove it: {removal}")

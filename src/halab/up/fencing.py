@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 
-from rich.console import Console
-
+from halab.screen.progress import Reporter
 from halab.snapshot import store
-from halab.snapshot.store import Place
-from halab.stack import cloud
+from halab.snapshot.store import Snapshot
+from halab.stack.connection import Connection
 from halab.stack.workspace import Workspace
 from halab.up import fence_proof
 
@@ -18,7 +16,7 @@ _EACH_CORE = 2
 
 
 def prove(
-    workspace: Workspace, nodes: tuple[str, ...], console: Console, kept: Place | None, *, disposable: bool
+    workspace: Workspace, nodes: tuple[str, ...], reporter: Reporter, kept: Snapshot | None, *, disposable: bool
 ) -> dict[str, float]:
     """Node to seconds, for those of `nodes` whose fencing worked.
 
@@ -26,26 +24,24 @@ def prove(
     `disposable`: that one is brought back afterwards, so that what was fenced need not work again.
     """
     after = "then the cloud is brought back as it is now" if disposable else "and has to come back"
-    console.print(f"fencing: each of {len(nodes)} nodes is fenced once, {after} (--no-fence-proof: do not)")
+    reporter.say(f"fencing: each of {len(nodes)} nodes is fenced once, {after} (--no-fence-proof: do not)")
     proven: dict[str, float] = {}
 
     def note(proof: fence_proof.Proof) -> None:
         if proof.problem or proof.fenced is None:
-            console.print(f"{proof.node} by {proof.device}: {proof.problem}", style="bold red")
+            reporter.say(f"{proof.node} by {proof.device}: {proof.problem}", "error")
             return
         proven[proof.node] = proof.fenced
         record = workspace.record()
         workspace.note(fenced={**(record.fenced if record else {}), proof.node: proof.fenced})
         if kept is not None:
             store.note_fenced(kept, {proof.node: proof.fenced})
-        console.print(f"{proof.node} fenced by {proof.device} in {proof.fenced:.1f} s, back after {proof.back:.0f} s")
+        reporter.say(f"{proof.node} fenced by {proof.device} in {proof.fenced:.1f} s, back after {proof.back:.0f} s")
 
-    async def run() -> None:
-        async with cloud.remote(workspace) as remote:
-            abreast = _EACH_CORE * len(os.sched_getaffinity(0))
-            await fence_proof.prove(
-                workspace.topology, remote.run, nodes, abreast=abreast, disposable=disposable, done=note
-            )
-
-    asyncio.run(run())
+    abreast = _EACH_CORE * len(os.sched_getaffinity(0))
+    with Connection(workspace) as connection:
+        run = connection.remote.run
+        connection.wait(
+            fence_proof.prove(workspace.topology, run, nodes, abreast=abreast, disposable=disposable, done=note)
+        )
     return proven

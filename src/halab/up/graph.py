@@ -14,7 +14,7 @@ from halab import children
 from halab.components import dot
 from halab.components.cluster import constraints
 from halab.components.plan import managed
-from halab.errors import DONE, HalabError, RefusedError
+from halab.errors import HalabError, RefusedError
 from halab.screen import model, text
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
@@ -24,7 +24,7 @@ Kind = Literal["topology", "steps", "constraints", "times"]
 Format = Literal["text", "dot", "svg"]
 
 
-def run(workspace: Workspace, kind: Kind, format_: Format) -> int:
+def run(workspace: Workspace, kind: Kind, format_: Format) -> None:
     if kind == "times" and format_ == "dot":
         raise RefusedError("--format dot: --kind times is a drawing over time, not a graph: text or svg")
     if format_ == "text":
@@ -34,7 +34,6 @@ def run(workspace: Workspace, kind: Kind, format_: Format) -> int:
     else:
         source = _dot(workspace, kind)
         sys.stdout.buffer.write((source if format_ == "dot" else svg(source)).encode())
-    return DONE
 
 
 def _text(workspace: Workspace, kind: Kind) -> RenderableType:

@@ -8,16 +8,14 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from rich.console import Console
-from rich.text import Text
-
 from halab.admission import impact
 from halab.components.services import glance, nova_compute, swift_storage
 from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 from halab.errors import RefusedError
 from halab.screen import text
-from halab.stack import cloud, hypervisors
+from halab.screen.progress import Reporter
+from halab.stack.connection import Connection, connected
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 
@@ -82,43 +80,41 @@ class Holdings:
     unasked: tuple[str, ...] = ()
 
 
-def require(workspace: Workspace, going: Collection[str], override: str, console: Console) -> None:
+def require(workspace: Workspace, going: Collection[str], override: str, reporter: Reporter) -> None:
     """Raises RefusedError if only the nodes `going` hold some data. `override`: the command that accepts the loss."""
-    if lost := tell(workspace, going, console).lost:
+    if lost := tell(workspace, going, reporter).lost:
         raise RefusedError("\n".join(["up: nothing was changed:", *lost, f"to go on and lose that data: {override}"]))
 
 
-def tell(workspace: Workspace, going: Collection[str], console: Console) -> Holdings:
+def tell(workspace: Workspace, going: Collection[str], reporter: Reporter) -> Holdings:
     """Asks the nodes, from inside their network, and prints which of them did not answer."""
     topology = workspace.topology
     going = [node.name for node in topology.nodes if node.name in going]
     if not going:
         return Holdings()
-    found = asyncio.run(_ask(workspace, going))
+    found = connected(workspace, lambda connection: _ask(connection, going))
     for line in found.unasked:
-        console.print(Text.assemble(("warning: ", "yellow"), line))
+        reporter.warn(line, "warning: ")
     return found
 
 
-async def _ask(workspace: Workspace, going: Collection[str]) -> Holdings:
-    topology = workspace.topology
-    vms = cloud.domains(workspace, hypervisors.choose(workspace).uri)
+async def _ask(connection: Connection, going: Collection[str]) -> Holdings:
+    topology, remote, vms = connection.topology, connection.remote, connection.power.states()
     asked = questions(topology, going)
-    async with cloud.remote(workspace) as remote:
 
-        async def everyone() -> dict[str, Answer]:
-            answers = (_answer(remote, node, vms[node], checks) for node, checks in asked.items())
-            return dict(zip(asked, await asyncio.gather(*answers), strict=True))
+    async def everyone() -> dict[str, Answer]:
+        answers = (_answer(remote, node, vms[node], checks) for node, checks in asked.items())
+        return dict(zip(asked, await asyncio.gather(*answers), strict=True))
 
-        answers = await everyone()
-        if any(item.check != "rabbitmq" for node in going for item in _alone(node, going, answers)):
-            # A copy that was on its way during the first request has arrived by the second.
-            later = await everyone()
-            answers |= {
-                node: replace(answer, items=answer.items | later[node].items)
-                for node, answer in answers.items()
-                if node not in going
-            }
+    answers = await everyone()
+    if any(item.check != "rabbitmq" for node in going for item in _alone(node, going, answers)):
+        # A copy that was on its way during the first request has arrived by the second.
+        later = await everyone()
+        answers |= {
+            node: replace(answer, items=answer.items | later[node].items)
+            for node, answer in answers.items()
+            if node not in going
+        }
     return judge(topology, going, answers)
 
 

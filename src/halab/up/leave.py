@@ -8,12 +8,19 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
+from halab.admission.impact import Change
 from halab.components.recipe import Recipe
 from halab.components.services import APIS, galera
 from halab.components.topology import Node, Topology, derive
 from halab.components.variant import Service
+from halab.errors import HalabError
+from halab.screen.progress import Reporter
+from halab.stack.connection import Connection
+from halab.stack.workspace import Workspace
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
+#: Seconds for a node: its database may have to write everything that it has in memory.
+_TIMEOUT = 600.0
 #: In the order in which they are stopped: the addresses go first; then the APIs, since a load balancer sends a request
 #: elsewhere at once where a connection is refused, but waits for a VM that is gone; then what votes.
 _UNITS = {
@@ -56,3 +63,17 @@ def with_nodes(topology: Topology, names: tuple[str, ...]) -> Topology:
             counts[role] = max(counts.get(role, 0), int(ordinal))
     roles = tuple(replace(one, count=max(one.count, counts.get(str(one.role), 0))) for one in topology.stack.roles)
     return derive(replace(topology.stack, roles=roles))
+
+
+def ahead(workspace: Workspace, touched: Change, reporter: Reporter) -> None:
+    """Stop the services of the nodes that will be removed or rebuilt, one node at a time, as far as they answer."""
+    topology = with_nodes(workspace.topology, touched.removed)
+    known = {node.name: node for node in topology.nodes}
+    for node in (known[name] for name in (*touched.removed, *touched.rebuilt) if name in known):
+        try:
+            if units(topology, node):
+                with Connection(replace(workspace, topology=topology)) as connection:
+                    request = connection.remote.run(node.name, script(topology, node), limit=_TIMEOUT)
+                    reporter.say(connection.wait(request).strip())
+        except HalabError as error:
+            reporter.warn(f"{node.name} is removed without stopping its services: {error}")

@@ -1,12 +1,15 @@
-"""What the user asks of an up."""
+"""The options of an `up`."""
 
 from dataclasses import dataclass
 
+from halab.errors import RefusedError
 from halab.stack import engines
 
 
 @dataclass(frozen=True, slots=True)
 class UpOptions:
+    """Those of `halab up`. `replace`: resources to replace in any case; `only`: those to which the run is limited."""
+
     engine: engines.Asked = "auto"
     until: tuple[str, ...] = ()
     verify: bool = True
@@ -15,9 +18,7 @@ class UpOptions:
     install: bool = True
     refresh: bool = False
     repair: bool = False
-    every_step: bool = False
     verbose: bool = False
-    json: bool = False
     parallel: int = engines.PARALLEL
     overcommit: bool = False
     at_once: bool = False
@@ -25,3 +26,11 @@ class UpOptions:
     fresh: bool = False
     replace: tuple[str, ...] = ()
     only: tuple[str, ...] = ()
+
+    def __post_init__(self) -> None:
+        if self.engine not in ("auto", "cli", "embedded"):
+            raise RefusedError(f"engine: {self.engine!r}: auto, cli or embedded is needed")
+        if self.parallel < 1:
+            raise RefusedError(f"parallel: {self.parallel}: at least 1 is needed")
+        if self.repair and self.until:
+            raise RefusedError("--repair: not with --until: a repair needs every step of the stack")

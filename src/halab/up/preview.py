@@ -12,10 +12,11 @@ from rich.text import Text
 from halab.admission import admission, impact
 from halab.admission.admission import Obstacles
 from halab.embedded.engine.events import Diagnostic, Event, Summary
-from halab.errors import DONE, FAILED, RefusedError
+from halab.errors import RefusedError
 from halab.labels import label
 from halab.provider import ProviderError
 from halab.screen import model, text
+from halab.screen.progress import Reporter
 from halab.stack import engines, hypervisors, nodes
 from halab.stack.claims import on_this_host
 from halab.stack.engines import config
@@ -26,24 +27,25 @@ from halab.up import diff, resets
 from halab.up.resets import Resets
 
 
-def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> int:
-    console = text.console(error=as_json)
+def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> bool:
+    """Print the preview. Returns whether the program succeeded."""
+    reporter = Reporter(console := text.console(error=as_json))
     if not as_json:
         _show_model(workspace, console)
-    summary = None if model_only else changes(workspace, console)
+    summary = None if model_only else changes(workspace, reporter)
     undone = Resets() if summary is None else resets.foresee(workspace, summary)
     warnings = [*config.notes(workspace.file), *obstacles(workspace), *undone.unknown]
     for line in warnings:
-        console.print(Text.assemble(("warning: ", "yellow"), line))
+        reporter.warn(line, "warning: ")
     if as_json:
         told = {"warnings": warnings, "resets": undone.edits, "refusals": undone.refusals}
         print(json.dumps({**document(workspace, summary), **told}, indent=1))
     elif summary is not None:
         show_changes(workspace, summary, console)
-        resets.show(undone, console)
+        resets.show(undone, reporter)
         for line in undone.refusals:
-            console.print(Text.assemble(("up refuses: ", "yellow"), line), soft_wrap=True)
-    return DONE if summary is None or summary.ok else FAILED
+            reporter.warn(line, "up refuses: ")
+    return summary is None or summary.ok
 
 
 def obstacles(workspace: Workspace) -> list[str]:
@@ -65,16 +67,18 @@ def _show_model(workspace: Workspace, console: Console) -> None:
         console.print()
 
 
-def changes(workspace: Workspace, console: Console, target: Sequence[str] = (), replace: Sequence[str] = ()) -> Summary:
+def changes(
+    workspace: Workspace, reporter: Reporter, target: Sequence[str] = (), replace: Sequence[str] = ()
+) -> Summary:
     """The embedded engine's preview against the stack's state, which both engines keep in the same place."""
     record = workspace.record()
     known = record.hypervisor if record else hypervisors.EMBEDDED
     uri = workspace.paths.uri if known in ("", hypervisors.EMBEDDED) else known
-    runner = Embedded(workspace, uri, engines.environment(uri, nodes.expected(workspace)), keep=False)
+    runner = Embedded(workspace, uri, engines.environment(workspace, uri, nodes.expected(workspace)), keep=False)
 
     def on_event(event: Event) -> None:
         if isinstance(event, Diagnostic) and event.severity in ("warning", "error"):
-            console.print(Text.assemble((f"{event.severity}: ", "yellow"), event.text.rstrip()))
+            reporter.warn(event.text.rstrip(), f"{event.severity}: ")
 
     return runner.preview(on_event, target, replace)
 

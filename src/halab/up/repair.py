@@ -9,9 +9,6 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from rich.console import Console
-from rich.text import Text
-
 from halab.admission import impact
 from halab.components.cluster import pacemaker
 from halab.components.recipe import File, Recipe
@@ -19,8 +16,9 @@ from halab.components.steps import Step
 from halab.components.topology import Cluster
 from halab.components.variant import Service
 from halab.errors import HalabError, RefusedError
-from halab.stack import cloud
-from halab.stack.remote import Remote, RemoteError
+from halab.screen.progress import Reporter
+from halab.stack.connection import Connection, connected
+from halab.stack.remote import RemoteError
 from halab.stack.workspace import Workspace, now
 from halab.status import command as status
 from halab.status import failures, pacing, waiting
@@ -57,34 +55,30 @@ class Repaired:
         return not self.left.unknown and all(one.kind is Kind.PACKAGE for one in self.left.differences)
 
 
-def run(workspace: Workspace, console: Console, *, booting: bool = False) -> Repaired:
-    """Called from the network where the nodes are, all of which run. `booting`: some may not answer yet.
+def run(workspace: Workspace, reporter: Reporter, *, booting: bool = False) -> Repaired:
+    """All nodes have to run. `booting`: some may not answer yet.
 
     Raises RefusedError during maintenance mode, before anything is changed, and HalabError where an action fails.
     """
-
-    async def repair() -> Repaired:
-        async with cloud.remote(workspace) as remote:
-            return await Repair(workspace, remote, console).run(_BOOT if booting else 0.0)
-
-    return asyncio.run(repair())
+    return connected(workspace, lambda connection: Repair(connection, reporter).run(_BOOT if booting else 0.0))
 
 
-def tell(workspace: Workspace, repaired: Repaired, console: Console) -> None:
+def tell(workspace: Workspace, repaired: Repaired, reporter: Reporter) -> None:
     """What is left, and the commands for it."""
     if not repaired.undone and repaired.left.clean:
-        console.print("files, units, the CIB and packages have no drift")
+        reporter.say("files, units, the CIB and packages have no drift")
     for line in (*repaired.left.differences, *repaired.left.unknown):
-        console.print(Text.assemble(("not repaired: ", "yellow"), str(line)), soft_wrap=True)
+        reporter.warn(str(line), "not repaired: ")
     for command in drift.commands(workspace.topology, repaired.left):
-        console.print(Text(f"next: {command}"), soft_wrap=True)
+        reporter.say(f"next: {command}")
 
 
 class Repair:
     """First everything that stops nothing, on all nodes at once; then the restarts, one node at a time."""
 
-    def __init__(self, workspace: Workspace, remote: Remote, console: Console) -> None:
-        self._workspace, self._topology, self._remote, self._console = workspace, workspace.topology, remote, console
+    def __init__(self, connection: Connection, reporter: Reporter) -> None:
+        self._connection, self._workspace, self._topology = connection, connection.workspace, connection.topology
+        self._remote, self._reporter, self._say = connection.remote, reporter, reporter.say
         self._running = {node.name: "running" for node in self._topology.nodes}
         self._kept = f"{KEPT}/{now()}"
 
@@ -103,7 +97,7 @@ class Repair:
             await self._put_back(answers, due)
             answers, found = await self._look(_RECOVERY if _cib(due) else 0.0)
             for one in (one for one in due if one not in found.differences):
-                self._say(Text.assemble(("repaired: ", "green"), str(one)))
+                self._say(str(one), "success", "repaired: ")
         stale = {name: said.stale for name, said in answers.items() if isinstance(said, Facts) and said.stale}
         report = await self._restart(stale, await self._settle())
         if stale:
@@ -111,15 +105,12 @@ class Repair:
         if refused := not found.unknown and any(cause.reason is Reason.LOGIN_REFUSED for cause in report.causes):
             await self._restore_account()
         if (tried or refused) and not report.healthy:
-            report = await waiting.look(self._workspace, wait=True)
+            report = await waiting.look(self._connection, wait=True)
         if (tried or stale) and report.history:
             await failures.clear_history(self._workspace)
         if any({Fix.CONTENT, Fix.OVERRIDE} & {*one.fixes} for one in tried):
-            self._say(Text(f"the edited files are kept on their nodes in {self._kept}"))
+            self._say(f"the edited files are kept on their nodes in {self._kept}")
         return Repaired(tuple(one for one in tried if one not in found.differences), found)
-
-    def _say(self, line: Text) -> None:
-        self._console.print(line, soft_wrap=True)
 
     async def _look(self, patience: float) -> tuple[Mapping[str, Facts | str], Drift]:
         """Waits up to `patience` seconds for nodes and clusters that do not answer, unless there is work to do."""
@@ -168,7 +159,7 @@ class Repair:
         try:
             await self._run(step)
         except HalabError as error:
-            self._say(Text.assemble(("failed: ", "bold red"), str(error)))
+            self._say(str(error), "error", "failed: ")
 
     async def _ask(self) -> tuple[Mapping[str, NodeAnswer], Report]:
         return await status.ask(self._workspace, self._remote, self._running)
@@ -184,10 +175,10 @@ class Repair:
     async def _restore_account(self) -> None:
         """The step that makes halab's account also writes halab's entries of the catalog."""
         self._workspace.note(verified="")
-        resets.show(await resets.of_catalog(self._topology, self._remote), self._console)
+        resets.show(await resets.of_catalog(self._topology, self._remote), self._reporter)
         for step in self._workspace.plan.steps:
             if catalog.is_written((step.name,)):
-                self._say(Text(f"keystone refused halab's account, so {step.name} ran again: {await self._run(step)}"))
+                self._say(f"keystone refused halab's account, so {step.name} ran again: {await self._run(step)}")
         # Unlike a single poll, it tries a refused login again. What stays unhealthy is for the acceptance to report.
         with suppress(HalabError):
             await status.until_healthy(self._workspace, timeout=0)
@@ -196,14 +187,14 @@ class Repair:
         """Nodes that are not healthy go first: restarting them takes nothing from the cloud."""
         for name in sorted(stale, key=lambda name: not _sick(report, name)):
             if not report.healthy and not _sick(report, name):
-                report = await waiting.look(self._workspace, wait=True)
+                report = await waiting.look(self._connection, wait=True)
                 self._require_quorum(name, stale[name], report)
             resources = facts.resources(self._topology, self._topology.node(name))
             for unit, how in stale[name].items():
                 own = resources.get(unit)
                 resource = own.clone if own and own.service in (Service.GALERA, Service.RABBITMQ) else ""
                 if said := await self._run(_step(name, "renew", {"UNIT": unit, "HOW": how, "RESOURCE": resource})):
-                    self._say(Text(f"{name}: {said}"))
+                    self._say(f"{name}: {said}")
             report = await self._recovered(name, report)
         return report
 

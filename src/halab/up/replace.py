@@ -1,154 +1,93 @@
-"""Replace one node by a new VM of the same name, while the cloud works on."""
+"""Replace a node by a new one of the same name, while the cloud keeps serving."""
 
 from __future__ import annotations
 
-import asyncio
-import json
-import subprocess
-import sys
-from collections.abc import Sequence
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
-import typer
-from rich.console import Console
-from rich.text import Text
-
-from halab import children
 from halab.admission import impact
 from halab.components.cluster import fencing
 from halab.components.images import Image
 from halab.components.topology import TIE_BREAKERS, Node, Topology
 from halab.components.variant import Service
 from halab.embedded.hypervisor import Fence
-from halab.errors import DONE, FAILED, HalabError, RefusedError
+from halab.errors import HalabError, RefusedError
 from halab.labels import label
-from halab.screen import text
-from halab.stack import cloud, engines, hypervisors, pinned, ssh
-from halab.stack.power import Power
+from halab.screen.progress import Reporter
+from halab.stack import pinned, ssh
+from halab.stack.connection import Connection, connected
 from halab.stack.remote import RemoteError
 from halab.stack.workspace import Record, Workspace
-from halab.status import Reason, Report
-from halab.status import command as status_action
+from halab.status import Reason, Report, waiting
 from halab.status.advice import next_command
 from halab.up import diff, holdings, preview, up
 from halab.up.options import UpOptions
+from halab.up.report import UpResult
 
 _RESUME_FENCING = Path(__file__).with_suffix(".sh")
 #: Seconds for that script.
 _TIMEOUT = 120.0
 
 
-def each(
-    workspace: Workspace, names: Sequence[str], *, verify: bool, yes: bool, as_json: bool, engine: str, discard: bool
-) -> int:
-    """Several nodes, one after the other, each only when the one before is in sync; the first that fails is the last.
-
-    Raises RefusedError before anything is done where a name is none.
-    """
-    for name in names:
-        ssh.node(workspace, name)
-    if not yes:
-        _agreed(", ".join(names))
-    options = ["--yes", "--stack", workspace.stack, "--engine", engine, *([] if verify else ["--no-verify"])]
-    options += ["--discard-data"] if discard else []
-    documents, code = [], DONE
-    for done, name in enumerate(names):
-        # A command of its own, since one that has entered a stack's network does not leave it again.
-        command = [str(workspace.project / "halab"), "replace", name, *options, *(["--json"] if as_json else [])]
-        ended = children.run(command, stdout=subprocess.PIPE if as_json else None)
-        code = ended.returncode
-        documents += [json.loads(ended.stdout)] if ended.stdout else []
-        if code:
-            left = " ".join(names[done:])
-            again = f"./halab replace {left} --stack {workspace.stack}"
-            text.console(error=True).print(f"not replaced: {left}; to go on: {again}")
-            break
-    if documents:
-        print(json.dumps({**documents[-1], "ok": not code, "results": documents}, indent=1))
-    return code
-
-
 def run(
-    workspace: Workspace, name: str, *, engine: engines.Asked, yes: bool, verify: bool, as_json: bool, discard: bool
-) -> int:
-    """Raises RefusedError before anything is done where a quorum would be lost, or data without `discard`."""
-    node = ssh.node(workspace, name)
-    console = text.console(error=as_json)
-    cloud.keys(workspace)
-    report = status_action.look(workspace)
-    problems, lost = refusals(workspace.topology, node, report), list[str]()
-    if not problems:
-        lost = _losses(workspace, node, console)
+    workspace: Workspace, name: str, options: UpOptions, reporter: Reporter, discard: bool, confirm: Callable[[], bool]
+) -> UpResult:
+    """Raises RefusedError before anything is done if a quorum would be lost, or data without `discard`."""
+    node, report = ssh.node(workspace, name), waiting.health(workspace)
+    problems = refusals(workspace.topology, node, report)
+    lost = [] if problems else _losses(workspace, node, reporter)
     if lost and not discard:
         override = f"./halab replace {node.name} --discard-data --stack {workspace.stack}"
-        problems = [*lost, f"nothing was changed; to go on and lose that data: {override}"]
+        problems = [*lost, f"nothing was changed; to continue and lose that data: {override}"]
     if problems:
         raise RefusedError("\n".join(f"replace {node.name}: {problem}" for problem in problems))
     replaced, targets = (f"{node.name}-root",), scope(workspace, node)
-    planned = preview.changes(workspace, console, targets, replaced)
+    planned = preview.changes(workspace, reporter, targets, replaced)
     if not planned.ok:
-        for failure in planned.failures:
-            console.print(Text.assemble((f"failed: {label(failure.urn)}", "bold red"), f": {failure.error.strip()}"))
-        return FAILED
-    owners = {vip.name: vip.owner for vip in report.vips}
-    counts = diff.counts(planned.steps)
-    console.print(
-        f"{node.name}: a new VM with an empty disk; {counts['replace']} to replace, {counts['same']} unchanged"
+        raise HalabError("\n".join(f"failed: {label(f.urn)}: {f.error.strip()}" for f in planned.failures))
+    owners, counts = {vip.name: vip.owner for vip in report.vips}, diff.counts(planned.steps)
+    reporter.say(
+        f"{node.name}: a new node with an empty disk; {counts['replace']} to replace, {counts['same']} unchanged"
     )
     for line in impact.words(workspace.topology, impact.change(planned.steps), owners):
-        console.print(f"  {line}")
+        reporter.say(f"  {line}")
     for line in lost:
-        console.print(Text(f"  {line}: discarded (--discard-data)", "yellow"))
-    if not yes:
-        _agreed(node.name)
-    options = UpOptions(
-        engine=engine,
-        verify=verify,
-        fence_proof=False,
-        doctor=False,
-        golden=False,
-        json=as_json,
-        replace=replaced,
-        only=targets,
-    )
+        reporter.warn(f"  {line}: discarded (--discard-data)")
+    if not confirm():
+        raise RefusedError(f"replace {node.name}: not confirmed; nothing was done")
     workspace.mark_touched()
     fenced = Reason.FENCING_OFF not in {cause.reason for cause in report.causes}
+    options = replace(options, fence_proof=False, doctor=False, golden=False, replace=replaced, only=targets)
     try:
-        return up.run(workspace, options)
+        return up.run(workspace, options, reporter)
     finally:
         # A run of the program clears `built` until it has done everything, the push that ends the pause included.
         if fenced and node.cluster and not (workspace.record() or Record()).built:
-            asyncio.run(_resume_fencing(workspace, node, console))
+            connected(workspace, lambda connection: _resume_fencing(connection, node, reporter))
 
 
-def _losses(workspace: Workspace, node: Node, console: Console) -> list[str]:
+def _losses(workspace: Workspace, node: Node, reporter: Reporter) -> list[str]:
     """The data that only this node holds, a line each."""
     alone = impact.lonely(workspace.topology, node.name)
-    return [*([alone] if alone else []), *holdings.tell(workspace, [node.name], console).lost]
+    return [*([alone] if alone else []), *holdings.tell(workspace, [node.name], reporter).lost]
 
 
-async def _resume_fencing(workspace: Workspace, node: Node, console: Console) -> None:
+async def _resume_fencing(connection: Connection, node: Node, reporter: Reporter) -> None:
     """Ends the pause of fencing with which the rebuild began (components/cluster/pacemaker.sh)."""
-    (cluster,) = (one for one in workspace.topology.clusters if one.name == node.cluster)
-    try:
-        off = "" if Power(workspace.topology, hypervisors.choose(workspace).uri).vms()[node.name].id else "yes"
-    except HalabError:
-        off = ""
+    (cluster,) = (cluster for cluster in connection.topology.clusters if cluster.name == node.cluster)
+    off = ""
+    with suppress(HalabError):
+        off = "" if connection.power.vms()[node.name].id else "yes"
     script = f"NODE={node.name} OFF={off}\n{_RESUME_FENCING.read_text()}"
-    async with cloud.remote(workspace) as remote:
-        for member in (one.name for one in cluster.members if one.name != node.name):
-            try:
-                done = await remote.execute(member, script, limit=_TIMEOUT)
-            except RemoteError:
-                continue
-            if not done.status:
-                if done.stdout:
-                    console.print(f"fencing in cluster {cluster.name} was paused for {node.name}, and is on again")
-                return
-    again = f"./halab up --stack {workspace.stack}"
-    console.print(
-        f"fencing in cluster {cluster.name} may be off, and no member answers; {again} turns it on", style="red"
-    )
+    for member in (member.name for member in cluster.members if member.name != node.name):
+        with suppress(RemoteError):
+            if await connection.remote.run(member, script, limit=_TIMEOUT):
+                reporter.say(f"fencing in cluster {cluster.name} was paused for {node.name}, and is on again")
+            return
+    again = f"./halab up --stack {connection.workspace.stack}"
+    reporter.say(f"fencing in cluster {cluster.name} may be off, and no member answers; {again} turns it on", "error")
 
 
 def refusals(topology: Topology, node: Node, report: Report) -> list[str]:
@@ -179,11 +118,3 @@ def scope(workspace: Workspace, node: Node) -> tuple[str, ...]:
     image = pinned.recorded(workspace).get(node.image)
     uploads = image.uploads(node.image) if isinstance(image, Image) else ()  # new after ./halab image update
     return (*uploads, *(f"{node.name}-{part}" for part in ("root", "seed", "domain")), *sorted(steps))
-
-
-def _agreed(what: str) -> None:
-    """Raises RefusedError unless somebody says yes."""
-    if not sys.stdin.isatty():
-        raise RefusedError(f"replace {what}: asks before it does it, and nobody is there to answer: use --yes")
-    if not typer.confirm(f"replace {what}?", err=True):
-        raise RefusedError(f"replace {what}: not agreed to; nothing was done")

@@ -1,29 +1,31 @@
-"""What an up did, what it tells of that, and what it notes."""
+"""The result of an `up`: how it is reported, and what is recorded of it."""
 
 from __future__ import annotations
 
 import shutil
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from rich.console import Console
+from rich.console import Console, Group
 from rich.text import Text
 
-from halab.embedded.engine.events import Summary
+from halab.embedded.engine.events import Failure, Summary
+from halab.errors import HalabError
 from halab.labels import label, readable
 from halab.screen import text
-from halab.snapshot.store import Place
-from halab.stack import engines, provenance
+from halab.screen.progress import Reporter
+from halab.snapshot.store import Snapshot
+from halab.stack import provenance
 from halab.stack.timing import RunTimes, whole
 from halab.stack.workspace import Workspace, write_json
 from halab.status import Report
-
-Checks = Sequence[Mapping[str, Any]]
+from halab.up.times import times
+from halab.verify import Finding
 
 #: Bytes: with less, a failed up is told of it.
 _SCARCE = 256 << 20
@@ -59,40 +61,101 @@ class Parts:
         finally:
             self.seconds[name] = self.seconds.get(name, 0.0) + time.monotonic() - began
 
-    def __str__(self) -> str:
-        return ", ".join(f"{name} {text.duration(seconds)}" for name, seconds in self.seconds.items())
+
+@dataclass(frozen=True, slots=True)
+class Accepted:
+    """`checks`: what the verification found. `proof`: the seconds of each node's fencing. `kept`: the golden snapshot
+    that was saved. `health`: the last status, if one was taken.
+    """
+
+    ok: bool
+    checks: tuple[Finding, ...] = ()
+    proof: Mapping[str, float] = field(default_factory=dict)
+    kept: Snapshot | None = None
+    health: Report | None = None
+
+    @property
+    def verdict(self) -> str:
+        """For the last line of an up that succeeded."""
+        if self.health:
+            return "is up" if self.health.healthy else "is up, but degraded,"
+        return "is up" if self.checks else "is built, but not verified,"
 
 
-def tell(workspace: Workspace, built: Built, console: Console) -> None:
-    """Its failures, where their logs are and how to go on; or that there was nothing to do."""
-    summary = built.summary
+@dataclass(frozen=True, slots=True)
+class UpResult:
+    """`parts`: the seconds of each phase. `restored`: the golden snapshot that was used instead of a build.
+
+    `outputs`: the stack's, without secrets. The last three list manual edits on the nodes.
+    """
+
+    stack: str
+    ok: bool
+    verdict: str
+    seconds: float
+    parts: Mapping[str, float]
+    engine: str
+    built: Built
+    accepted: Accepted
+    restored: Snapshot | None = None
+    outputs: Mapping[str, Any] = field(default_factory=dict)
+    resets: tuple[str, ...] = ()
+    repaired: tuple[Mapping[str, str], ...] = ()
+    not_repaired: tuple[Mapping[str, str], ...] = ()
+
+    @property
+    def changed(self) -> bool:
+        """Whether the program had anything to do."""
+        return self.built.times is not None
+
+
+class UpError(HalabError):
+    """An `up` or a `replace` ran and did not end with a working cloud."""
+
+    def __init__(self, result: UpResult) -> None:
+        self.result, found, log = result, result.accepted, result.built.log
+        causes = [
+            *(f"{_name(failure)}: {readable(failure.error).strip()}" for failure in result.built.summary.failures),
+            *(f"{finding.check}: {finding.evidence}" for finding in found.checks if not finding.ok),
+            *(found.health.troubles if found.health else ()),
+        ]
+        super().__init__("\n".join([f"{result.stack} {result.verdict}{f'; log: {log}' if log else ''}", *causes[:6]]))
+
+
+def _name(failure: Failure) -> str:
+    return label(failure.urn) if failure.urn else "the program"
+
+
+def tell(workspace: Workspace, built: Built, reporter: Reporter) -> None:
+    """Report the failures, their logs and how to continue; or that there was nothing to do."""
+    summary, stack = built.summary, workspace.stack
     if built.times is None and summary.ok:
-        console.print(f"nothing to do: {text.counted(len(summary.steps), 'resource')} as they should be")
-        return
+        reporter.say(f"nothing to do: {text.counted(len(summary.steps), 'resource')} unchanged")
     for failure in summary.failures:
-        lines = readable(failure.error).strip().splitlines() or ["no reason given"]
-        head = label(failure.urn) if failure.urn else "the program"
-        console.print(Text.assemble((f"failed: {head}", "bold red"), f": {lines[0]}"))
-        for one in lines[1:16]:
-            console.print(Text(f"    {one}"))
-        if _UNANSWERED in failure.error and (node := head.partition("@")[2]):
-            console.print(f"    what it last said: ./halab console {node} --log --stack {workspace.stack}")
+        lines = readable(failure.error).strip().splitlines()[:16] or ["no reason given"]
+        reporter.say(": " + "\n    ".join(lines), "error", f"failed: {_name(failure)}")
+        if _UNANSWERED in failure.error and (node := _name(failure).partition("@")[2]):
+            reporter.say(f"    its console log: ./halab console {node} --log --stack {stack}")
     if not summary.ok:
-        what = "interrupted" if summary.cancelled else f"{text.counted(len(summary.failures), 'failure')}"
-        again = f"./halab up --stack {workspace.stack}"
-        where = f"; log: {built.log}" if built.log else ""
+        outcome = "interrupted" if summary.cancelled else text.counted(len(summary.failures), "failure")
+        log = f"; log: {built.log}" if built.log else ""
         if (free := shutil.disk_usage(workspace.state).free) < _SCARCE:
-            console.print(f"the file system of {workspace.state} is full: {free >> 20} MiB left; make room first")
-        console.print(f"{what}{where}; a node's own logs: ./halab logs NODE; to go on: {again}")
+            reporter.say(f"the file system of {workspace.state} is full: {free >> 20} MiB left; make room first")
+        reporter.say(f"{outcome}{log}; a node's logs: ./halab logs NODE; to continue: ./halab up --stack {stack}")
 
 
-def what_next(workspace: Workspace, runner: engines.Runner, console: Console) -> None:
-    """What a user does with a cloud that is up."""
-    outputs = runner.outputs()
-    for name, url in (outputs.get("endpoints") or {}).items():
-        console.print(f"  {name:<10} {url}")
-    console.print(f"  CA         {outputs.get('ca_certificate', '')}")
-    console.print(f"  next: ./halab status · ./halab ssh · ./halab down   (--stack {workspace.stack})")
+def show(result: UpResult, console: Console, *, every_step: bool = False, advice: bool = True) -> None:
+    """The last lines of `halab up`. With `advice` they say how to use a cloud that was built or changed."""
+    if result.built.times:
+        parts = ", ".join(f"{name} {text.duration(seconds)}" for name, seconds in result.parts.items())
+        console.print(Group("", times(result.built.times, every_step=every_step), f"parts: {parts}"))
+    verdict = (f"\n{result.stack} {result.verdict}", "bold green" if result.ok else "bold red")
+    console.print(Text.assemble(verdict, f" after {text.duration(result.seconds)}"))
+    if advice and result.ok and result.changed:
+        for name, url in (result.outputs.get("endpoints") or {}).items():
+            console.print(f"  {name:<10} {url}")
+        console.print(f"  CA         {result.outputs.get('ca_certificate', '')}")
+        console.print(f"  next: ./halab status · ./halab ssh · ./halab down   (--stack {result.stack})")
 
 
 def note_times(workspace: Workspace, found: RunTimes, accelerator: str, parts: Parts, *, ok: bool) -> None:
@@ -109,47 +172,26 @@ def _rounded(seconds: Mapping[str, float]) -> dict[str, float]:
     return {name: round(value, 1) for name, value in seconds.items()}
 
 
-def document(
-    workspace: Workspace,
-    runner: engines.Runner,
-    built: Built,
-    accepted: Accepted,
-    parts: Parts,
-) -> dict[str, Any]:
-    """What `up --json` prints: seconds with one decimal, `fence_proof` by node, failures by their short names."""
+def document(result: UpResult) -> dict[str, Any]:
+    """The output of `up --json`."""
+    built, found = result.built, result.accepted
     return {
-        "stack": workspace.stack,
-        "ok": accepted.ok,
-        "health": accepted.health and accepted.health.health,
-        "seconds": round(parts.total, 1),
-        "parts": _rounded(parts.seconds),
-        "engine": runner.name,
-        "changed": built.times is not None,
+        "stack": result.stack,
+        "ok": result.ok,
+        "health": found.health and found.health.health,
+        "seconds": round(result.seconds, 1),
+        "parts": _rounded(result.parts),
+        "engine": result.engine,
+        "changed": result.changed,
         "counts": dict(built.summary.counts),
         "failures": [{"resource": label(f.urn), "error": f.error} for f in built.summary.failures],
-        "fence_proof": dict(accepted.proof),
-        "checks": list(accepted.checks),
+        "fence_proof": dict(found.proof),
+        "checks": [{"check": f.check, "ok": f.ok, "evidence": f.evidence} for f in found.checks],
         "times": built.times.as_json() if built.times else None,
         "log": str(built.log) if built.log else None,
-        "outputs": dict(runner.outputs()),
+        "outputs": result.outputs,
+        "resets": result.resets,
+        "repaired": result.repaired,
+        "not_repaired": result.not_repaired,
+        "golden": {"from": result.restored and result.restored.name, "kept": found.kept and found.kept.name},
     }
-
-
-@dataclass(frozen=True, slots=True)
-class Accepted:
-    """`checks`: what verification found, for `up --json`; `proof`: node to the seconds of its fencing; `kept`: the
-    golden cloud that was saved; `health`: the last look at the cloud, None if there was none.
-    """
-
-    ok: bool
-    checks: Checks = ()
-    proof: Mapping[str, float] = field(default_factory=dict)
-    kept: Place | None = None
-    health: Report | None = None
-
-    @property
-    def verdict(self) -> str:
-        """For the last line of an up that succeeded."""
-        if self.health:
-            return "is up" if self.health.healthy else "is up, but degraded,"
-        return "is up" if self.checks else "is built, but not verified,"

@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from xml.etree import ElementTree as ET
-
-from rich.console import Console
-from rich.text import Text
 
 from halab.components.cluster import cib, pacemaker
 from halab.components.cluster.files import cib_merge
@@ -18,7 +14,8 @@ from halab.components.topology import Cluster, Topology
 from halab.embedded.engine.events import Summary
 from halab.errors import HalabError
 from halab.labels import name_of
-from halab.stack import cloud
+from halab.screen.progress import Reporter
+from halab.stack.connection import Connection, connected
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 from halab.status.drift.command import end_maintenance
@@ -43,35 +40,27 @@ class Resets:
 
 
 def foresee(workspace: Workspace, planned: Summary) -> Resets:
-    """For the steps that `planned` runs again. It asks in a thread of its own, so the caller stays in its network."""
+    """For the steps that `planned` runs again."""
     topology = workspace.topology
     again = {name_of(urn) for op, urn, _ in planned.steps if op in ("update", "replace")}
     clusters = [one for one in topology.clusters if on(pacemaker.RECIPE, "push", one.members[0].name) in again]
     if not clusters and not catalog.is_written(again):
         return Resets()
 
-    async def ask() -> Resets:
-        async with cloud.remote(workspace) as remote:
-            sources = [_cluster(topology, remote, one) for one in clusters]
-            sources += [of_catalog(topology, remote)] if catalog.is_written(again) else []
-            return sum(await asyncio.gather(*sources), Resets())
-
-    def inside() -> Resets:
-        if hypervisor := cloud.running(workspace):
-            hypervisor.enter_thread()
-        return asyncio.run(ask())
+    async def ask(connection: Connection) -> Resets:
+        sources = [_cluster(topology, connection.remote, cluster) for cluster in clusters]
+        sources += [of_catalog(topology, connection.remote)] if catalog.is_written(again) else []
+        return sum(await asyncio.gather(*sources), Resets())
 
     try:
-        with ThreadPoolExecutor(1) as pool:
-            return pool.submit(inside).result()
+        return connected(workspace, ask)
     except HalabError as error:
         return Resets(unknown=(f"the edits by hand that up resets are unknown: {error}",))
 
 
-def show(found: Resets, console: Console) -> None:
+def show(found: Resets, reporter: Reporter) -> None:
     if found.edits:
-        console.print(Text("up resets:", style="yellow"))
-        console.print(Text("\n".join(f"  {line}" for line in found.edits)), soft_wrap=True)
+        reporter.warn("".join(f"\n  {line}" for line in found.edits), "up resets:")
 
 
 async def of_catalog(topology: Topology, remote: Remote) -> Resets:

@@ -1,44 +1,42 @@
-"""Bring a stack up: host, images, hypervisor, program, acceptance, and what took how long."""
+"""Bring a stack up: check the host, build the images, start the hypervisor, run the program, verify the cloud."""
 
 from __future__ import annotations
 
-import json
 import os
 import time
-from dataclasses import replace
-
-from rich.console import Console
-from rich.text import Text
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
 
 from halab.admission import admission, doctor, impact, sharing
-from halab.components.topology import Topology
 from halab.components.variant.problems import did_you_mean, shown
-from halab.embedded.engine.events import Event
-from halab.errors import DONE, FAILED, RefusedError
-from halab.screen import text
+from halab.embedded.engine.events import Event, Summary
+from halab.errors import HalabError, RefusedError
+from halab.screen.progress import Reporter
 from halab.snapshot import golden
-from halab.stack import cloud, consistency, cpu, engines, hypervisors, image, networks, nodes, startup
+from halab.stack import consistency, cpu, engines, hypervisors, image, networks, nodes, startup
+from halab.stack.connection import network
 from halab.stack.deployed import Deployed
 from halab.stack.engines import config
 from halab.stack.engines.embedded import Embedded
 from halab.stack.power import Power
+from halab.stack.record import outputs_in
 from halab.stack.timing import CpuTime, History, RunTimes, dependencies, spent
-from halab.stack.workspace import Record, Workspace, now, write_json
-from halab.up import holdings, leaving
+from halab.stack.workspace import DERIVED, Record, Workspace, now, write_json
+from halab.status.drift import command as drift
+from halab.up import holdings, leave, repair, resets
 from halab.up.acceptance import accept
 from halab.up.boots import Boots, turns
 from halab.up.display import RunDisplay
-from halab.up.edits import Edits
-from halab.up.interrupt import interruptible
 from halab.up.options import UpOptions
 from halab.up.progress import Progress, work
-from halab.up.report import Accepted, Built, Parts, document, note_times, tell, what_next
-from halab.up.times import times
+from halab.up.report import Accepted, Built, Parts, UpResult, note_times, tell
 
 
-def run(workspace: Workspace, options: UpOptions) -> int:
+def run(
+    workspace: Workspace, options: UpOptions, reporter: Reporter, admitted: Callable[[], None] = lambda: None
+) -> UpResult:
+    """`admitted` is called when the stack is locked, before anything of it is created."""
     parts = Parts()
-    console = text.console(error=options.json)
     targets = options.only or _targets(workspace, options.until)
     containers = options.engine != "cli" or engines.has_plugins(workspace.project)
     if not containers and workspace.topology.stack.hypervisor.domain_type == nodes.CONTAINERS:
@@ -47,102 +45,35 @@ def run(workspace: Workspace, options: UpOptions) -> int:
     hypervisor = hypervisors.choose(workspace, containers=containers)
     consistency.require(workspace, embedded=hypervisor.embedded)
     with parts.timed("host"):
-        for line in (*config.notes(workspace.file), *_room(workspace, hypervisor, options)):
-            console.print(Text.assemble(("note: ", "yellow"), line))
+        room = admission.refuse(
+            workspace, hypervisor.name, admission.emulates(workspace), overcommit=options.overcommit
+        )
+        for line in (*config.notes(workspace.file), *room):
+            reporter.warn(line, "note: ")
+        if workspace.text.startswith(DERIVED):
+            reporter.warn(f"until it is down, the stack file of {workspace.stack} is {workspace.description}", "note: ")
         if options.doctor:
-            doctor.require(workspace, hypervisor, options.install, console)
-        # the check has found out whether KVM works
+            doctor.require(workspace, hypervisor, options.install, reporter.console)
+        # The doctor has found out whether KVM works, which may change the hypervisor.
         kind = nodes.choose(workspace, containers=containers)
         checked, hypervisor = hypervisor, hypervisors.choose(workspace, containers=kind.domain_type == nodes.CONTAINERS)
         if options.doctor and hypervisor.embedded != checked.embedded:
-            doctor.require(workspace, hypervisor, options.install, console)
-    domain_type = kind.domain_type
-    engine = engines.choose(options.engine, domain_type)
+            doctor.require(workspace, hypervisor, options.install, reporter.console)
+    engine = engines.choose(options.engine, kind.domain_type)
     if options.doctor and not hypervisor.embedded:
         sharing.require(workspace, hypervisor.uri, engine.name)
-    console.print(f"{engine}\n{hypervisor}\n{kind}")
-    emulated = domain_type == nodes.EMULATED
-    before = workspace.as_it_stands().topology
-    with admission.admitted(workspace, hypervisor.name, engine.name, emulated, overcommit=options.overcommit):
-        workspace.note(nodes=kind.why)
-        return _bring_up(workspace, before, options, engine, hypervisor, domain_type, targets, parts, console)
-
-
-def _room(workspace: Workspace, hypervisor: hypervisors.Choice, options: UpOptions) -> list[str]:
-    """What is let pass of what stands against it. Raises RefusedError for the rest, before anything is made."""
-    emulated = admission.emulates(workspace)
-    return admission.refuse(workspace, hypervisor.name, emulated, overcommit=options.overcommit)
-
-
-def _bring_up(
-    workspace: Workspace,
-    before: Topology,
-    options: UpOptions,
-    engine: engines.Engine,
-    hypervisor: hypervisors.Choice,
-    domain_type: str,
-    targets: tuple[str, ...],
-    parts: Parts,
-    console: Console,
-) -> int:
-    with parts.timed("images"):
-        image.ensure(workspace, console, containers=domain_type == nodes.CONTAINERS)
-    with parts.timed("hypervisor"):
-        if embedded := startup.hypervisor(workspace, hypervisor, domain_type):
-            embedded.enter()  # before any thread is started
-        hypervisor = hypervisors.choose(workspace)
-    source = golden.settle(workspace, hypervisor, console)
-    for line in networks.mend(workspace, hypervisor, Deployed.of(workspace)):
-        console.print(Text(f"{line}: it is again as it was made", style="yellow"))
-    if engine.name == "cli":
-        _resume(workspace, hypervisor.uri, console)
-    if not (workspace.checkpoint.exists() or options.fresh or options.until):
-        with parts.timed("golden cloud"):
-            source = golden.bring_back(workspace, hypervisor, domain_type, console)
-    edits = Edits(workspace, before, hypervisor.uri, console, repairs=options.repair)
-    with parts.timed("build"):
-        runner = engines.runner(workspace, engine, hypervisor, domain_type, options.parallel)
-        refresh = _refresh_needed(workspace, hypervisor, options)
-        uri = hypervisor.uri
-        built = _build(workspace, before, runner, uri, domain_type, options, targets, refresh, edits, console)
-    ok = built.summary.ok
-    if ok and not options.until:
-        workspace.note(built=now())
-    tell(workspace, built, console)
-    found, repaired = Accepted(ok), True
-    if ok and options.repair:
-        with parts.timed("repair"):
-            repaired = edits.after(changed=built.times is not None)
-    if ok and not options.until:
-        found = accept(workspace, options, hypervisor, built, source, parts, console)
-        if found.ok:
-            workspace.hand_over()
-    verdict = "is not healthy" if not found.ok else found.verdict if repaired else "is not fully repaired"
-    ok = found.ok and repaired
-    if built.times is not None:
-        if not options.only:
-            note_times(workspace, built.times, domain_type, parts, ok=ok)
-        console.print()
-        console.print(times(built.times, every_step=options.every_step))
-        console.print(f"parts: {parts}")
-    console.print()
-    console.print(
-        Text.assemble(
-            (f"{workspace.stack} {verdict}", "bold green" if ok else "bold red"),
-            f" after {text.duration(parts.total)}",
-        )
+    reporter.say(f"{engine}\n{hypervisor}\n{kind}")
+    before = replace(
+        workspace, topology=workspace.as_it_stands().topology if workspace.record() else workspace.topology
     )
-    if options.json:
-        told = {"from": source and source.name, "kept": found.kept and found.kept.name}
-        result = {**document(workspace, runner, built, found, parts), **edits.document(), "ok": ok, "golden": told}
-        print(json.dumps(result, indent=1))
-    elif ok and built.times is not None:
-        what_next(workspace, runner, console)
-    return DONE if ok else FAILED
+    emulated, overcommit = kind.domain_type == nodes.EMULATED, options.overcommit
+    with admission.admitted(workspace, hypervisor.name, engine.name, emulated, overcommit=overcommit, first=admitted):
+        workspace.note(nodes=kind.why)
+        return _Up(workspace, before, options, reporter, engine, hypervisor, kind.domain_type, targets, parts).run()
 
 
 def _targets(workspace: Workspace, until: tuple[str, ...]) -> tuple[str, ...]:
-    """What the engine is limited to: the steps of `until`, all before them, and every VM. Raises RefusedError."""
+    """The engine's targets: the steps of `until`, their dependencies, and every node. Raises RefusedError."""
     if not until:
         return ()
     plan = workspace.plan
@@ -155,86 +86,150 @@ def _targets(workspace: Workspace, until: tuple[str, ...]) -> tuple[str, ...]:
     return (*sorted(needed | stages), "bootstrap", "fencing", workspace.stack, "urn:pulumi:**libvirt:**")
 
 
-def _resume(workspace: Workspace, uri: str, console: Console) -> None:
-    """Pulumi's libvirt plugin would try to start a paused VM, and fail."""
-    power = Power(workspace.topology, uri)
-    for node, vm in power.vms().items():
-        if vm.state == "paused":
-            power.thaw(node)
-            console.print(f"{node} was paused: it goes on")
+@dataclass
+class _Up:
+    """The `up` of an admitted stack. `before`: the stack as it was deployed until now."""
 
+    workspace: Workspace
+    before: Workspace
+    options: UpOptions
+    reporter: Reporter
+    engine: engines.Engine
+    hypervisor: hypervisors.Choice
+    domain_type: str
+    targets: tuple[str, ...]
+    parts: Parts
+    edits: tuple[str, ...] = ()
+    repaired: repair.Repaired = field(default_factory=repair.Repaired)
 
-def _refresh_needed(workspace: Workspace, hypervisor: hypervisors.Choice, options: UpOptions) -> bool:
-    """Whether what is there must be looked at, because what the state says of it may not be so."""
-    return options.refresh or consistency.differs(workspace, hypervisor.uri, cloud.domains(workspace, hypervisor.uri))
+    def run(self) -> UpResult:
+        workspace, options, reporter, parts = self.workspace, self.options, self.reporter, self.parts
+        with parts.timed("images"):
+            image.ensure(workspace, reporter, containers=self.domain_type == nodes.CONTAINERS)
+        with parts.timed("hypervisor"):
+            embedded = startup.hypervisor(workspace, self.hypervisor, self.domain_type)
+            self.hypervisor = hypervisor = hypervisors.choose(workspace)
+        source = golden.settle(workspace, hypervisor, reporter)
+        for line in networks.repair(workspace, hypervisor, Deployed.of(workspace)):
+            reporter.warn(f"{line}: repaired")
+        if not (workspace.checkpoint.exists() or options.fresh or options.until):
+            with parts.timed("golden cloud"):
+                source = golden.use(workspace, hypervisor, self.domain_type, reporter)
+        with parts.timed("build"), network(embedded):
+            built = self._build()
+        ok = built.summary.ok
+        if ok and not options.until:
+            workspace.note(built=now())
+        tell(workspace, built, reporter)
+        found = Accepted(ok)
+        if ok and options.repair:
+            with parts.timed("repair"):
+                self._repair(changed=built.times is not None)
+        if ok and not options.until:
+            found = accept(workspace, options, hypervisor, built, source, parts, reporter)
+            if found.ok:
+                workspace.hand_over()
+        ok = found.ok and self.repaired.ok
+        if built.times and not options.only:
+            note_times(workspace, built.times, self.domain_type, parts, ok=ok)
+        return UpResult(
+            stack=workspace.stack,
+            ok=ok,
+            verdict=found.verdict if ok else "is not fully repaired" if found.ok else "is not healthy",
+            seconds=parts.total,
+            parts=parts.seconds,
+            engine=self.engine.name,
+            built=built,
+            accepted=found,
+            restored=source,
+            outputs=outputs_in(workspace.checkpoint),
+            resets=self.edits,
+            repaired=tuple(drift.row(workspace.topology, edit) for edit in self.repaired.undone),
+            not_repaired=tuple(drift.row(workspace.topology, edit) for edit in self.repaired.left.differences),
+        )
 
+    def _build(self) -> Built:
+        """Refresh if needed, preview, and run what the preview found to do."""
+        workspace, options, uri = self.workspace, self.options, self.hypervisor.uri
+        runner = engines.runner(workspace, self.engine, self.hypervisor, self.domain_type, options.parallel)
+        power = Power(workspace.topology, uri)
+        for node, state in power.states().items() if self.engine.name == "cli" else ():
+            if state == "paused":  # Pulumi's libvirt plugin would try to start it, and fail
+                power.thaw(node)
+                self.reporter.say(f"{node} was paused, and is resumed")
+        if options.refresh or consistency.differs(workspace, uri, power.states()):
+            self.reporter.say("refreshing the state from libvirt")
+            if not (refreshed := runner.refresh(lambda event: None)).ok:
+                return Built(refreshed, None, None)
+        # The embedded engine previews for both: that takes a second or two, and they keep the same state.
+        planner = Embedded(workspace, uri, engines.environment(workspace, uri, self.domain_type))
+        planned = planner.preview(lambda event: None, self.targets, options.replace)
+        # A preview does not show the half-made resources of an interrupted run, which up has to remove.
+        if planned.ok and not planned.changed and not consistency.unfinished(workspace):
+            return Built(planned, None, None)
+        self._prepare(planned)
+        return self._apply(runner, power, planned)
 
-def _build(
-    workspace: Workspace,
-    standing: Topology,
-    runner: engines.Runner,
-    uri: str,
-    domain_type: str,
-    options: UpOptions,
-    targets: tuple[str, ...],
-    refresh: bool,
-    edits: Edits,
-    console: Console,
-) -> Built:
-    """Refresh where asked, preview, and run what the preview found to do."""
-    history = History.read(workspace.history)
-    if refresh:
-        console.print("looking at what is really there")
-        refreshed = runner.refresh(lambda event: None)
-        if not refreshed.ok:
-            return Built(refreshed, None, None)
-    # The embedded engine's, whichever runs: it takes a second or two, and both keep the same state.
-    planner = Embedded(workspace, uri, engines.environment(uri, domain_type))
-    planned = planner.preview(lambda event: None, targets, options.replace)
-    # What an earlier run began and nobody wants any more shows in no preview: up takes it back.
-    if planned.ok and not planned.changed and not consistency.unfinished(workspace):
-        return Built(planned, None, None)
-    touched = impact.change(planned.steps)
-    if not options.replace:
-        for line in impact.words(workspace.topology, touched):
-            console.print(line)
-    if not (options.at_once or options.replace):
-        override = f"./halab up --at-once --stack {workspace.stack}"
-        if refusal := impact.refusal(standing, workspace.topology, touched, override):
-            raise RefusedError(refusal)
-        holdings.require(replace(workspace, topology=standing), touched.emptied, override, console)
-    edits.before(planned)
-    if not options.at_once:
-        leaving.ahead(workspace, touched, console)
-    domains = [node.domain for node in workspace.topology.nodes]
-    cores = len(os.sched_getaffinity(0))
-    vms, own = cpu.of_domains(uri, domains), cpu.own()
-    progress = Progress(time.time(), work(planned.steps), history)
-    before = workspace.record() or Record()
-    workspace.note(built="", verified="")
-    log = workspace.new_log("up")
-    display = RunDisplay(f"up {workspace.stack}", progress, console, log, verbose=options.verbose)
-    order = turns(workspace.plan, planned.steps) if domain_type == nodes.EMULATED else []
-    boots = Boots(Power(workspace.topology, uri), order, cores + 1)
+    def _prepare(self, planned: Summary) -> None:
+        """Raises RefusedError if the plan would lose a quorum or data, or during maintenance mode."""
+        workspace, options, reporter = self.workspace, self.options, self.reporter
+        touched = impact.change(planned.steps)
+        for line in () if options.replace else impact.words(workspace.topology, touched):
+            reporter.say(line)
+        if not (options.at_once or options.replace):
+            override = f"./halab up --at-once --stack {workspace.stack}"
+            if refusal := impact.refusal(self.before.topology, workspace.topology, touched, override):
+                raise RefusedError(refusal)
+            holdings.require(self.before, touched.emptied, override, reporter)
+        foreseen = resets.foresee(workspace, planned)
+        if foreseen.refusals:
+            raise RefusedError("\n".join(("up: nothing was changed:", *foreseen.refusals)))
+        for line in foreseen.unknown:
+            reporter.warn(line, "note: ")
+        resets.show(foreseen, reporter)
+        self.edits = foreseen.edits
+        # The repair comes first, since steps wait for working services.
+        if options.repair and set(Power(self.before.topology, self.hypervisor.uri).states().values()) == {"running"}:
+            self.repaired = repair.run(self.before, reporter)
+        if not options.at_once:
+            leave.ahead(workspace, touched, reporter)
 
-    def feed(event: Event) -> None:
-        boots.feed(event)
-        display.feed(event)
+    def _apply(self, runner: engines.Runner, power: Power, planned: Summary) -> Built:
+        workspace, options, uri = self.workspace, self.options, self.hypervisor.uri
+        domains, cores = [node.domain for node in workspace.topology.nodes], len(os.sched_getaffinity(0))
+        vms, own, history = cpu.of_domains(uri, domains), cpu.own(), History.read(workspace.history)
+        progress, record = Progress(time.time(), work(planned.steps), history), workspace.record() or Record()
+        workspace.note(built="", verified="")
+        log = workspace.new_log("up")
+        display = RunDisplay(f"up {workspace.stack}", progress, self.reporter, log, verbose=options.verbose)
+        order = turns(workspace.plan, planned.steps) if self.domain_type == nodes.EMULATED else []
+        boots = Boots(power, order, cores + 1)
 
-    with display, boots, interruptible(runner, console):
-        summary = runner.up(feed, targets, options.replace)
-    used, own = cpu.of_domains(uri, domains), cpu.own() - own
-    found = RunTimes(
-        tuple(progress.finished),
-        cores,
-        dependencies(runner.resources()),
-        CpuTime(spent(vms, used), own) if vms is not None and used is not None else None,
-    )
-    if found.steps:
-        if not options.only:
-            write_json(workspace.times, found.as_json())
-        learned = history.learn(found)
-        write_json(workspace.history, {"seconds": learned.seconds, "together": learned.together})
-    elif summary.ok:
-        workspace.note(built=before.built, verified=before.verified)
-    return Built(summary, found if found.steps else None, log)
+        def feed(event: Event) -> None:
+            boots.feed(event)
+            display.feed(event)
+
+        with display, boots, display.interruptible(runner):
+            summary = runner.up(feed, self.targets, options.replace)
+        used, own = cpu.of_domains(uri, domains), cpu.own() - own
+        seconds = CpuTime(spent(vms, used), own) if vms is not None and used is not None else None
+        found = RunTimes(tuple(progress.finished), cores, dependencies(Deployed.of(workspace).resources), seconds)
+        if found.steps:
+            if not options.only:
+                write_json(workspace.times, found.as_json())
+            learned = history.learn(found)
+            write_json(workspace.history, {"seconds": learned.seconds, "together": learned.together})
+        elif summary.ok:
+            workspace.note(built=record.built, verified=record.verified)
+        summary = replace(summary, cancelled=summary.cancelled or display.interrupts > 0)
+        return Built(summary, found if found.steps else None, log)
+
+    def _repair(self, *, changed: bool) -> None:
+        """`changed`: whether the program has run."""
+        try:
+            last = repair.run(self.workspace, self.reporter, booting=changed)
+        except RefusedError as error:
+            # A refusal would claim that nothing was changed.
+            raise HalabError(str(error)) if changed else error from None
+        self.repaired = repair.Repaired(self.repaired.undone + last.undone, last.left)
+        repair.tell(self.workspace, self.repaired, self.reporter)

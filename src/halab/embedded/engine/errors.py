@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+from halab.errors import HalabError, RefusedError
 
-class EngineError(Exception):
+
+class EngineError(HalabError):
     """The root of everything the engine raises for the user to read."""
 
 
-class LockedError(EngineError):
+class LockedError(EngineError, RefusedError):
     """Another live process holds the stack's lock."""
 
 
-class PassphraseError(EngineError):
+class PassphraseError(EngineError, RefusedError):
     """The passphrase does not open the stack's secrets."""
 
 
@@ -19,7 +21,7 @@ class StateError(EngineError):
     """The state file is damaged, inconsistent, or could not be written."""
 
 
-class NewerStateError(EngineError):
+class NewerStateError(EngineError, RefusedError):
     """The state is whole, and of a version that this engine does not know yet."""
 
 

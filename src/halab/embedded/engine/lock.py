@@ -158,8 +158,8 @@ def held(file: Path) -> bool:
 
 
 def held_above(file: Path) -> bool:
-    """Whether a process that began this one, itself or through others, holds the lock."""
-    return _holder(file).get("pid") in set(ancestors())
+    """Whether this process or one of its ancestors holds the lock."""
+    return _holder(file).get("pid") in {os.getpid(), *ancestors()}
 
 
 def cli_locks(state_file: Path) -> Path | None:

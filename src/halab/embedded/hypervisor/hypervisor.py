@@ -24,7 +24,6 @@ from halab.embedded.hypervisor.namespaces import (
     in_network,
     inside,
     move_thread,
-    open_network,
     tail,
 )
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
@@ -118,7 +117,7 @@ class Hypervisor:
         """Write key and configuration, (re)start fence_virtd on the stack's bridge. Raises HypervisorError."""
         with self._locked():
             self.fence.configure(config)
-            self.fence.start(inside(self._holder()))
+            self.fence.start(inside(self.holder()))
 
     def stop_fence(self) -> None:
         """End fence_virtd and delete its key and configuration."""
@@ -171,19 +170,15 @@ class Hypervisor:
 
         To be called while the process has a single thread. Raises HypervisorError when the stack does not run.
         """
-        enter_network(self._holder())
+        enter_network(self.holder())
 
     def enter_thread(self) -> None:
         """The same for the calling thread alone, and the threads that it starts afterwards."""
-        move_thread(self._holder())
-
-    def open_network(self) -> int:
-        """A file descriptor of the stack's network namespace. Raises HypervisorError when the stack does not run."""
-        return open_network(self._holder().pid)
+        move_thread(self.holder())
 
     def inside(self) -> list[str]:
         """What to put before a command to run it in the stack's mount and network namespaces."""
-        return inside(self._holder())
+        return inside(self.holder())
 
     def leftovers(self) -> list[str]:
         """What of the stack still exists on this host, a line each."""
@@ -232,7 +227,7 @@ class Hypervisor:
             kvm = virt_type(self.paths.root.parent.parent).kvm if self.kvm is None else self.kvm
             wait_for(lambda: self._hold(kvm, lock), 30.0)
             wait_for(lambda: _role(self.processes(), "holder") is not None, 30.0)
-            holder = self._holder()
+            holder = self.holder()
         self._record(holder)
         return holder
 
@@ -249,7 +244,7 @@ class Hypervisor:
             return False
         return True
 
-    def _holder(self) -> Process:
+    def holder(self) -> Process:
         holder = _role(self.processes(), "holder")
         if holder is None:
             raise HypervisorError(

@@ -7,13 +7,15 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
+from halab.errors import HalabError
+
 SOCKET_PATH_LIMIT = 107
 """Bytes: `sun_path` of unix(7) less its final zero."""
 
 _STACK = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*")
 
 
-class HypervisorError(Exception):
+class HypervisorError(HalabError):
     """The embedded hypervisor could not do it; the message says what was awaited, seen, and where the log is."""
 
 

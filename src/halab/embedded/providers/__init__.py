@@ -11,13 +11,14 @@ from halab.provider import Provider
 
 
 def providers(
-    libvirt_uri_default: str | None = None, folder: Path | None = None
+    libvirt_uri_default: str | None = None, folder: Path | None = None, environment: Mapping[str, str] | None = None
 ) -> Mapping[str, Callable[[], Provider]]:
     """Package name → a new, unconfigured provider. The URI is for libvirt providers that name none.
 
     `folder`: where local commands run, the project's as under Pulumi; None: this process's.
+    `environment` is added to theirs.
     """
     return {
         "libvirt": lambda: LibvirtProvider(libvirt_uri_default),
-        "command": lambda: CommandProvider(folder),
+        "command": lambda: CommandProvider(folder, environment),
     }

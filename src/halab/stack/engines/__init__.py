@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
@@ -9,6 +10,7 @@ from typing import Literal
 from halab.components import plugins
 from halab.errors import RefusedError
 from halab.host import pulumi_cli
+from halab.stack import settings
 from halab.stack.engines.interface import PARALLEL as PARALLEL
 from halab.stack.engines.interface import Runner as Runner
 from halab.stack.hypervisors import DOMAIN_TYPE, URI, Choice
@@ -64,12 +66,13 @@ def runner(
     if engine.name == "cli":
         from halab.stack.engines.cli import PulumiCli
 
-        return PulumiCli(workspace, environment(hypervisor.uri, domain_type), parallel)
+        return PulumiCli(workspace, environment(workspace, hypervisor.uri, domain_type), parallel)
     from halab.stack.engines.embedded import Embedded
 
-    return Embedded(workspace, hypervisor.uri, environment(hypervisor.uri, domain_type), parallel=parallel)
+    return Embedded(workspace, hypervisor.uri, environment(workspace, hypervisor.uri, domain_type), parallel=parallel)
 
 
-def environment(uri: str, domain_type: str | None) -> dict[str, str]:
-    """What the program is told of the host by its environment."""
-    return {URI: uri, **({DOMAIN_TYPE: domain_type} if domain_type else {})}
+def environment(workspace: Workspace, uri: str, domain_type: str | None) -> dict[str, str]:
+    """The variables that the program and its local commands get. They run in the project, so paths are absolute."""
+    chosen = {"HALAB_STATE": str(workspace.state), URI: uri, **({DOMAIN_TYPE: domain_type} if domain_type else {})}
+    return settings.paths(os.environ) | chosen

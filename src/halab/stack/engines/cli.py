@@ -26,7 +26,6 @@ from halab.embedded.engine.events import (
 )
 from halab.embedded.engine.lock import locked
 from halab.embedded.engine.state import STACK_TYPE
-from halab.errors import HalabError
 from halab.host import pulumi_cli
 from halab.labels import name_of, type_of
 from halab.stack.engines import config, former
@@ -94,12 +93,6 @@ class PulumiCli:
         self._select(self._workspace.description)
         return self._run(on_event, ["destroy", "--yes", "--skip-preview", "--continue-on-error"])
 
-    def outputs(self) -> Mapping[str, Any]:
-        return dict(json.loads(self._ask("stack", "output", "--json")))
-
-    def resources(self) -> list[Mapping[str, Any]]:
-        return list(json.loads(self._ask("stack", "export"))["deployment"].get("resources") or [])
-
     def cancel(self) -> None:
         """Ctrl-C reaches the CLI by the terminal, a SIGTERM by `children`; it does what is meant here by itself."""
 
@@ -130,24 +123,13 @@ class PulumiCli:
         document["encryptionsalt"] = state["secrets_providers"]["state"]["salt"]
         write_text(self._config, yaml.safe_dump(document, sort_keys=False))
 
-    def _common(self) -> list[str]:
-        return ["--stack", self._workspace.stack, "--non-interactive"]
-
-    def _ask(self, *arguments: str) -> str:
-        command = [str(pulumi_cli.cli()), *arguments, *self._common()]
-        done = children.ask(command, cwd=self._workspace.project, env=self._env)
-        if done.returncode:
-            last = (done.stderr.strip() or "no output").splitlines()[-1]
-            raise HalabError(f"pulumi {' '.join(arguments[:2])} failed ({done.returncode}): {last}")
-        return done.stdout
-
     def _run(self, on_event: OnEvent, arguments: list[str]) -> Summary:
         """The command; `on_event` gets what it does while it does it, a log of its own what it says."""
         log = self._workspace.paths.root / "pulumi.events"
         log.unlink(missing_ok=True)
         log.touch(mode=0o600)
         settings = ["--parallel", str(self._parallel), "--config-file", str(self._config), "--event-log", str(log)]
-        command = [str(pulumi_cli.cli()), *arguments, *settings, *self._common()]
+        command = [str(pulumi_cli.cli()), *arguments, *settings, "--stack", self._workspace.stack, "--non-interactive"]
         said = self._workspace.new_log("pulumi")
         raw: list[Mapping[str, Any]] = []
         try:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping, Sequence
-from typing import Any, Literal
+from typing import Literal
 
 from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.events import Event, Summary
@@ -39,7 +39,7 @@ class Embedded:
             workspace.stack,
             workspace.engine_state / ".pulumi" / "stacks",
             workspace.passphrase(keep=keep),
-            providers(uri, workspace.project),
+            providers(uri, workspace.project, environment),
             parallel=parallel,
             on_event=self._pass,
             python=sys.executable,
@@ -65,12 +65,6 @@ class Embedded:
     def destroy(self, on_event: OnEvent) -> Summary:
         self._sink = on_event
         return self._engine.destroy()
-
-    def outputs(self) -> Mapping[str, Any]:
-        return self._engine.outputs()
-
-    def resources(self) -> list[Mapping[str, Any]]:
-        return list(self._engine.export().get("deployment", {}).get("resources") or [])
 
     def cancel(self) -> None:
         self._engine.cancel()

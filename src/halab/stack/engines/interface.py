@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Literal, Protocol
+from collections.abc import Callable, Sequence
+from typing import Literal, Protocol
 
 from halab.embedded.engine.events import Event, Summary
 
@@ -24,11 +24,6 @@ class Runner(Protocol):
 
     def refresh(self, on_event: OnEvent) -> Summary: ...
     def destroy(self, on_event: OnEvent) -> Summary: ...
-    def outputs(self) -> Mapping[str, Any]: ...
-    def resources(self) -> list[Mapping[str, Any]]:
-        """The `resources` of the checkpoint, secrets closed."""
-        ...
-
     def cancel(self) -> None:
         """Start nothing new; running operations go on to their end."""
         ...

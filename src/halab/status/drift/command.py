@@ -12,7 +12,7 @@ from rich.text import Text
 from halab.components.topology import Node, Topology
 from halab.errors import DONE, FAILED
 from halab.screen import text
-from halab.stack import cloud
+from halab.stack.connection import Connection, connected
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 from halab.status.drift import Difference, Drift, Fix, compare, facts
@@ -23,7 +23,7 @@ _LOGIN, _ANSWER = 30.0, 120.0
 
 
 def run(workspace: Workspace, *, as_json: bool) -> int:
-    found = asyncio.run(_look(workspace, cloud.domains(workspace, cloud.enter(workspace))))
+    found = connected(workspace, _look)
     if as_json:
         print(json.dumps(document(workspace.topology, found), indent=1))
     else:
@@ -36,9 +36,11 @@ def run(workspace: Workspace, *, as_json: bool) -> int:
     return DONE if found.clean else FAILED
 
 
-async def _look(workspace: Workspace, vms: Mapping[str, str]) -> Drift:
-    async with cloud.remote(workspace) as remote:
-        return compare.drift(workspace.topology, workspace.plan, await ask(workspace, remote, vms))
+async def _look(connection: Connection) -> Drift:
+    workspace = connection.workspace
+    return compare.drift(
+        workspace.topology, workspace.plan, await ask(workspace, connection.remote, connection.power.states())
+    )
 
 
 async def ask(workspace: Workspace, remote: Remote, vms: Mapping[str, str]) -> dict[str, Facts | str]:

@@ -53,9 +53,9 @@ class CommandProvider:
     package = "command"
     version = "1.2.1"
 
-    def __init__(self, folder: Path | None = None) -> None:
+    def __init__(self, folder: Path | None = None, environment: Mapping[str, str] | None = None) -> None:
         """`folder`: where local commands run, and what their `dir` is relative to; this process's own if None."""
-        self._ssh, self._folder = Ssh(), folder or Path()
+        self._ssh, self._folder, self._environment = Ssh(), folder or Path(), environment or {}
 
     def check_config(self, inputs: Props) -> Props:
         return inputs
@@ -129,7 +129,7 @@ class CommandProvider:
             call,
             command,
             directory=str(self._folder / inputs.get("dir", "")),
-            environment={**inputs.get("environment", {}), **told},
+            environment={**self._environment, **inputs.get("environment", {}), **told},
             stdin=inputs.get("stdin", ""),
             logging=inputs.get("logging", "stdoutAndStderr"),
         )

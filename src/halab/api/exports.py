@@ -1,0 +1,23 @@
+"""The names that `halab` exports."""
+
+from halab.api.cloud import Cloud, UpArguments
+from halab.api.node import Node
+from halab.errors import HalabError, RefusedError
+from halab.recover.command import Recovery
+from halab.screen.progress import Progress
+from halab.snapshot.command import SnapshotResult
+from halab.snapshot.store import Snapshot
+from halab.stack.power import Vm as PowerState
+from halab.stack.remote import Outcome, RemoteError
+from halab.status import Health
+from halab.status import Report as Status
+from halab.up.down import DownError, DownResult
+from halab.up.report import UpError, UpResult
+from halab.verify import Finding
+from halab.verify import Report as Verification
+
+__all__ = [
+    "Cloud", "DownError", "DownResult", "Finding", "HalabError", "Health", "Node", "Outcome", "PowerState", "Progress",
+    "Recovery", "RefusedError", "RemoteError", "Snapshot", "SnapshotResult", "Status", "UpArguments", "UpError",
+    "UpResult", "Verification",
+]  # fmt: skip
