@@ -78,7 +78,7 @@ def test_a_cloud_is_asked_entered_and_taken_down_whatever_todays_rules_say_of_it
     capsys.readouterr()
     for command in (["status"], ["verify"], ["ssh", "controller-1", "true"], ["env"]):
         assert run([command[0], "--stack", "mine", *command[1:]]) == 2
-        assert "its hypervisor does not run (a reboot of this host?)" in capsys.readouterr().err, command
+        assert "its hypervisor does not run (was this host rebooted?)" in capsys.readouterr().err, command
     assert run(["list", "--json"]) == 0
     (row,) = (one for one in json.loads(capsys.readouterr().out)["stacks"] if one["state"] == str(mine.state))
     assert (row["variant"], row["condition"]) == ("collapsed", "stopped")

@@ -363,7 +363,7 @@ def test_a_prune_takes_down_what_is_older_and_nothing_else(project: Path, capsys
 def test_a_prune_that_is_interrupted_goes_on_to_no_other_stack(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     begun: list[str] = []
 
-    def interrupted(workspace: Workspace, console: object) -> None:
+    def interrupted(workspace: Workspace, console: object, **options: object) -> None:
         begun.append(workspace.stack)
         raise down.InterruptedDownError("interrupted")
 
