@@ -1,7 +1,7 @@
 """The steps of a plan as commands on the nodes. The only file that makes remote commands.
 
-A step's script is its stdin, so a changed recipe converges again in place. A rebuilt VM's steps go and come with its
-domain (`deleted_with`); steps elsewhere that name it in `members` are undone before it goes and done again after.
+A step's script is its stdin, so a changed recipe runs again in place. A rebuilt node's steps are replaced with its
+domain (`deleted_with`). Steps on other nodes that list it in `members` are undone before the rebuild and rerun after.
 """
 
 from __future__ import annotations
@@ -13,36 +13,33 @@ from typing import Protocol
 import pulumi
 from pulumi_command import remote
 
-from halab.components import sdk
+from halab.components import invocation
 from halab.components.recipe import File
 from halab.components.secrets import ENDPOINT_PEM, KEYSTONE_HOSTS, LIBVIRT_PEM, Secrets
 from halab.components.steps import BOOT, Step, StepGraph
 from halab.components.topology import Topology
 from halab.components.variant import Service
 
-# Here, for every copy of `__main__.py`, and before any of its resources is made.
-sdk.relieve()
-
 SECRETS_FILE = "/etc/halab/secrets.env"
 #: Seconds for a step's undo, which must not hang on a member that is dead.
-_DOWN_LIMIT = 300
-#: Emulated VMs boot by turns, minutes each; after this one will not come any more.
-_BOOT_LIMIT = "40m"
+_UNDO_TIMEOUT = 300
+#: Emulated VMs boot a few at a time, and each takes minutes.
+_BOOT_TIMEOUT = "40m"
 
 Connect = Callable[[str, bool], remote.ConnectionArgs]
 
 
-class Rebuilt(Protocol):
-    """A VM: its domain is another when the VM is."""
+class HasDomain(Protocol):
+    """A node's machine. Its domain is replaced whenever the node is rebuilt."""
 
     @property
     def domain(self) -> pulumi.CustomResource: ...
 
 
 def connections(topology: Topology, secrets: Secrets) -> Connect:
-    """The one way to reach a node: `connect(node, booting)`; a booting node is dialled until the command's limit.
+    """Returns `connect(node, booting)`. A booting node is dialled until the command's timeout.
 
-    Any change of a connection re-runs every step of its node: nothing in it may depend on the run.
+    A changed connection reruns every step of its node, so a connection must be the same in every run.
     """
     private_key = secrets.ssh_private("client")
     host_keys = {node.name: secrets.ssh_public(node.name) for node in topology.nodes}
@@ -54,7 +51,7 @@ def connections(topology: Topology, secrets: Secrets) -> Connect:
             private_key=private_key,
             host_key=host_keys[node],
             dial_error_limit=-1 if booting else 20,
-            # A VM that boots drops what it is sent: dial anew rather than wait for TCP to.
+            # A booting node drops packets, and dialling again is faster than TCP's retransmission.
             per_dial_timeout=3,
         )
 
@@ -68,7 +65,7 @@ def hands_over_secrets(step: Step) -> bool:
 
 def secrets_file(names: Iterable[str], topology: Topology, secrets: Secrets) -> File:
     """What `secret` and `put_file` of lib.sh read on a node: a line NAME=value for each name."""
-    # Not the names of the VIPs: MariaDB has the certificate too, and keeps the one that it was started with.
+    # A wildcard, so that a new VIP name changes nothing: MariaDB keeps the certificate that it started with.
     hosts = [f"*.{topology.domain}"]
     named = {
         ENDPOINT_PEM: lambda: secrets.endpoint_pem(hosts, topology.certified),
@@ -87,19 +84,20 @@ class Stage(pulumi.ComponentResource):
 
 
 class Bootstrap(pulumi.ComponentResource):
-    """Every step of the plan, in its order and no other."""
+    """Every step of the plan, with exactly the plan's dependencies."""
 
     def __init__(
         self,
         plan: StepGraph,
         topology: Topology,
         secrets: Secrets,
-        machines: Mapping[str, Rebuilt],
+        machines: Mapping[str, HasDomain],
         after: Iterable[pulumi.Resource] = (),
         opts: pulumi.ResourceOptions | None = None,
     ) -> None:
-        """`machines` by node name. Steps that are after no other step wait for their domain and for `after`."""
-        super().__init__("halab:command:Bootstrap", "bootstrap", opts=opts)
+        """`machines` by node name. A step without predecessors waits for its domain and for `after`."""
+        self._prefix = invocation.prefix(topology.stack.name)
+        super().__init__("halab:command:Bootstrap", f"{self._prefix}bootstrap", opts=opts)
         self._topology, self._secrets, self._machines = topology, secrets, machines
         self._connect = connections(topology, secrets)
         held: dict[str, set[str]] = {}
@@ -109,7 +107,7 @@ class Bootstrap(pulumi.ComponentResource):
         self.commands: dict[str, remote.Command] = {}
         for step in plan.topological():
             stage = stages.get(step.stage) or stages.setdefault(
-                step.stage, Stage(step.stage, pulumi.ResourceOptions(parent=self))
+                step.stage, Stage(f"{self._prefix}{step.stage}", pulumi.ResourceOptions(parent=self))
             )
             before = [self.commands[name] for name in sorted(step.after)]
             self.commands[step.name] = self._command(
@@ -131,16 +129,16 @@ class Bootstrap(pulumi.ComponentResource):
         booting = step.name == f"{BOOT}{step.node}"
         down = f"{step.action}_down"
         undone = step.members and down in step.recipe.actions()
-        # What hangs on a VM by a property is undone before it goes, last step first; what `replace_with` names, in no
-        # order. So a property that never changes hangs on the members, and its replacement is the step's.
+        # Before Pulumi replaces a domain, it undoes steps with a property dependency on it in reverse order, but steps
+        # with `replace_with` in any order. So `logging`, which never changes, depends on the members' domains.
         members = [self._machines[name].domain.id for name in sorted(step.members)]
         logging = remote.Logging.STDERR
         return remote.Command(
-            step.name,
+            f"{self._prefix}{step.name}",
             connection=self._connect(step.node, booting),
             stdin=stdin,
             create=f"timeout -k 10 {step.timeout} bash -s {step.action}",
-            delete=f"timeout -k 10 {_DOWN_LIMIT} bash -s {down}" if undone else None,
+            delete=f"timeout -k 10 {_UNDO_TIMEOUT} bash -s {down}" if undone else None,
             add_previous_output_in_env=False,
             logging=pulumi.Output.all(*members).apply(lambda _: logging) if members else logging,
             opts=pulumi.ResourceOptions(
@@ -149,6 +147,6 @@ class Bootstrap(pulumi.ComponentResource):
                 delete_before_replace=True,
                 deleted_with=self._machines[step.node].domain,
                 replace_on_changes=["logging"] if members else None,
-                custom_timeouts=pulumi.CustomTimeouts(create=_BOOT_LIMIT, update=_BOOT_LIMIT) if booting else None,
+                custom_timeouts=pulumi.CustomTimeouts(create=_BOOT_TIMEOUT, update=_BOOT_TIMEOUT) if booting else None,
             ),
         )

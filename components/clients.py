@@ -11,19 +11,23 @@ from halab.components.topology import Topology
 
 #: Their names, which are also those of the stack's outputs.
 CLOUDS, OPENRC = "clouds.yaml", "openrc"
-#: Forgets every other cloud: a client takes what its environment has before what a file says.
+#: Unsets the variables of any other cloud, because a client prefers its environment to a file.
 FORGET = r"unset OS_CLOUD $(env | sed -n 's/^\(OS_[A-Z0-9_]*\)=.*/\1/p')"
 _AWAY = "# For another machine copy the CA certificate along; the addresses are those of the cloud's own network.\n"
 
 
-def documents(topology: Topology, ca: str, password: str) -> dict[str, str]:
-    """Text by name; both hold the password. `ca`: path of the CA certificate.
+def auth_url(topology: Topology) -> str:
+    return f"{openstack.address(topology, openstack.KEYSTONE)}/v3"
 
-    Keystone is asked by its address, and what it then names are the `admin` endpoints, which are addresses too: only
-    the cloud's own nodes can resolve its names.
+
+def documents(topology: Topology, ca: str, password: str) -> dict[str, str]:
+    """Each document's text by its name. Both contain the password. `ca` is the path of the CA certificate.
+
+    Only the cloud's nodes can resolve its names, so the documents use keystone's address and the `admin` endpoints,
+    which are addresses too.
     """
     auth = {
-        "auth_url": f"{openstack.address(topology, openstack.KEYSTONE)}/v3",
+        "auth_url": auth_url(topology),
         "username": "admin",
         "password": password,
         "project_name": "admin",

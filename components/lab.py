@@ -1,15 +1,18 @@
-"""A stack: fabric, machines, fencing daemon, steps; and what it tells the user."""
+"""A cloud as Pulumi resources: fabric, machines, fence daemon and steps, with its outputs."""
 
 from __future__ import annotations
 
 import json
+import shlex
 from collections.abc import Mapping
-from typing import Any
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, TypeVar
 
 import pulumi
 from pulumi_command import Provider, local
 
-from halab.components import clients, plugins
+from halab.components import clients, invocation, naming, plugins
 from halab.components.bootstrap import Bootstrap
 from halab.components.cluster import fencing
 from halab.components.images import Image, Tree
@@ -18,11 +21,45 @@ from halab.components.secrets import Secrets
 from halab.components.seed import seed
 from halab.components.steps import StepGraph
 from halab.components.topology import Topology
-from halab.components.variant import Fencing
+from halab.components.variant import CONFIG_KEY, Fencing
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class Stored:
+    """halab stores the cloud's `description` in `file`, below its folder `state`."""
+
+    state: Path
+    file: Path
+    description: object
 
 
 class Lab(pulumi.ComponentResource):
-    """One cloud. `outputs` is what the stack exports."""
+    """The resources of one cloud, on a host that is prepared for it. Programs use `halab.pulumi.Cloud`."""
+
+    name: str
+    """The cloud's name on this host, for `halab status --stack NAME` and `halab.Cloud.attach(NAME)`."""
+    auth_url: pulumi.Output[str]
+    """Keystone's address. Like every output, it resolves when the cloud works."""
+    password: pulumi.Output[str]
+    """The password of the user `admin` in the project `admin`; a secret."""
+    ca_pem: pulumi.Output[str]
+    """The certificate of the authority that signed the APIs' certificates."""
+    ca_file: pulumi.Output[str]
+    """The path of that certificate on this host."""
+    clouds_yaml: pulumi.Output[str]
+    """The text of a clouds.yaml for admin; a secret."""
+    openrc: pulumi.Output[str]
+    """The same as a shell script; a secret."""
+    endpoints: pulumi.Output[dict[str, str]]
+    """Each service's URL."""
+    nodes: pulumi.Output[dict[str, str]]
+    """Each node's address."""
+    vips: pulumi.Output[dict[str, str]]
+    """Each VIP's address."""
+    outputs: dict[str, Any]
+    """The stack outputs of halab's own program. They do not wait for the cloud."""
 
     def __init__(
         self,
@@ -35,36 +72,98 @@ class Lab(pulumi.ComponentResource):
         endpoints: Mapping[str, str],
         ca: str,
         opts: pulumi.ResourceOptions | None = None,
+        *,
+        resource_name: str = "",
+        stored: Stored | None = None,
     ) -> None:
-        """`endpoints`: URL by service; `ca`: path of the CA certificate that the user's clients trust."""
-        super().__init__("halab:lab:Lab", topology.stack.name, opts=opts)
+        """Released `__main__.py` files pass the positional arguments. `ca` is the path of the CA certificate."""
+        self.name = topology.stack.name
+        super().__init__(naming.CLOUD_TYPE, resource_name or self.name, opts=opts)
         self._topology, self._secrets, self._uri = topology, secrets, uri
-        mine = pulumi.ResourceOptions(parent=self)
-        self._commands = _command_provider(self, uri)
-        self.fabric = Fabric(topology, images, uri, [self._commands], mine, cloud_id=secrets.cloud_id)
+        self._prefix = invocation.prefix(self.name)
+        child = pulumi.ResourceOptions(parent=self)
+        self._commands = self._command_provider()
+        first = [self._commands, self._cleanup(stored)] if self._prefix and stored else [self._commands]
+        self.fabric = Fabric(topology, images, uri, first, child, cloud_id=secrets.cloud_id)
         self.machines = {
-            node.name: Machine(self.fabric, node, seed(topology, node, secrets), domain_type, mine)
+            node.name: Machine(self.fabric, node, seed(topology, node, secrets), domain_type, child)
             for node in topology.nodes
         }
-        daemon = self._fence_daemon() if topology.stack.cluster.fencing is Fencing.XVM and topology.clusters else None
-        after = [daemon] if daemon else []
-        commanding = pulumi.ResourceOptions(parent=self, providers=[self._commands])
-        self.bootstrap = Bootstrap(plan, topology, secrets, self.machines, after, commanding)
-        password = secrets.value("KEYSTONE_ADMIN")
+        fenced = topology.stack.cluster.fencing is Fencing.XVM and topology.clusters
+        after = [self._fence_daemon()] if fenced else []
+        with_provider = pulumi.ResourceOptions(parent=self, providers=[self._commands])
+        self.bootstrap = Bootstrap(plan, topology, secrets, self.machines, after, with_provider)
+        self._ready = self._readiness(plan)
+        self._set_outputs(endpoints, ca)
+        self.register_outputs(self.outputs)
+
+    def command(self, script: pulumi.Input[str]) -> pulumi.Output[str]:
+        """A command line for `local.Command` that runs a shell script on the cloud's network, logged in as admin."""
+        start = f"{invocation.halab()} env --stack {self.name} -- sh -c"
+        return pulumi.Output.all(script, self._ready).apply(lambda both: f"{start} {shlex.quote(both[0])}")
+
+    def _set_outputs(self, endpoints: Mapping[str, str], ca: str) -> None:
+        topology, password = self._topology, self._secrets.value("KEYSTONE_ADMIN")
         documents = clients.documents(topology, ca, password)
-        self.outputs: dict[str, Any] = {
+        self.outputs = {
             "vips": {vip.name: str(vip.ip) for vip in topology.vips},
             "nodes": {node.name: str(node.ip) for node in topology.nodes},
             "endpoints": dict(endpoints),
-            "ssh": f"./halab ssh --stack {topology.stack.name} NODE",
+            "ssh": f"./halab ssh --stack {self.name} NODE",
             "ca_certificate": ca,
             "admin_password": pulumi.Output.secret(password),
             **{name: pulumi.Output.secret(text) for name, text in documents.items()},
         }
-        self.register_outputs(self.outputs)
+        self.auth_url = self._when_ready(clients.auth_url(topology))
+        self.password = pulumi.Output.secret(self._when_ready(password))
+        self.ca_pem, self.ca_file = self._when_ready(self._secrets.ca_pem), self._when_ready(ca)
+        self.clouds_yaml = pulumi.Output.secret(self._when_ready(documents[clients.CLOUDS]))
+        self.openrc = pulumi.Output.secret(self._when_ready(documents[clients.OPENRC]))
+        self.endpoints, self.nodes, self.vips = (
+            self._when_ready(self.outputs[name]) for name in ("endpoints", "nodes", "vips")
+        )
+
+    def _when_ready(self, value: T) -> pulumi.Output[T]:
+        return self._ready.apply(lambda _: value)
+
+    def _readiness(self, plan: StepGraph) -> pulumi.Output[Any]:
+        """An output that resolves after the last step. It uses `stdout`, because a preview may know a command's id.
+
+        A nested cloud is also verified, once. Its outputs stay known in later previews, whichever steps change.
+        """
+        awaited = {name for step in plan.steps for name in step.after}
+        last = [command for name, command in self.bootstrap.commands.items() if name not in awaited]
+        if not self._prefix:
+            return pulumi.Output.unsecret(pulumi.Output.all(*(command.stdout for command in last)))
+        verify = f"{invocation.halab()} verify --stack {self.name}"
+        return local.Command(
+            f"{self._prefix}verify",
+            # Workers start after their APIs, and a busy host may need longer for them than one run waits.
+            create=f"{verify} >/dev/null || {verify}",
+            triggers=[self._secrets.cloud_id],
+            add_previous_output_in_env=False,
+            logging=local.Logging.STDERR,
+            opts=pulumi.ResourceOptions(parent=self, provider=self._commands, depends_on=last),
+        ).stdout
+
+    def _cleanup(self, stored: Stored) -> local.Command:
+        """Deleted last, it removes the keys and the hypervisor's files.
+
+        It writes the description again, so that it also succeeds after the user's own `halab down`.
+        """
+        document = json.dumps({"config": {CONFIG_KEY: stored.description}})
+        state, folder, file = (shlex.quote(str(path)) for path in (stored.state, stored.file.parent, stored.file))
+        return local.Command(
+            f"{self._prefix}cleanup",
+            delete=f"mkdir -p {folder} && cat >{file} && HALAB_STATE={state} {invocation.halab()} down -s {self.name}",
+            stdin=document,
+            add_previous_output_in_env=False,
+            logging=local.Logging.STDERR,
+            opts=pulumi.ResourceOptions(parent=self, provider=self._commands),
+        )
 
     def _fence_daemon(self) -> local.Command:
-        """fence_virtd on the cloud's bridge. It goes before the domains do: on the way down nothing is to be fenced."""
+        """fence_virtd on the cloud's bridge. It is deleted before the nodes, so that a destroy fences none of them."""
         topology = self._topology
         network = self.fabric.networks[topology.cloud.key]
         config = {
@@ -81,14 +180,15 @@ class Lab(pulumi.ComponentResource):
                 for cluster in topology.clusters
             ],
         }
-        stack = topology.stack.name
+        halab = invocation.project_halab()
         return local.Command(
-            "fencing",
-            create=f"./halab fence-daemon start --stack {stack}",
-            delete=f"./halab fence-daemon stop --stack {stack}",
+            f"{self._prefix}fencing",
+            create=f"{halab} fence-daemon start --stack {self.name}",
+            delete=f"{halab} fence-daemon stop --stack {self.name}",
             stdin=pulumi.Output.secret(json.dumps(config)),
             add_previous_output_in_env=False,
-            logging=local.Logging.STDERR,
+            # `stop` reminds of the keys that a destroy leaves, but a nested cloud leaves none.
+            logging=local.Logging.NONE if self._prefix else local.Logging.STDERR,
             opts=pulumi.ResourceOptions(
                 parent=self,
                 provider=self._commands,
@@ -98,13 +198,14 @@ class Lab(pulumi.ComponentResource):
             ),
         )
 
+    def _command_provider(self) -> Provider:
+        """An explicit provider for all steps, registered before any node.
 
-def _command_provider(lab: Lab, uri: str) -> Provider:
-    """The provider of all steps, there before any VM is looked at.
-
-    Pulumi undoes steps before it has loaded a provider of its own choice ("unknown provider"). That is what halab 0.1.0
-    left the steps to, whose clouds know this one by that name.
-    """
-    former = f"urn:pulumi:{pulumi.get_stack()}::{pulumi.get_project()}::pulumi:providers:command::default_1_2_1"
-    version = plugins.version("command", uri)
-    return Provider("command", opts=pulumi.ResourceOptions(parent=lab, aliases=[former], version=version))
+        Pulumi may undo steps before it has loaded a default provider, and then fails with "unknown provider".
+        halab 0.1.0 used the default provider, so its stacks need the alias.
+        """
+        default = f"urn:pulumi:{pulumi.get_stack()}::{pulumi.get_project()}::pulumi:providers:command::default_1_2_1"
+        options = pulumi.ResourceOptions(
+            parent=self, aliases=[] if self._prefix else [default], version=plugins.version("command", self._uri)
+        )
+        return Provider(f"{self._prefix}command", opts=options)

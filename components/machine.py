@@ -1,7 +1,7 @@
-"""The libvirt side of a stack: the fabric all nodes share, and a machine per node. The only file that knows libvirt.
+"""A cloud's libvirt resources: the fabric that all nodes share, and a machine for each node.
 
-Every resource is named, and deleted before it is replaced: two of one name cannot exist, and a volume created beside
-its predecessor would be the predecessor.
+Every object has a fixed name in libvirt, where two objects cannot share a name. So each is deleted before it is
+replaced.
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ from typing import Any
 import pulumi
 import pulumi_libvirt as lv
 
-from halab.components import plugins
-from halab.components.definition import POOLS, Definition, define, more_cards
+from halab.components import invocation, plugins
+from halab.components.definition import POOLS, Definition, define, extra_nics
 from halab.components.identity import object_uuid
 from halab.components.images import Image, ImageFile, Tree
 from halab.components.seed import Seed
@@ -22,7 +22,7 @@ from halab.components.topology import Node, Topology
 from halab.components.variant import Role
 
 _GIB = 1024**3
-#: What the provider would accept and then not do to a running domain; property names of the schema.
+#: The provider accepts a change of these properties, but does not apply it to a running domain.
 _DOMAIN_REPLACES = [
     "kernel",
     "initrd",
@@ -68,18 +68,18 @@ class Fabric(pulumi.ComponentResource):
         *,
         cloud_id: str = "",
     ) -> None:
-        """`images` by name, for every `Node.image` of the topology; `uri`: the libvirt to use, a remote one too.
-
-        Nothing of it is looked at before `after` is there.
-        """
-        super().__init__("halab:libvirt:Fabric", "fabric", opts=opts)
+        """`images` has every `Node.image` of the topology. The provider is created after the resources in `after`."""
+        self.prefix = invocation.prefix(topology.stack.name)
+        super().__init__("halab:libvirt:Fabric", f"{self.prefix}fabric", opts=opts)
         self.topology, self.images, self.cloud_id = topology, images, cloud_id
         version = plugins.version("libvirt", uri)
         self.provider = lv.Provider(
-            "libvirt", uri=uri, opts=pulumi.ResourceOptions(parent=self, depends_on=list(after), version=version)
+            f"{self.prefix}libvirt",
+            uri=uri,
+            opts=pulumi.ResourceOptions(parent=self, depends_on=list(after), version=version),
         )
         self.pool = lv.Pool(
-            "pool",
+            f"{self.prefix}pool",
             name=topology.prefix,
             type="dir",
             target=lv.PoolTargetArgs(path=f"{POOLS}/{topology.prefix}"),
@@ -89,7 +89,7 @@ class Fabric(pulumi.ComponentResource):
         self._volumes: dict[str, lv.Volume] = {}
         for name in sorted({node.image for node in topology.nodes}):
             if isinstance(image := images[name], Image):  # containers read their image where it is
-                # Kernels are hypervisor paths: from the pool they are, wherever the hypervisor is.
+                # A domain names its kernel by a path, and libvirt can always read the paths in its pool.
                 for resource, (file, format_) in image.uploads(name).items():
                     self._upload(resource, file, format_)
         self.networks = {
@@ -97,22 +97,24 @@ class Fabric(pulumi.ComponentResource):
             for network in topology.networks
         }
         if any(isinstance(image, Tree) for image in images.values()):
-            self._substitutes()
+            self._container_fabric()
         self.register_outputs({"pool": self.pool.name})
 
-    def _substitutes(self) -> None:
-        """What containers have in place of NFS, of the floating IPs' VLAN, and of the kernel's tunnels."""
+    def _container_fabric(self) -> None:
+        """A shared folder in place of NFS, and bridges in place of the floating IPs' VLAN and the kernel's tunnels."""
         prefix = self.topology.prefix
         options = _options(self, self.provider, ["*"])
-        self.shared = lv.Volume("shared", name=f"{prefix}-shared", pool=self.pool.name, format="dir", opts=options)
-        for key in sorted({card for node in self.topology.nodes for card in more_cards(self.topology, node)}):
+        self.shared = lv.Volume(
+            f"{self.prefix}shared", name=f"{prefix}-shared", pool=self.pool.name, format="dir", opts=options
+        )
+        for key in sorted({nic for node in self.topology.nodes for nic in extra_nics(self.topology, node)}):
             self.networks[key] = self._network(key, f"{prefix}-{key}", self.topology.cloud.bridge[:-1] + key[0], None)
 
     def _upload(self, name: str, file: ImageFile, format_: str) -> None:
-        """A file as a volume, once: images share kernels. Another content is another resource."""
+        """Upload each distinct file once: images share kernels. A changed file becomes a new resource."""
         if file.digest not in self._volumes:
             self._volumes[file.digest] = lv.Volume(
-                name,
+                f"{self.prefix}{name}",
                 name=f"{self.topology.prefix}-{name}.{format_}",
                 pool=self.pool.name,
                 source=str(file.path),
@@ -128,7 +130,7 @@ class Fabric(pulumi.ComponentResource):
     def _network(self, key: str, name: str, bridge: str, addresses: list[str] | None) -> lv.Network:
         uuid = object_uuid(self.cloud_id, name) if self.cloud_id else ""
         return lv.Network(
-            key,
+            f"{self.prefix}{key}",
             name=name,
             mode="none",
             bridge=bridge,
@@ -136,25 +138,26 @@ class Fabric(pulumi.ComponentResource):
             dhcp=lv.NetworkDhcpArgs(enabled=False),
             autostart=True,
             xml=lv.NetworkXmlArgs(xslt=stylesheet("network", stack=self.topology.stack.cloud, uuid=uuid)),
-            # Another stylesheet would replace the network, and every VM with it, for what is the same network.
+            # A changed stylesheet would replace the network, and every node with it.
             opts=_options(self, self.provider, ["mtu", "dnsmasqOptions", "dhcp", "routes"], ignore_changes=["xml"]),
         )
 
 
 class Machine(pulumi.ComponentResource):
-    """One node: what it writes, seed and domain. Whatever defines it rebuilds all three, with nothing written."""
+    """One node: its root volume, seed and domain. A change of its definition rebuilds it with an empty disk."""
 
     def __init__(
         self, fabric: Fabric, node: Node, seed: Seed, domain_type: str, opts: pulumi.ResourceOptions | None = None
     ) -> None:
         """`domain_type`: "kvm", "qemu" or, for a container, "lxc"."""
-        super().__init__("halab:libvirt:Machine", node.name, opts=opts)
+        name = f"{fabric.prefix}{node.name}"
+        super().__init__("halab:libvirt:Machine", name, opts=opts)
         self.node = node
         image = fabric.images[node.image]
         defined = define(fabric.topology, node, image, seed, domain_type, fabric.cloud_id)
         kind = _Vm(fabric, node, image, domain_type, defined) if isinstance(image, Image) else _Container(fabric, node)
         self.seed = lv.CloudInitDisk(
-            f"{node.name}-seed",
+            f"{name}-seed",
             name=f"{node.domain}-seed.iso",
             pool=fabric.pool.name,
             user_data=pulumi.Output.secret(seed.user_data),
@@ -163,15 +166,15 @@ class Machine(pulumi.ComponentResource):
             opts=_options(self, fabric.provider, ["*"]),
         )
         self.overlay = lv.Volume(
-            f"{node.name}-root",
+            f"{name}-root",
             pool=fabric.pool.name,
             **kind.volume,
             opts=_options(self, fabric.provider, ["*"], replacement_trigger=defined.epoch),
         )
-        macs = {nic.network: nic.mac for nic in node.nics} | dict(defined.cards)
+        macs = {nic.network: nic.mac for nic in node.nics} | dict(defined.nics)
         networks = [fabric.networks[key] for key in macs]
         self.domain: lv.Domain = lv.Domain(
-            f"{node.name}-domain",
+            f"{name}-domain",
             name=node.domain,
             type=domain_type,
             memory=node.memory,
@@ -187,8 +190,8 @@ class Machine(pulumi.ComponentResource):
                 self,
                 fabric.provider,
                 _DOMAIN_REPLACES,
-                # Not with overlay and seed, which it hangs on by its disks: what the engine finds by `replace_with` it
-                # deletes first and in no order, and the clusters are to be told before a VM goes.
+                # The overlay and the seed are property dependencies instead. Pulumi deletes what `replace_with` names
+                # first and in any order, but a node must leave its clusters before it is deleted.
                 replace_with=networks,
                 custom_timeouts=pulumi.CustomTimeouts(create="10m"),
             ),
@@ -197,7 +200,7 @@ class Machine(pulumi.ComponentResource):
 
 
 class _Vm:
-    """What a node that is a VM has of its own."""
+    """The properties that only a VM has."""
 
     def __init__(self, fabric: Fabric, node: Node, image: Image, domain_type: str, defined: Definition) -> None:
         self._fabric, self._node, self._image, self._type = fabric, node, image, domain_type
@@ -211,7 +214,7 @@ class _Vm:
     def domain(self, overlay: lv.Volume) -> dict[str, Any]:
         return {
             "machine": "pc",
-            # domain.xsl leaves an emulated VM's last one unplugged. Added there, it would be a drift at each refresh.
+            # domain.xsl unplugs an emulated VM's last CPU. If it also added that CPU, each refresh would see drift.
             "vcpu": self._node.vcpus + (self._type == "qemu"),
             "cpu": lv.DomainCpuArgs(mode="host-passthrough" if self._type == "kvm" else "custom"),
             "kernel": self._fabric.volume(self._image.kernel).id,
@@ -223,7 +226,7 @@ class _Vm:
 
 
 class _Container:
-    """What a node that is a container has of its own. The hypervisor mounts its root before each start."""
+    """The properties that only a container has. The hypervisor mounts its root before each start."""
 
     def __init__(self, fabric: Fabric, node: Node) -> None:
         self._fabric, self._node = fabric, node

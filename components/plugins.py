@@ -1,12 +1,16 @@
-"""Which plugins the Pulumi CLI loads. Pure.
+"""Which plugins the Pulumi CLI loads.
 
-pulumi-libvirt cannot make containers, and pulumi-command cannot reach into their network namespace. Pulumi.yaml lists
-halab's own providers as plugins of the same names. A provider resource selects them by asking for their version.
+pulumi-libvirt cannot create containers, and pulumi-command cannot reach their network namespace. halab's own providers
+are plugins of the same names, and a provider resource selects them by their version. halab's Pulumi.yaml lists them.
+For other projects, `install` adds them to Pulumi's plugin cache.
 """
 
 from __future__ import annotations
 
+import hashlib
+import os
 from collections.abc import Mapping
+from pathlib import Path
 
 OWN: Mapping[str, str] = {"libvirt": "0.5.4-halab", "command": "1.2.1-halab"}
 
@@ -14,3 +18,22 @@ OWN: Mapping[str, str] = {"libvirt": "0.5.4-halab", "command": "1.2.1-halab"}
 def version(package: str, uri: str) -> str | None:
     """The plugin version for a cloud at this libvirt URI; None leaves the choice to the package's SDK."""
     return OWN[package] if uri.startswith("lxc") else None
+
+
+def install(home: Path, project: Path, halab: str) -> None:
+    """Add the plugins to the cache in `home` ($PULUMI_HOME). For `project` they will run the shell words `halab`."""
+    key = hashlib.sha256(os.fsencode(f"{project.resolve()}\n")).hexdigest()[:16]
+    for package, own in OWN.items():
+        folder = home / "plugins" / f"resource-{package}-v{own}"
+        folder.mkdir(parents=True, exist_ok=True)
+        for name in (f"halab-{key}", "halab"):
+            _write_script(folder / name, f'#!/bin/sh\nexec {halab} "$@"\n')
+        _write_script(folder / f"pulumi-resource-{package}", Path(__file__).with_name("plugin.sh").read_text())
+
+
+def _write_script(file: Path, text: str) -> None:
+    """Atomically, because another Pulumi may be starting the file."""
+    new = file.with_name(f".{file.name}.{os.getpid()}")
+    new.write_text(text)
+    new.chmod(0o755)
+    new.replace(file)

@@ -1,7 +1,7 @@
-"""Pulumi's SDK without what it does for each resource, again and again, for nobody here.
+"""Turns off work that Pulumi's SDK repeats for each resource, and that halab's own program does not need.
 
-Of a program with thousands of resources that is most of its time: some of it grows with their square. These are private
-names of the SDK; where a version of it has others, the program is only slower.
+With thousands of resources, that work takes most of the program's time, and some of it grows quadratically. The names
+are private to the SDK. If another version renames them, the program is only slower.
 """
 
 from __future__ import annotations
@@ -15,24 +15,23 @@ from pulumi.runtime import resource, resource_cycle_breaker, stack
 from pulumi.runtime.proto import source_pb2
 
 
-def relieve() -> None:
-    """For this process, from now on."""
-    # All objects live to the end: the collector would look through them after each few hundred new ones.
+def speed_up() -> None:
+    """Turn off the debug log, source positions and the detection of dependency cycles, for the whole process."""
+    # All objects live to the end, and the collector would scan them after every few hundred new ones.
     gc.set_threshold(100_000, 20, 20)
-    # Requests to the engine, some five a resource, each waited for, for messages that it drops.
-    pulumi.log.debug = _unsaid
-    # The engine would keep in its state in which lines each resource was made.
+    # About five blocking requests for each resource, with messages that the engine drops.
+    pulumi.log.debug = _ignore
     resource._get_stack_trace = source_pb2.StackTrace
-    # A search for a circle through everything that is before, at each dependency. A plan has none (StepGraph).
-    resource_cycle_breaker._reachable = _apart
-    # At the end, a look at all outputs after each one.
+    # Each dependency starts a search through all earlier resources. StepGraph has already ruled out cycles.
+    resource_cycle_breaker._reachable = _unreachable
+    # At the end, the SDK would scan all outputs each time that one of them resolves.
     stack.asyncio = SimpleNamespace(**{**vars(asyncio), "wait": _wait})  # type: ignore[assignment,attr-defined]
 
 
-def _unsaid(*_: object, **__: object) -> None: ...
+def _ignore(*_: object, **__: object) -> None: ...
 
 
-def _apart(from_resource: object, to_resource: object) -> bool:
+def _unreachable(from_resource: object, to_resource: object) -> bool:
     return False
 
 

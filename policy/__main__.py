@@ -4,7 +4,7 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT)]
+sys.path[:0] = [str(ROOT), str(ROOT / "src")]
 
 import pulumi  # noqa: E402
 from pulumi_policy import PolicyPack, ReportViolation, StackValidationArgs, StackValidationPolicy  # noqa: E402

@@ -1,3 +1,14 @@
 """A cloud as a component of any Pulumi program."""
 
-import pulumi  # noqa: F401
+from halab import program, project
+from halab.components.arguments import CloudArgs, RoleArgs
+from halab.components.cloud import CloudBase
+
+__all__ = ["Cloud", "CloudArgs", "RoleArgs"]
+
+
+class Cloud(CloudBase):
+    """An OpenStack cloud on this host: `Cloud("east", {"variant": "collapsed"})`. Its outputs wait until it works."""
+
+    _project, _refusals = project.ROOT, program.REFUSALS
+    _prepare = staticmethod(program.prepare)

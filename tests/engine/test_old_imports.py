@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import shutil
+import json
 import sys
 from pathlib import Path
 
@@ -66,9 +66,11 @@ def test_the_package_has_its_types_and_cloud_init_and_no_other_top_level_name(py
 
 
 @pytest.mark.parametrize("program", sorted(Path(__file__).with_name("programs").glob("released_main*.py")))
-def test_a_released_program_runs_with_the_installed_package(python: Path, tmp_path: Path, program: Path) -> None:
-    (shipped,) = python.parents[1].glob("lib/*/site-packages/halab/share/__main__.py")
-    shipped.unlink()
-    shutil.copy(program, shipped)
+def test_the_installed_command_runs_the_users_released_program(python: Path, tmp_path: Path, program: Path) -> None:
+    (tmp_path / "Pulumi.yaml").write_text("name: halab\nruntime: python\n")
+    (tmp_path / "extra.py").write_text("open(__file__ + '.ran', 'w').close()\n")
+    (tmp_path / "__main__.py").write_text(program.read_text() + "import extra\n")
     homes = {"HALAB_STATE": str(tmp_path / "s"), "HALAB_CACHE": str(tmp_path / "c")}
-    assert '"failures": []' in installation.run(python, "-m", "halab", "preview", "--json", cwd=tmp_path, **homes)
+    preview = json.loads(installation.run(python, "-m", "halab", "preview", "--json", cwd=tmp_path, **homes))
+    assert preview["failures"] == []
+    assert (tmp_path / "extra.py.ran").exists(), "the program in the user's folder ran"

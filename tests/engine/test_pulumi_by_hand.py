@@ -122,7 +122,8 @@ def hand(installed: Path, folder: Path) -> Hand:
 @pytest.mark.parametrize("command", [("preview",), ("up", "--yes"), ("up", "--yes", "--skip-preview")])
 def test_a_hypervisor_that_only_halab_starts_is_one_line(hand: Hand, command: tuple[str, ...]) -> None:
     said = errors(hand.pulumi(*command, "--stack", "collapsed", code=1))
-    assert said == ["error: collapsed: only halab enters the embedded hypervisor: ./halab up --stack collapsed"]
+    advice = "run ./halab up --stack collapsed"
+    assert said == [f"error: collapsed: Pulumi cannot reach VMs on the embedded hypervisor; {advice}"]
 
 
 def test_a_mistake_in_the_stack_file_is_one_line(hand: Hand) -> None:

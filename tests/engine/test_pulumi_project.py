@@ -105,7 +105,7 @@ def test_what_is_no_description_is_refused_by_name(run: Run, checkout: Path) -> 
 
 def test_the_manuals_commands_leave_the_checkout_as_it_was(run: Run, checkout: Path, state: Path) -> None:
     section = (ROOT / "docs" / "pulumi.md").read_text()
-    block = section.split("```")[1].replace("/var/lib/halab", str(state))
+    block = next(block for block in section.split("```") if "stack init" in block).replace("/var/lib/halab", str(state))
     assert "pulumi up " in block
     # no image, no libvirtd: what is left writes as much into the checkout
     commands = re.sub(r"./halab (image build|doctor).*", "", block).replace("pulumi up ", "pulumi preview ")

@@ -21,6 +21,7 @@ from halab.host.waiting import wait_for
 from halab.image import build as build_images
 from halab.image import cache_root, spec
 from tests.engine.cli import build, home
+from tests.engine.example_project import changes
 from tests.lab.cloud import LIMIT, ROOT, Cloud, described, shipped
 
 pytestmark = [*build.needed(), pytest.mark.timeout(LIMIT)]
@@ -70,14 +71,6 @@ def pulumi(cloud: Cloud, line: str, code: int = 0, **settings: str) -> str:
     print(f"[lab] pulumi {line}: {time.monotonic() - began:.1f} s", flush=True)
     assert done.returncode == code, done.stdout[-6000:] + done.stderr[-6000:]
     return done.stdout + done.stderr
-
-
-def changes(said: str) -> set[str]:
-    """The kinds of change in the CLI's last summary."""
-    return set(re.findall(r"\d+ (?:to )?([a-z]+)\b", said.rpartition("Resources:")[2].partition("Duration")[0])) - {
-        "changes",
-        "unchanged",
-    }
 
 
 def has_its_data(cloud: Cloud) -> bool:

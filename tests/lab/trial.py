@@ -46,7 +46,7 @@ from halab.components.steps import StepGraph
 
 plan = halab.components.plan.plan
 halab.components.plan.plan = lambda topology: StepGraph(tuple(plan(topology).by_name[step] for step in STEPS))
-halab.components.bootstrap._BOOT_LIMIT = BOOT_LIMIT
+halab.components.bootstrap._BOOT_TIMEOUT = BOOT_LIMIT
 runpy.run_path({str(ROOT / "__main__.py")!r})
 """
 

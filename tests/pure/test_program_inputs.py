@@ -3,17 +3,23 @@
 from __future__ import annotations
 
 import os
+import subprocess
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from halab import program
+from halab import image, program
+from halab.components import invocation, plugins
 from halab.components.topology import Topology
 from halab.components.variant import Hypervisor, StackError
 from halab.errors import RefusedError
+from halab.image import spec
 from halab.image.cache import FILES
+from halab.program import placement, plain
 from halab.stack import hypervisors
+from halab.stack.deployed import Deployed
+from halab.stack.workspace import Workspace
 from tests.pure.conftest import PROJECT
 
 
@@ -24,6 +30,7 @@ def host(state: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("HALAB_CACHE", str(state / "cache"))
     monkeypatch.delenv(hypervisors.URI, raising=False)
     monkeypatch.delenv(hypervisors.DOMAIN_TYPE, raising=False)
+    monkeypatch.setattr("pulumi.get_stack", lambda: "collapsed")
     return state
 
 
@@ -48,7 +55,7 @@ def test_without_halab_the_stack_files_word_is_taken(collapsed: Topology) -> Non
     ("uri", "said"),
     [
         ("auto", "collapsed: no libvirtd answers on qemu:///system: start it with ./halab up --stack collapsed, or .*"),
-        ("embedded", "collapsed: only halab enters the embedded hypervisor: ./halab up --stack collapsed"),
+        ("embedded", "collapsed: Pulumi cannot reach VMs on the embedded hypervisor; run ./halab up --stack collapsed"),
         ("system", "collapsed: no libvirtd answers on qemu:///system: virsh -c qemu:///system version says why"),
     ],
 )
@@ -70,7 +77,7 @@ def test_a_preview_may_look_at_a_cloud_on_the_embedded_hypervisor(
     monkeypatch.setattr(hypervisors, "answers", lambda uri: True)
     uri, _ = program.hypervisor(on(collapsed, "embedded", "qemu"), preview=True)
     assert uri.startswith("qemu+unix:///system?socket=")
-    with pytest.raises(RefusedError, match="only halab enters"):
+    with pytest.raises(RefusedError, match="cannot reach VMs"):
         program.hypervisor(on(collapsed, "embedded", "qemu"), preview=False)
 
 
@@ -118,3 +125,47 @@ def test_what_pulumi_does_not_hand_over_of_a_stack_file_is_looked_at_too(
     monkeypatch.setattr(program, "ROOT", tmp_path)
     with pytest.raises(StackError, match=r"stacks/Pulumi.collapsed.yaml:\d+: timers: unknown key; it belongs below"):
         program.take(collapsed, {}, preview=True)
+
+
+@pytest.fixture
+def nested(monkeypatch: pytest.MonkeyPatch) -> Workspace:
+    """A cloud of VMs in the stack `dev`, which has no resources yet."""
+    monkeypatch.setattr("pulumi.get_stack", lambda: "dev")
+    monkeypatch.setattr(placement, "choose", lambda *_, **__: (hypervisors.Choice(False, "qemu:///system", ""), "kvm"))
+    monkeypatch.setattr(Deployed, "exported", lambda *_: Deployed())
+    return Workspace.load(PROJECT, "collapsed")
+
+
+def test_an_up_builds_the_missing_images_of_a_nested_cloud_and_a_preview_does_not(
+    nested: Workspace, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def build(layers: list[spec.Layer]) -> None:
+        raise image.ImageBuildError(f"image {layers[0].name}: the disk is full")
+
+    monkeypatch.setattr(image, "build", build)
+    assert plain.Update.plan(nested, True, add_plugins=True).images
+    with pytest.raises(RefusedError, match=r"^collapsed: image compute: the disk is full$"):
+        plain.Update.plan(nested, False, add_plugins=True)
+
+
+def test_the_suggested_consent_accepts_one_change_and_keeps_that_of_another_nested_cloud(
+    nested: Workspace, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("pulumi.get_project", lambda: "mine")
+    monkeypatch.setattr(invocation, "setting", lambda key: "loss-other")
+    *start, value, _, stack = invocation.consent_command(nested.topology, {"controller-1": "a"}).split()
+    assert (start, value.split(",")[0], stack) == (["pulumi", "config", "set", "halab:at-once"], "loss-other", "dev")
+    monkeypatch.setattr(invocation, "setting", lambda key: value)
+    assert invocation.consent_command(nested.topology, {"controller-1": "a"}) == ""
+    assert invocation.consent_command(nested.topology, {"controller-1": "b"}) != ""
+
+
+def test_the_cached_plugin_runs_the_halab_of_the_project_that_starts_it(tmp_path: Path) -> None:
+    for name in ("first", "second", "moved"):
+        (tmp_path / name).mkdir()
+    for name in ("first", "second"):
+        plugins.install(tmp_path, tmp_path / name, f"echo {name}")
+    plugin = tmp_path / "plugins/resource-libvirt-v0.5.4-halab/pulumi-resource-libvirt"
+    for folder, halab in (("first", "first"), ("second", "second"), ("moved", "second")):
+        output = subprocess.check_output([plugin, "address"], cwd=tmp_path / folder, text=True)
+        assert output == f"{halab} plugin libvirt -- address\n"

@@ -85,7 +85,13 @@ def emulates(workspace: Workspace) -> bool:
 
 
 def refuse(
-    workspace: Workspace, at: str, emulated: bool, *, overcommit: bool, deployed: Deployed | None = None
+    workspace: Workspace,
+    at: str,
+    emulated: bool,
+    *,
+    overcommit: bool,
+    deployed: Deployed | None = None,
+    override: str = "add --overcommit",
 ) -> list[str]:
     """Raises RefusedError for what stands against it; what is let pass is returned, a line each.
 
@@ -97,7 +103,6 @@ def refuse(
     except ProviderError as error:
         raise RefusedError(f"{workspace.stack}: {error}; nothing was created") from error
     made = _made(workspace, deployed)
-    override = "add --overcommit" if deployed is None else f"run pulumi config set overcommit true -s {workspace.stack}"
     hard = [line for line in found.clashes if not made or line in found.strangers]
     hard = [line for line in hard if not (overcommit and routes.ROUTE in line)]
     fatal = [f"{line}; nothing was created{_instead(workspace, at, line, override)}" for line in hard]

@@ -1,37 +1,38 @@
-"""A plain `pulumi up`: the checks and the preparations that ./halab up would make, made by the program itself."""
+"""A plain `pulumi up`: the program itself makes the checks and preparations of ./halab up."""
 
 from __future__ import annotations
 
 import atexit
 import os
+from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from halab import image
 from halab.admission import admission, impact, sharing
-from halab.components import invocation
-from halab.components.definition import define
-from halab.components.seed import seed
-from halab.components.topology import digest
+from halab.components import definition, invocation, naming
 from halab.components.variant import load, stack_file
 from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import ancestors
+from halab.embedded.hypervisor import Hypervisor
 from halab.errors import HalabError, RefusedError
 from halab.host import pulumi_cli
+from halab.image import spec
 from halab.program import placement
-from halab.stack import consistency, hypervisors, intent, networks, nodes, pinned, startup
+from halab.stack import account, consistency, hypervisors, intent, networks, nodes, pinned, startup
 from halab.stack.deployed import Deployed
 from halab.stack.engines import config
 from halab.stack.hypervisors import Choice
 from halab.stack.keys import Keys
 from halab.stack.power import Power
 from halab.stack.record import refuse_newer
-from halab.stack.workspace import Workspace
+from halab.stack.workspace import Workspace, now
 
 
 @dataclass(frozen=True, slots=True)
 class Update:
-    """`deployed`: the stack's state before the update."""
+    """`deployed` is the cloud's part of the stack's state before the update."""
 
     workspace: Workspace
     choice: Choice
@@ -40,101 +41,112 @@ class Update:
     images: pinned.Images
 
     @classmethod
-    def plan(cls, workspace: Workspace, preview: bool) -> Update:
+    def plan(cls, workspace: Workspace, preview: bool, *, add_plugins: bool) -> Update:
         """Raises StackError or RefusedError."""
         stack = workspace.stack
-        if (file := stack_file(workspace.project, stack)).exists():
-            load(workspace.project, stack)  # Pulumi hands over `halab:stack` alone; mistakes beside it are in the file
+        file = stack_file(workspace.project, stack)
+        if has_file := file.exists() and not invocation.prefix(stack):
+            load(workspace.project, stack)  # Pulumi passes only `halab:stack`, but the rest can have mistakes too
             for line in config.lookalikes(file):
                 invocation.warn(line)
         refuse_newer(workspace.state, stack)
-        choice, domain_type = placement.choose(workspace, preview)
-        deployed = Deployed.exported(_cli(), invocation.stack_reference())
+        choice, domain_type = placement.choose(workspace, preview, add_plugins=add_plugins)
+        state = Deployed.exported(_cli(), invocation.stack_reference())
+        deployed = Deployed(naming.resources_of(stack, state.resources))
         if deployed.uri not in ("", choice.uri):
-            raise RefusedError(
-                f"{stack}: its cloud is on {deployed.uri}, but this update would use {choice.uri}; nothing was "
-                "changed; run it as the user, and with the HALAB_STATE, of the first up"
-            )
-        images = pinned.select(workspace, deployed, containers=domain_type == nodes.CONTAINERS, preview=preview)
+            advice = "nothing was changed; run it as the user, and with the HALAB_STATE, of the first up"
+            raise RefusedError(f"{stack}: the cloud is on {deployed.uri}, but this would use {choice.uri}; {advice}")
+        containers = domain_type == nodes.CONTAINERS
+        if not (preview or has_file):  # `halab image build` needs a stack file
+            _build_images(workspace, deployed, containers)
+        images = pinned.select(workspace, deployed, containers=containers, preview=preview)
         return cls(workspace, choice, domain_type, deployed, images)
 
     def check(self) -> None:
-        """Raises RefusedError for what ./halab up refuses. Nothing is changed."""
+        """Raises RefusedError for a change that ./halab up would refuse. Changes nothing."""
         workspace, stack = self.workspace, self.workspace.stack
+        if self.choice.embedded and not self.deployed.uri and not Hypervisor(stack, workspace.state).is_empty():
+            advice = f"choose another name, or delete that cloud with halab down --stack {stack}"
+            raise RefusedError(f"{stack}: a cloud of this name exists, but not in this Pulumi stack; {advice}")
         keys = Keys.load(stack, workspace.state)
+        if keys is None and self.deployed.domains and invocation.prefix(stack):
+            raise RefusedError(f"{stack}: {workspace.paths.keys} is gone; run pulumi refresh, or pulumi destroy")
         consistency.require_keys(workspace, keys, len(self.deployed.domains))
         if intent.read(workspace) is not None:
             raise RefusedError(f"{stack}: a save or restore was interrupted; ./halab up --stack {stack} finishes it")
-        emulated, overcommit = self.domain_type == nodes.EMULATED, _switch("overcommit")
+        emulated, overcommit = self.domain_type == nodes.EMULATED, invocation.flag("overcommit")
+        override = f"run {invocation.set_command('overcommit', 'true')}"
         for line in admission.refuse(
-            workspace, self.choice.name, emulated, overcommit=overcommit, deployed=self.deployed
+            workspace, self.choice.name, emulated, overcommit=overcommit, deployed=self.deployed, override=override
         ):
             invocation.warn(line)
         if keys is not None:
             self._refuse_losses(keys)
 
     def _refuse_losses(self, keys: Keys) -> None:
-        topology, secrets, built = self.workspace.topology, keys.secrets, self.deployed.epochs
-        wanted = {}
-        for node in topology.nodes:
-            image, first_boot = self.images[node.image], seed(topology, node, secrets)
-            wanted[node.name] = define(topology, node, image, first_boot, self.domain_type, secrets.cloud_id).epoch
-        change = impact.between(built, wanted)
-        # A config key stays in the stack file, so the usual value accepts this one target and no later edit.
-        consent = f"loss-{digest(*(f'{node}={epoch}' for node, epoch in sorted(wanted.items()))).hex()[:8]}"
-        override = f"pulumi config set at-once {consent} -s {topology.stack.name}"
-        before = self.workspace.as_it_stands().topology
-        if invocation.setting("at-once") in (consent, "true"):
-            for line in impact.losses(before, topology, change):
-                invocation.warn(line)
-        elif refusal := impact.refusal(before, topology, change, override):
-            raise RefusedError(refusal)
+        topology, before = self.workspace.topology, self.workspace.as_it_stands().topology
+        wanted = definition.epochs(topology, self.images, keys.secrets, self.domain_type)
+        change = impact.between(self.deployed.epochs, wanted)
+        losses, override = impact.losses(before, topology, change), invocation.consent_command(topology, wanted)
+        if losses and override and invocation.prefix(topology.stack.name):
+            advice = f"undo the change of the arguments, or accept the loss: {override}"
+            raise RefusedError("\n".join([f"{topology.stack.name}: nothing was changed:", *losses, advice]))
+        if losses and override:
+            raise RefusedError(impact.refusal(before, topology, change, override))
+        for line in losses:
+            invocation.warn(line)
 
-    def announce(self) -> None:
-        """Tell in a preview what the update will do that no resource shows."""
+    def preview(self) -> None:
+        """Check the update, and report those of its effects that no resource shows."""
+        self.check()
         for line in pinned.outdated(self.workspace, self.images) if self.deployed.disks else ():
-            invocation.tell(line)
+            invocation.info(line)
         if self.deployed.domains and not hypervisors.answers(self.choice.uri):
             invocation.warn("the stack's hypervisor is not running; the update starts it, the nodes and fencing")
         elif stopped := self._stopped():
             invocation.warn(f"{', '.join(stopped)}: not running; the update starts them and fencing")
 
-    def begin(self, described: object) -> None:
-        """Check the stack, note it, and start what is stopped. No other command changes it until this process ends."""
-        workspace, until_the_end = self.workspace, ExitStack()
+    def begin(self, description: object) -> Callable[[], None]:
+        """Check, lock and record the cloud, and start its stopped parts. Returns what to call after the last step."""
+        workspace, lock = self.workspace, ExitStack()
 
         def check() -> None:
             self.check()
             self._require_host()
 
+        def built() -> None:
+            workspace.note(built=now())
+            account.note(workspace)
+            if invocation.prefix(workspace.stack):  # `pulumi destroy --run-program` goes on to `halab down`
+                lock.close()
+
         try:
-            until_the_end.enter_context(admission.by_hand(workspace, described, self.choice.name, check))
+            lock.enter_context(admission.by_hand(workspace, description, self.choice.name, check))
         except LockedError as error:
             raise RefusedError(f"{workspace.stack}: {error}") from None
-        atexit.register(until_the_end.close)
+        atexit.register(lock.close)
         pinned.record(workspace, self.images)
         startup.hypervisor(workspace, self.choice, self.domain_type)
         if self.choice.embedded:
             workspace.note(nodes=self.choice.why)
-        self._revive()
+        self._start_stopped()
+        return built
 
     def _require_host(self) -> None:
-        """Raises RefusedError for what would fail only once the VMs are there."""
+        """Raises RefusedError for problems that would otherwise show only after the VMs were created."""
         if self.choice.embedded:
             return
         sharing.require(self.workspace, self.choice.uri, "cli")
         if (agent := os.environ.get("SSH_AUTH_SOCK")) and not os.path.exists(agent):
-            raise RefusedError(
-                f"SSH_AUTH_SOCK: {agent!r}: no agent is there, and Pulumi's steps would ask it: unset it"
-            )
+            raise RefusedError(f"SSH_AUTH_SOCK: {agent!r}: Pulumi would use this agent, which is gone; unset it")
 
     def _stopped(self) -> dict[str, str]:
-        """The deployed nodes that do not run, with libvirt's word for each, or "absent"."""
+        """The deployed nodes that do not run, each with its state in libvirt, or "absent"."""
         domains = self.deployed.domains
         vms = Power(self.workspace.topology, self.choice.uri).vms() if domains else {}
         return {node: vm.state for node, vm in vms.items() if node in domains and not vm.runs}
 
-    def _revive(self) -> None:
+    def _start_stopped(self) -> None:
         """Pulumi compares the program with the state, so by itself it would leave a stopped cloud as it is."""
         stack, stopped = self.workspace.stack, self._stopped()
         if any(state != "absent" for state in stopped.values()):
@@ -148,14 +160,18 @@ class Update:
             except HalabError as error:
                 invocation.warn(f"{node} is {state} and did not start ({error}); pulumi up --refresh repairs it")
         if started:
-            invocation.tell(f"started {', '.join(started)}; ./halab status -s {stack} shows when their services are up")
+            invocation.info(f"started {', '.join(started)}; ./halab status -s {stack} shows when their services are up")
 
 
-def _switch(key: str) -> bool:
-    value = invocation.setting(key)
-    if value not in ("", "true", "false"):
-        raise RefusedError(f"halab:{key}: {value!r}: true or false is needed")
-    return value == "true"
+def _build_images(workspace: Workspace, deployed: Deployed, containers: bool) -> None:
+    kept = pinned.kept(workspace, deployed, containers=containers)
+    for name in pinned.names(workspace.topology):
+        if name not in kept and pinned.newest(name, containers=containers) is None:
+            invocation.info(f"building the image {name}, once for this host; this takes minutes")
+            try:
+                image.build([spec.top(name, containers=containers)])
+            except image.ImageBuildError as error:
+                raise RefusedError(f"{workspace.stack}: {error}") from None
 
 
 def _cli() -> str:

@@ -10,6 +10,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -193,6 +194,8 @@ def _lint(project: Path) -> Tier:
 def linters(project: Path) -> Iterator[tuple[str, list[str]]]:
     """Name and command of every linter, all from this Python's own environment."""
     tools = Path(sys.executable).parent
+    with suppress(FileExistsError):  # see src/halab/components.py
+        (project / "src/halab/components").symlink_to("../../components")
     files = tracked(project)
     shell = [name for name in files if name.endswith(".sh") or name in ("halab", ".ci/run")]
     shell += [name for name in files if name.startswith("plugins/")]
@@ -200,6 +203,7 @@ def linters(project: Path) -> Iterator[tuple[str, list[str]]]:
     yield "ruff check", [str(tools / "ruff"), "check", "."]
     yield "ruff format", [str(tools / "ruff"), "format", "--check", "."]
     yield "mypy", [str(tools / "mypy"), "src/halab", "__main__.py"]
+    yield "mypy, Pulumi example", [str(tools / "mypy"), "examples/pulumi/__main__.py"]
     yield "import contracts", [str(tools / "lint-imports")]
     yield "shellcheck", [str(tools / "shellcheck"), "--external-sources", *shell]
     yield "yamllint", [str(tools / "yamllint"), "--strict", *yaml]

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
+from halab.components.naming import cloud_of
 from halab.components.plugins import OWN
 from halab.embedded import plugin
 from halab.embedded.hypervisor import Hypervisor, HypervisorError
@@ -70,7 +71,7 @@ class Commands(CommandProvider):
         with self._lock:
             if type_ == REMOTE and not self._entered:
                 with ThreadPoolExecutor(1) as thread:
-                    thread.submit(self._enter, call.urn.split("::")[0].removeprefix("urn:pulumi:")).result()
+                    thread.submit(self._enter, cloud_of(call.urn)).result()
                 self._entered = True
         return super()._ran(type_, call, command, inputs, previous)
 

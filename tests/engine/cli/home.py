@@ -13,8 +13,11 @@ from halab.host import pins
 from tests.engine.cli.build import cli
 
 
-def make(folder: Path) -> Path:
-    """The folder, with everything in it that `pulumi` needs to run halab's program."""
+def make(folder: Path, python: Path | None = None) -> Path:
+    """The folder, with everything in it that `pulumi` needs to run halab's program.
+
+    With `python`, programs run in that environment and get its halab instead of the checkout's.
+    """
     programs = folder / "bin"
     programs.mkdir(parents=True)
     # Pulumi looks for its language hosts beside the file that it was started from: a link would lead it away.
@@ -22,7 +25,7 @@ def make(folder: Path) -> Path:
         os.link(cli(), programs / "pulumi")
     except OSError:
         shutil.copy(cli(), programs / "pulumi")
-    _script(programs / "pulumi-language-python", "language")
+    _script(programs / "pulumi-language-python", "language", python=python)
     for package, version in pins.PLUGINS.items():
         plugin = folder / "plugins" / f"resource-{package}-v{version}"
         plugin.mkdir(parents=True)
@@ -30,9 +33,13 @@ def make(folder: Path) -> Path:
     return folder
 
 
-def _script(file: Path, module: str, *arguments: str) -> None:
+def _script(file: Path, module: str, *arguments: str, python: Path | None = None) -> None:
     """A program that runs a module of this package, wherever it is started."""
     path = children.modules()["PYTHONPATH"]
-    command = shlex.join([sys.executable, "-m", f"tests.engine.cli.{module}", *arguments])
+    if python:
+        path = str(file.parents[1] / "modules")
+        Path(path).mkdir()
+        Path(path, "tests").symlink_to(Path(__file__).parents[2])
+    command = shlex.join([str(python or sys.executable), "-m", f"tests.engine.cli.{module}", *arguments])
     file.write_text(f'#!/bin/sh\nPYTHONPATH={shlex.quote(path)} exec {command} "$@"\n')
     file.chmod(0o755)

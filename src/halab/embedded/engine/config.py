@@ -24,11 +24,11 @@ class Project:
     config: Mapping[str, Any] | None = None
 
 
-def read_project(root: Path, config: Mapping[str, Any] | None = None) -> Project:
-    """Pulumi.yaml below `root`; `config` stands for the stack's file. Raises ConfigError for a missing or bad one."""
+def read_project(root: Path, config: Mapping[str, Any] | None = None, name: object = "") -> Project:
+    """Read Pulumi.yaml. `config` replaces the stack's file, and `name` the project's name. Raises ConfigError."""
     file = root / "Pulumi.yaml"
     tree = _load(file)
-    name = tree.get("name")
+    name = name or tree.get("name")
     if not isinstance(name, str) or not name:
         raise ConfigError(f"{file}: name is missing")
     return Project(

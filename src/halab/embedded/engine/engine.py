@@ -53,8 +53,9 @@ class Engine:
         python: str = sys.executable,
         env: Mapping[str, str] | None = None,
         config: Mapping[str, Any] | None = None,
+        name: str = "",
     ) -> None:
-        self._project: Project = read_project(project_dir.resolve(), config)
+        self._project: Project = read_project(project_dir.resolve(), config, name)
         self._stack = stack
         self._passphrase = passphrase
         self._factories = providers

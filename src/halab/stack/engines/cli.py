@@ -13,7 +13,7 @@ from typing import Any, Literal
 
 import yaml
 
-from halab import children
+from halab import children, project
 from halab.embedded.engine.events import (
     Diagnostic,
     Event,
@@ -26,6 +26,7 @@ from halab.embedded.engine.events import (
 )
 from halab.embedded.engine.lock import locked
 from halab.embedded.engine.state import STACK_TYPE
+from halab.errors import RefusedError
 from halab.host import pulumi_cli
 from halab.labels import name_of, type_of
 from halab.stack.engines import config, former
@@ -64,6 +65,8 @@ class PulumiCli:
     name: Literal["cli", "embedded"] = "cli"
 
     def __init__(self, workspace: Workspace, environment: Mapping[str, str], parallel: int = PARALLEL) -> None:
+        if (name := project.name_of(workspace.project)) != project.NAME:
+            raise RefusedError(f"Pulumi.yaml: name: {name!r}: halab is needed; or use pulumi up, or --engine embedded")
         self._workspace, self._parallel = workspace, parallel
         state = workspace.engine_state
         state.mkdir(parents=True, exist_ok=True, mode=0o700)

@@ -6,6 +6,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from typing import Literal
 
+from halab import project
 from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.events import Event, Summary
 from halab.embedded.providers import providers
@@ -45,6 +46,7 @@ class Embedded:
             python=sys.executable,
             env=environment,
             config=config.needed(workspace.file),
+            name=project.NAME,
         )
 
     def _pass(self, event: Event) -> None:

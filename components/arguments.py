@@ -1,0 +1,227 @@
+"""The arguments of `halab.pulumi.Cloud`: the keys of a stack file, as types. docs/stack-file.md explains each key.
+
+tests/pure/test_arguments.py compares these types with variant/keys.py.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, Literal, Required, TypedDict
+
+from halab.components.variant import CONFIG_KEY, StackError, Variant, document, stack_file
+from halab.components.variant.problems import Problem
+
+ServiceName = Literal[
+    "galera",
+    "rabbitmq",
+    "memcached",
+    "haproxy",
+    "keystone",
+    "glance",
+    "placement",
+    "nfs",
+    "gateway",
+    "keepalived",
+    "redis",
+    "garbd",
+    "rabbitmq-tiebreaker",
+    "nova",
+    "neutron",
+    "cinder",
+    "cinder-volume",
+    "ovn",
+    "nova-compute",
+    "evacuator",
+    "horizon",
+    "nova-novncproxy",
+    "heat",
+    "swift-proxy",
+    "swift-storage",
+    "cinder-backup",
+    "gnocchi",
+    "ceilometer",
+    "ceilometer-compute",
+    "aodh",
+    "octavia",
+    "trove",
+    "barbican",
+]
+ManagedService = Literal[
+    "galera",
+    "rabbitmq",
+    "memcached",
+    "haproxy",
+    "keystone",
+    "glance",
+    "placement",
+    "nova",
+    "neutron",
+    "cinder",
+    "cinder-volume",
+    "evacuator",
+    "horizon",
+    "heat",
+    "swift-proxy",
+    "gnocchi",
+    "ceilometer",
+    "aodh",
+    "octavia",
+    "trove",
+    "barbican",
+]
+OpenService = Literal[
+    "keystone",
+    "glance",
+    "placement",
+    "nova",
+    "neutron",
+    "cinder",
+    "horizon",
+    "nova-novncproxy",
+    "heat",
+    "swift-proxy",
+    "gnocchi",
+    "aodh",
+    "octavia",
+    "trove",
+    "barbican",
+]
+
+
+class RoleArgs(TypedDict, total=False):
+    """The nodes of one role. `memory` is in MiB, and `disk` in GiB."""
+
+    count: int
+    memory: int
+    vcpus: int
+    disk: int
+    services: Sequence[ServiceName]
+    cluster: str
+    membership: Literal["full", "remote", "none"]
+
+
+class RolesArgs(TypedDict, total=False):
+    """None removes a role that the variant has."""
+
+    controller: RoleArgs | None
+    loadbalancer: RoleArgs | None
+    database: RoleArgs | None
+    messaging: RoleArgs | None
+    endpoint: RoleArgs | None
+    storage: RoleArgs | None
+    gateway: RoleArgs | None
+    compute: RoleArgs | None
+    cache: RoleArgs | None
+    identity: RoleArgs | None
+    image: RoleArgs | None
+    placement: RoleArgs | None
+    volume: RoleArgs | None
+    object: RoleArgs | None
+    objectstore: RoleArgs | None
+    network: RoleArgs | None
+    dashboard: RoleArgs | None
+    orchestration: RoleArgs | None
+    telemetry: RoleArgs | None
+    metrics: RoleArgs | None
+    alarming: RoleArgs | None
+
+
+class NetworksArgs(TypedDict, total=False):
+    """`cloud` and `outer` are networks like "10.20.0.0/22". By default they follow from the cloud's name."""
+
+    cloud: str
+    outer: str
+    open: Sequence[OpenService]
+
+
+class ClusterArgs(TypedDict, total=False):
+    manages: Sequence[ManagedService]
+    fencing: Literal["xvm", "none"]
+
+
+class EvacuationArgs(TypedDict, total=False):
+    instances: Literal["all", "marked"]
+    computes: int
+    window: int
+
+
+class VipsArgs(TypedDict, total=False):
+    manager: Literal["pacemaker", "keepalived"]
+    layout: Literal["per-service", "shared"]
+    spread: bool
+
+
+class TimersArgs(TypedDict, total=False):
+    """`token` is in milliseconds, and the others are in seconds."""
+
+    token: int
+    stonith: int
+    recheck: int
+    remote_monitor: int
+    haproxy_check: int
+    galera_suspect: int
+    vip_monitor: int
+
+
+class HypervisorArgs(TypedDict, total=False):
+    uri: str
+    domain_type: Literal["auto", "kvm", "lxc", "qemu"]
+    disk_cache: Literal["unsafe", "writeback", "none", "directsync"]
+
+
+class CloudArgs(TypedDict, total=False):
+    """Changes to the variant's stack file. Mappings are merged key by key, and a list replaces the file's list.
+
+    `name` is the cloud's name on this host, as in `halab status --stack NAME`. The default is STACK-RESOURCE.
+    """
+
+    variant: Required[Literal["collapsed", "segregated", "keepalived", "cloned", "endpoint"]]
+    name: str
+    suite: Literal["trixie"]
+    cache: Literal["shared", "local"]
+    trial: bool
+    roles: RolesArgs
+    networks: NetworksArgs
+    cluster: ClusterArgs
+    evacuation: EvacuationArgs
+    vips: VipsArgs
+    timers: TimersArgs
+    hypervisor: HypervisorArgs
+
+
+def describe(args: CloudArgs, project: Path, source: str) -> dict[str, Any]:
+    """The mapping that a stack file would have under `halab:stack`. `project` has the variants' stack files.
+
+    Raises StackError for values that no stack file can hold. `variant.parse` checks the rest.
+    """
+    if not isinstance(args, Mapping):
+        raise StackError(source, [f"args: {args!r}: a dictionary like {{'variant': 'collapsed'}} is needed"])
+    changes = _plain({key: value for key, value in args.items() if key != "name"}, (), source)
+    if "cloud" in changes:
+        raise StackError(source, [Problem(("cloud",), repr(changes["cloud"]), "only a fork sets it; use name")])
+    variant = changes.get("variant")
+    base = stack_file(project, variant if variant in tuple(Variant) else Variant.COLLAPSED)
+    return _merge(document.tree(base.read_bytes())["config"][CONFIG_KEY], {"variant": None, **changes})
+
+
+def _merge(base: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
+    merged = {**base, **changes}
+    for key, change in changes.items():
+        if isinstance(change, Mapping):
+            merged[key] = _merge(base[key] if isinstance(base.get(key), Mapping) else {}, change)
+    return {key: value for key, value in merged.items() if value is not None}
+
+
+def _plain(value: object, path: tuple[str, ...], source: str) -> Any:
+    """The value with only YAML's types, so without tuples and enums."""
+    if isinstance(value, Mapping):
+        return {str(key): _plain(item, (*path, str(key)), source) for key, item in value.items()}
+    if isinstance(value, str):
+        return str(value)
+    if isinstance(value, Sequence):
+        return [_plain(item, path, source) for item in value]
+    if value is None or isinstance(value, int | float):
+        return value
+    rule = "a plain value is needed, because the cloud is planned before any resource exists"
+    raise StackError(source, [Problem(path, f"a value of type {type(value).__name__}", rule)])

@@ -1,0 +1,93 @@
+"""From arguments, or a stack's configuration, to a cloud's resources. `halab.pulumi.Cloud` adds the host's side."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import ClassVar, Protocol, Self
+
+import pulumi
+
+from halab.components import naming
+from halab.components.arguments import CloudArgs, describe
+from halab.components.images import Image, Tree
+from halab.components.lab import Lab, Stored
+from halab.components.parts import endpoints
+from halab.components.plan import plan
+from halab.components.secrets import Secrets
+from halab.components.services import PARTS
+from halab.components.topology import Topology, derive
+from halab.components.variant import parse
+
+#: The exit code by which a program tells Pulumi that it has already logged its error.
+REPORTED = 32
+
+
+class Keys(Protocol):
+    @property
+    def secrets(self) -> Secrets: ...
+    @property
+    def ca(self) -> Path: ...
+
+
+@dataclass(frozen=True, slots=True)
+class Host:
+    """What a cloud gets from its host. The program calls `built` when all steps have run."""
+
+    uri: str
+    domain_type: str
+    images: Mapping[str, Image | Tree]
+    keys: Keys
+    stored: Stored
+    built: Callable[[], None] = lambda: None
+
+
+class CloudBase(Lab):
+    """A subclass says where the variants' stack files are, how the host is prepared, and which errors are refusals."""
+
+    _project: ClassVar[Path]
+    _prepare: ClassVar[staticmethod[[Topology, object, bool], Host]]
+    _refusals: ClassVar[tuple[type[Exception], ...]]
+
+    def __init__(self, name: str, args: CloudArgs, opts: pulumi.ResourceOptions | None = None) -> None:
+        """Raises pulumi.RunError for bad arguments, and for a change that `halab up` would refuse."""
+        source = f"Cloud({name!r})"
+        try:
+            description = describe(args, self._project, source)
+            self._build(name, naming.cloud_name(name, args, pulumi.get_stack()), description, source, opts)
+        except self._refusals as error:
+            raise pulumi.RunError(str(error)) from None
+
+    @classmethod
+    def from_config(cls) -> Self:
+        """The stack's own cloud, as `halab:stack` describes it. A refusal is logged and ends the program."""
+        cloud, name = cls.__new__(cls), pulumi.get_stack()
+        refusals: tuple[type[Exception], ...] = (*cls._refusals, pulumi.RunError)
+        try:
+            cloud._build(name, name, pulumi.Config("halab").get_object("stack"), f"stacks/Pulumi.{name}.yaml", None)
+        except refusals as error:
+            pulumi.log.error(str(error))
+            sys.exit(REPORTED)
+        return cloud
+
+    def _build(
+        self, resource_name: str, name: str, description: object, source: str, opts: pulumi.ResourceOptions | None
+    ) -> None:
+        topology = derive(parse(name, description, source))
+        host = self._prepare(topology, description, pulumi.runtime.is_dry_run())
+        super().__init__(
+            topology,
+            plan(topology),
+            host.keys.secrets,
+            host.images,
+            host.uri,
+            host.domain_type,
+            endpoints(topology, PARTS),
+            str(host.keys.ca),
+            opts,
+            resource_name=resource_name,
+            stored=host.stored,
+        )
+        pulumi.Output.all(*(step.id for step in self.bootstrap.commands.values())).apply(lambda _: host.built())
