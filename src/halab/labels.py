@@ -9,7 +9,7 @@ _URN = re.compile(r"urn:pulumi:[^\s,;)'\"]+::[^\s,;:)'\"]+")
 _HASH = re.compile(r"-[0-9a-f]{8,64}$")
 
 _KINDS = {
-    "libvirt:index/domain:Domain": ("machines", "VM"),
+    "libvirt:index/domain:Domain": ("machines", "node"),
     "libvirt:index/volume:Volume": ("volumes", "volume"),
     "libvirt:index/cloudInitDisk:CloudInitDisk": ("volumes", "seed"),
     "libvirt:index/network:Network": ("fabric", "network"),
@@ -34,10 +34,15 @@ def is_work(urn: str) -> bool:
 
 
 def label(urn: str) -> str:
-    """What a line about it starts with: `galera.configure@controller-1`, `VM controller-1`, `seed controller-1`."""
+    """What a line about it starts with: `galera.configure@controller-1`, `node controller-1`, `seed controller-1`."""
     known = _KINDS.get(type_of(urn))
     name = name_of(urn)
     return f"{known[1]} {name.removesuffix('-domain').removesuffix('-seed')}" if known else name
+
+
+def key(urn: str) -> str:
+    """The label in JSON and in stored times, where a node has the released name `VM controller-1`."""
+    return re.sub("^node ", "VM ", label(urn))
 
 
 def readable(text: str) -> str:

@@ -89,12 +89,12 @@ def test_a_rebuilt_vm_tells_what_of_it_is_another_and_the_rest_what_it_goes_with
     planned = stack.engine().preview()
     lines = [line.plain for line in diff.changed(planned.steps)]
     assert lines[:4] == [
-        "± replace volume compute-1-root, with VM compute-1",
-        "± replace VM compute-1",
+        "± replace volume compute-1-root, with node compute-1",
+        "± replace node compute-1",
         "    memory: 768 → 896",
-        "± replace machine.ready@compute-1, with VM compute-1",
+        "± replace machine.ready@compute-1, with node compute-1",
     ]
-    assert "± replace pacemaker.push@controller-1, with VM compute-1" in lines
+    assert "± replace pacemaker.push@controller-1, with node compute-1" in lines
     assert not [line for line in lines if "(none)" in line]
     told = {one["resource"]: one["diff"] for one in document(stack.workspace, planned)["steps"] if one["diff"]}
     assert told["VM compute-1"]["memory"] == {"kind": "update", "old": 768, "new": 896}
@@ -116,4 +116,4 @@ def test_a_new_image_is_the_disks_and_the_vm_goes_with_it(stack: Stack) -> None:
     lines = [line.plain for line in diff.changed(planned.steps)]
     place = lines.index("± replace volume compute-1-root")
     assert lines[place + 1].startswith("    baseVolumeId: ")
-    assert lines[place + 2] == "± replace VM compute-1, with volume compute-1-root"
+    assert lines[place + 2] == "± replace node compute-1, with volume compute-1-root"

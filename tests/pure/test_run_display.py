@@ -63,7 +63,7 @@ def show(tmp_path: Path, *, terminal: bool, verbose: bool = False, events: list[
 
 def test_without_a_terminal_each_finished_step_is_one_line_with_its_seconds(tmp_path: Path) -> None:
     shown, _ = show(tmp_path, terminal=False)
-    assert "[1/2] VM controller-1  2.5 s\n" in shown
+    assert "[1/2] node controller-1  2.5 s\n" in shown
     assert "\x1b" not in shown
 
 
@@ -88,7 +88,7 @@ def test_a_node_that_lets_nobody_in_is_told_with_where_its_last_words_are(tmp_pa
 def test_lines_name_resources_by_their_short_names(tmp_path: Path) -> None:
     line = ResourceLog(DOMAIN, "warning", f"skipped, because {STEP} failed")
     shown, _ = show(tmp_path, terminal=False, events=[line])
-    assert shown == "VM controller-1: skipped, because galera.configure@controller-1 failed\n"
+    assert shown == "node controller-1: skipped, because galera.configure@controller-1 failed\n"
 
 
 def test_a_step_s_own_lines_are_shown_only_when_asked_for_and_always_logged(tmp_path: Path) -> None:

@@ -13,7 +13,12 @@ from halab.cli.app import run
 from tests.released import observe
 
 ROOT = Path(__file__).parents[2]
-PACKAGES = ("admission", "bench", "embedded", "host", "image", "screen", "status", "verify")
+#: Files and help pages that still have idioms. Remove an entry when its texts are reworded, and add none.
+PENDING = (
+    *("fault/", "dashboard/rehearsal.py", "cli/fault.py", "cli/snapshot.py", "snapshot/save.py"),
+    *("up/fencing.py", "up/graph.py", "stack/consistency.py", "stack/power.py"),
+)
+PENDING_HELP = ("halab", "halab snapshot", "halab snapshot restore", "halab snapshot rm")
 #: Each private idiom, and the word to write instead.
 IDIOMS = {
     r"\b(is|are|was|were|be|been|not|all|stays?|again) well\b(?!-)|\bwell again\b": "healthy",
@@ -52,13 +57,11 @@ def test_an_idiom_is_found_in_a_message_but_not_in_a_key_or_in_ordinary_english(
 
 
 def test_no_message_uses_a_private_idiom() -> None:
-    files = [
-        *(file for name in PACKAGES for file in (ROOT / "src/halab" / name).rglob("*.py")),
-        *(ROOT / "components/variant").rglob("*.py"),
-    ]
+    files = [*(ROOT / "src/halab").rglob("*.py"), *(ROOT / "components/variant").rglob("*.py")]
     found = [
         f"{file.relative_to(ROOT)}:{line}: {idiom}"
         for file in files
+        if not str(file.relative_to(ROOT)).removeprefix("src/halab/").startswith(PENDING)
         for line, text in messages(file.read_text())
         for idiom in idioms(text)
     ]
@@ -66,8 +69,11 @@ def test_no_message_uses_a_private_idiom() -> None:
 
 
 @pytest.mark.parametrize("command", sorted(observe.commands()))
-def test_a_help_page_shows_no_type_for_a_flag(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_help_page_has_no_idiom_and_shows_no_type_for_a_flag(
+    command: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run([*command.split()[1:], "--help"]) == 0
     page = " ".join(capsys.readouterr().out.replace("│", "").split())
     assert "--help" in page
     assert "<bool>" not in page
+    assert command in PENDING_HELP or idioms(page) == []

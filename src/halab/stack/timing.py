@@ -10,7 +10,7 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import Any
 
-from halab.labels import label, stage
+from halab.labels import key, label, stage
 
 
 @dataclass(frozen=True, slots=True)
@@ -156,14 +156,14 @@ class RunTimes:
             "chained": round(self.chained, 3),
             "busy": None if self.busy is None else round(self.busy, 3),
             "efficiency": round(self.efficiency, 3),
-            "critical_path": [{"step": s.label, "seconds": round(s.seconds, 2)} for s in self.critical_path],
+            "critical_path": [{"step": key(s.urn), "seconds": round(s.seconds, 2)} for s in self.critical_path],
             "stages": [
                 {"stage": s.name, "steps": s.steps, "start": round(s.start, 2), "end": round(s.end, 2)}
                 | {"busy": round(s.busy, 2)}
                 for s in self.stages
             ],
             "steps": [
-                {"step": s.label, "stage": s.stage, "start": round(s.start, 2), "seconds": round(s.seconds, 2)}
+                {"step": key(s.urn), "stage": s.stage, "start": round(s.start, 2), "seconds": round(s.seconds, 2)}
                 | {"ok": s.ok}
                 for s in sorted(self.steps, key=lambda s: s.start)
             ],
@@ -191,7 +191,7 @@ def dependencies(resources: Iterable[Mapping[str, Any]]) -> dict[str, frozenset[
 
 @dataclass(frozen=True, slots=True)
 class History:
-    """What earlier runs on this host took. `seconds` by label; `together`: how many steps ran at once on average."""
+    """What earlier runs on this host took. `seconds` by labels.key; `together`: the mean of parallel steps."""
 
     seconds: Mapping[str, float] = field(default_factory=dict)
     together: float = 1.0
@@ -207,7 +207,7 @@ class History:
 
     def learn(self, run: RunTimes) -> History:
         """With this run's steps in place of earlier ones; a run of a few steps says nothing about `together`."""
-        done = {step.label: round(step.seconds, 2) for step in run.steps if step.ok}
+        done = {key(step.urn): round(step.seconds, 2) for step in run.steps if step.ok}
         whole = len(done) >= len(self.seconds) / 2 and run.makespan > 0
         return History({**self.seconds, **done}, run.total / run.makespan if whole else self.together)
 

@@ -18,7 +18,7 @@ from rich.text import Text
 
 from halab import children
 from halab.embedded.engine.events import Diagnostic, Event, Planned, ResourceFinished, ResourceLog, ResourceStarted
-from halab.labels import label, readable
+from halab.labels import key, label, readable
 from halab.screen.progress import Reporter
 from halab.screen.text import duration
 from halab.stack.engines import Runner
@@ -138,7 +138,7 @@ class RunDisplay(AbstractContextManager["RunDisplay"]):
         table = Table.grid(padding=(0, 2))
         begun = sorted(progress.running.values(), key=lambda one: one.since)
         for one in begun[:_SHOWN]:
-            usual = progress.history.seconds.get(label(one.urn))
+            usual = progress.history.seconds.get(key(one.urn))
             table.add_row(
                 Text("●", style="cyan"),
                 label(one.urn),

@@ -13,7 +13,7 @@ from halab.admission import admission, impact
 from halab.admission.admission import Obstacles
 from halab.embedded.engine.events import Diagnostic, Event, Summary
 from halab.errors import RefusedError
-from halab.labels import label
+from halab.labels import key, label
 from halab.provider import ProviderError
 from halab.screen import model, text
 from halab.screen.progress import Reporter
@@ -143,7 +143,7 @@ def document(workspace: Workspace, summary: Summary | None) -> dict[str, Any]:
         document["steps"] = [
             {
                 "op": op,
-                "resource": label(urn),
+                "resource": key(urn),
                 "urn": urn,
                 "diff": {path: {"kind": str(c.kind), "old": c.old, "new": c.new} for path, c in changed.items()},
             }

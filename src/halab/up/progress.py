@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from halab.embedded.engine.events import Event, ResourceFinished, ResourceStarted
-from halab.labels import is_work, label, stage
+from halab.labels import is_work, key, stage
 from halab.stack.timing import History, StepTime
 
 #: Operations that are no change to the cloud.
@@ -77,8 +77,8 @@ class Progress:
 
     def remaining(self, now: float) -> float | None:
         """Seconds left by earlier runs' durations; None where they say too little."""
-        running = {label(one.urn): now - one.since for one in self.running.values()}
-        return self.history.remaining((label(urn) for urn in self.waiting), running)
+        running = {key(one.urn): now - one.since for one in self.running.values()}
+        return self.history.remaining((key(urn) for urn in self.waiting), running)
 
     def stages(self) -> list[tuple[str, int, int, int]]:
         """(stage, done, running, all), in the order of first appearance; those not begun last."""

@@ -16,7 +16,7 @@ from rich.text import Text
 
 from halab.embedded.engine.events import Failure, Summary
 from halab.errors import HalabError
-from halab.labels import label, readable
+from halab.labels import key, label, readable
 from halab.screen import text
 from halab.screen.progress import Reporter
 from halab.snapshot.store import Snapshot
@@ -184,7 +184,7 @@ def document(result: UpResult) -> dict[str, Any]:
         "engine": result.engine,
         "changed": result.changed,
         "counts": dict(built.summary.counts),
-        "failures": [{"resource": label(f.urn), "error": f.error} for f in built.summary.failures],
+        "failures": [{"resource": key(f.urn), "error": f.error} for f in built.summary.failures],
         "fence_proof": dict(found.proof),
         "checks": [{"check": f.check, "ok": f.ok, "evidence": f.evidence} for f in found.checks],
         "times": built.times.as_json() if built.times else None,
