@@ -7,8 +7,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from halab.components.variant import Service, reference
-from halab.fault.faults import FAULTS
-from halab.fault.scene import Fault
+from halab.fault.catalog import FAULTS, Entry
 
 DOCS = Path(__file__).parents[1] / "docs"
 
@@ -26,7 +25,7 @@ def _service(service: Service) -> tuple[str, ...]:
     return f"`{service}`", str(facts.memory or ""), "yes" * facts.proxied, "can" * facts.managed, ", ".join(needs)
 
 
-def _fault(fault: Fault) -> str:
+def _fault(fault: Entry) -> str:
     return (
         fault.does + " (VMs only)" * bool(fault.needs_vms) + " (inconclusive in containers)" * bool(fault.in_containers)
     )

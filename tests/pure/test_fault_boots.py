@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
+from types import SimpleNamespace
 
 from halab.errors import HalabError
 from halab.fault.boots import Boots
@@ -24,16 +24,19 @@ def after(*rounds: tuple[str, str]) -> tuple[Boots, list[str]]:
     """The tracker after these answers of both nodes, and its last troubles. An empty answer is a node that is down."""
     said = dict.fromkeys(NODES, FIRST)
 
-    async def run(node: str, script: str) -> str:
-        if not said[node]:
-            raise HalabError(f"{node}: no answer")
-        return said[node]
+    class Node(str):
+        name = property(str)
 
-    boots, troubles = Boots(run), list[str]()
-    asyncio.run(boots.begin(NODES))
+        def run(self, script: str, timeout: float) -> SimpleNamespace:
+            if not said[self]:
+                raise HalabError(f"{self}: no answer")
+            return SimpleNamespace(stdout=said[self])
+
+    nodes = list(map(Node, NODES))
+    boots, troubles = Boots(nodes), list[str]()
     for answers in rounds:
         said.update(zip(NODES, answers, strict=True))
-        troubles = asyncio.run(boots.check(NODES))
+        troubles = boots.check(nodes)
     return boots, troubles
 
 

@@ -1,34 +1,40 @@
-"""The clients that ask a cloud every half second, against servers of the test's own."""
+"""The workloads' clients, against servers of the test's own."""
 
 from __future__ import annotations
 
+import base64
 import http.server
-import itertools
 import json
 import os
 import socket
 import ssl
 import struct
 import threading
-import time
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from ipaddress import IPv4Address
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
+import urllib3
 
 from halab.components.secrets import Secrets
-from halab.fault.probe import Https, Loop, Password, Ping, Row, StoppedError, Token, echo, reason, replies
+from halab.fault import FailedError, StoppedError, Workload, observers
+from halab.fault.workloads import ApiRequests, Keystone, Logins, Pings, Tokens, api
+from halab.fault.workloads.api import Endpoint
+from halab.fault.workloads.ping import echo, replies
+from halab.fault.workloads.pool import Pool
 from halab.stack.account import Login
 
+CLOUD: Any = SimpleNamespace(connection=SimpleNamespace(domain_type="qemu"))
 #: Made now: their certificates are checked by the clock.
 SECRETS = Secrets(bytes(32), datetime.now(UTC))
 NAME = "keystone.test.halab"
 
 
-class Keystone(http.server.BaseHTTPRequestHandler):
+class Server(http.server.BaseHTTPRequestHandler):
     """/v3, and tokens: the first for the right password, others for that token."""
 
     asked: list[list[str]]
@@ -62,8 +68,6 @@ class Keystone(http.server.BaseHTTPRequestHandler):
 @pytest.fixture
 def files(tmp_path: Path) -> tuple[Path, Path]:
     """The server's certificate with its key, and the CA."""
-    import base64
-
     pem, ca = tmp_path / "server.pem", tmp_path / "ca.pem"
     pem.write_bytes(base64.b64decode(SECRETS.endpoint_pem([NAME], [IPv4Address("127.0.0.1")])))
     ca.write_text(SECRETS.ca_pem)
@@ -71,8 +75,8 @@ def files(tmp_path: Path) -> tuple[Path, Path]:
 
 
 @pytest.fixture
-def server(files: tuple[Path, Path]) -> Iterator[tuple[http.server.ThreadingHTTPServer, type[Keystone]]]:
-    handler: type[Keystone] = type("Handler", (Keystone,), {"asked": []})
+def server(files: tuple[Path, Path]) -> Iterator[tuple[http.server.ThreadingHTTPServer, type[Server]]]:
+    handler: type[Server] = type("Handler", (Server,), {"asked": []})
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as made:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(files[0])
@@ -82,71 +86,77 @@ def server(files: tuple[Path, Path]) -> Iterator[tuple[http.server.ThreadingHTTP
         made.shutdown()
 
 
-def client(server: http.server.ThreadingHTTPServer, ca: Path, name: str = NAME, limit: float = 60.0) -> Https:
-    return Https("127.0.0.1", server.server_port, name, ca, limit)
+def keystone(port: int, ca: Path, password: str = "right", name: str = NAME) -> Keystone:
+    return Keystone(Endpoint("127.0.0.1", port, name, ca), Login("halab", password, "admin"))
 
 
-def test_a_get_over_tls_is_an_answer_and_another_status_a_failure(server: Any, files: tuple[Path, Path]) -> None:
-    client(server[0], files[1]).ask()
+def ready(workload: Workload) -> Workload:
+    workload.timeout = 30
+    workload.setup(CLOUD)
+    return workload
+
+
+def test_a_get_over_tls_succeeds_and_another_status_fails(server: Any, files: tuple[Path, Path]) -> None:
+    requests = ready(ApiRequests(keystone(server[0].server_port, files[1])))
+    requests.invoke(1)
     server[1].status = 503
-    with pytest.raises(ValueError, match="status 503"):
-        client(server[0], files[1]).ask()
+    with pytest.raises(FailedError, match="status 503"):
+        requests.invoke(2)
 
 
-def test_a_server_of_another_name_is_no_answer(server: Any, files: tuple[Path, Path]) -> None:
-    with pytest.raises(ssl.SSLCertVerificationError):
-        client(server[0], files[1], "another.test.halab").ask()
+def test_a_server_with_another_name_is_rejected(server: Any, files: tuple[Path, Path]) -> None:
+    with pytest.raises(urllib3.exceptions.SSLError):
+        ready(ApiRequests(keystone(server[0].server_port, files[1], name="another.test.halab"))).invoke(1)
 
 
-def test_a_token_is_bought_once_by_password_and_then_exchanged(server: Any, files: tuple[Path, Path]) -> None:
-    https = client(server[0], files[1])
-    probe = Token(https, Password(https, Login("halab", "right", "admin")), 60.0)
-    probe.ask()
-    probe.ask()
-    assert server[1].asked == [["password"], ["token"], ["token"]]
+def test_the_token_probe_logs_in_once_and_again_before_its_token_expires(
+    server: Any, files: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    tokens = ready(Tokens(keystone(server[0].server_port, files[1])))
+    for n, now in enumerate((0.0, 1700.0, 1900.0)):
+        monkeypatch.setattr(api, "time", SimpleNamespace(monotonic=lambda now=now: now))
+        tokens.invoke(n)
+    assert server[1].asked == [["password"], ["token"], ["token"], ["password"], ["token"]]
 
 
-def test_the_login_probe_sends_the_password_every_time(server: Any, files: tuple[Path, Path]) -> None:
-    probe = Password(client(server[0], files[1]), Login("halab", "right", "admin"))
-    probe.ask()
-    probe.ask()
+def test_the_login_probe_sends_the_password_every_time_and_outlasts_a_server_error(
+    server: Any, files: tuple[Path, Path]
+) -> None:
+    logins = ready(Logins(keystone(server[0].server_port, files[1])))
+    server[1].issued = 500
+    with pytest.raises(FailedError, match="status 500"):
+        logins.invoke(1)
+    server[1].issued = 201
+    logins.invoke(2)
     assert server[1].asked == [["password"], ["password"]]
 
 
 def test_after_one_401_no_probe_sends_the_password_again(server: Any, files: tuple[Path, Path]) -> None:
-    https = client(server[0], files[1])
-    probe = Password(https, Login("halab", "wrong", "admin"))
-    for attempt in (probe.ask, probe.ask, lambda: Token(https, probe, 60.0)):
+    shared = keystone(server[0].server_port, files[1], "wrong")
+    for workload in (Logins(shared), Logins(shared), Tokens(shared)):
         with pytest.raises(StoppedError, match="keystone refused the password of halab"):
-            attempt()
+            ready(workload).invoke(1)
     assert server[1].asked == [["password"]]
 
 
-def test_the_login_probe_goes_on_after_any_other_failure(server: Any, files: tuple[Path, Path]) -> None:
-    probe = Password(client(server[0], files[1]), Login("halab", "right", "admin"))
-    server[1].issued = 500
-    with pytest.raises(ValueError, match="status 500"):
-        probe.ask()
-    server[1].issued = 201
-    probe.ask()
+def test_a_request_that_was_never_sent_has_failed_and_an_unanswered_one_has_not(files: tuple[Path, Path]) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        endpoint = keystone(silent.getsockname()[1], files[1]).endpoint
+        with pytest.raises(TimeoutError):
+            endpoint.request("/v3", 0.3)
+    with pytest.raises(FailedError, match="no connection: Connection refused"):
+        endpoint.request("/v3", 30)
 
 
-@pytest.fixture
-def silent() -> Iterator[int]:
-    """A port that accepts and says nothing."""
-    with socket.create_server(("127.0.0.1", 0)) as one:
-        yield one.getsockname()[1]
-
-
-def test_silence_is_a_failure_at_the_limit(silent: int, files: tuple[Path, Path]) -> None:
-    for probe in (
-        Https("127.0.0.1", silent, NAME, files[1], 0.3),
-        Row("127.0.0.1", silent, "user", "password", files[1], 1),
-    ):
-        began = time.monotonic()
-        with pytest.raises(Exception, match=r"time|Lost connection"):
-            probe.ask()
-        assert time.monotonic() - began < 60
+def test_a_pool_reuses_a_connection_and_drops_all_after_an_error() -> None:
+    numbers, dropped = iter(range(1, 9)), list[int]()
+    pool = Pool(lambda: next(numbers), dropped.append)
+    with pool.lend() as first, pool.lend() as second:
+        assert (first, second) == (1, 2)
+    with pytest.raises(TimeoutError), pool.lend():
+        raise TimeoutError
+    with pool.lend() as third:
+        assert (third, sorted(dropped)) == (3, [1, 2])
 
 
 def test_an_echo_request_has_the_checksum_that_its_receiver_computes() -> None:
@@ -166,44 +176,14 @@ def test_a_reply_is_known_by_its_sequence_with_and_without_the_ip_header() -> No
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="ICMP needs root, or net.ipv4.ping_group_range")
 def test_the_loopback_answers_a_ping() -> None:
-    Ping("127.0.0.1").ask()
+    assert ready(Pings("127.0.0.1")).invoke(1) is None
 
 
-class Flaky:
-    """Answers, fails from `broken` on, and notes how many ask at once."""
-
-    def __init__(self) -> None:
-        self.broken = threading.Event()
-        self.together = 0
-        self.most = 0
-
-    def ask(self) -> None:
-        self.together += 1
-        self.most = max(self.most, self.together)
-        time.sleep(0.7)
-        self.together -= 1
-        if self.broken.is_set():
-            raise ConnectionRefusedError(111, "refused")
-
-
-def test_a_loop_asks_one_question_at_a_time_and_notes_each_answer() -> None:
-    probe = Flaky()
-    with Loop({"one": probe}) as loop:
-        while len(loop.samples()["one"]) < 2:
-            time.sleep(0.1)
-        probe.broken.set()
-        while not loop.samples()["one"][-1].problem:
-            time.sleep(0.1)
-    samples = loop.samples()["one"]
-    assert probe.most == 1
-    assert samples[0].ok
-    assert samples[-1].problem == "Connection refused"
-    assert all(sample.seconds > 0.69 for sample in samples)
-    assert all(later.at >= sooner.at + sooner.seconds for sooner, later in itertools.pairwise(samples))
-    zero = samples[1].at
-    assert loop.samples(zero)["one"][1].at == 0
-
-
-def test_a_reason_is_one_line() -> None:
-    assert reason(TimeoutError("timed out")) == "no answer in time"
-    assert reason(ValueError("a\nb")) == "a b"
+def test_only_a_reply_to_the_observer_s_own_arp_request_names_an_owner() -> None:
+    vip, owner = IPv4Address("10.0.0.16"), bytes.fromhex("525400000001")
+    request = observers.arp_probe(bytes(6), vip)
+    asker = request[22:28]
+    assert request[28:32] == bytes(4), "a sender's address would enter the nodes' caches"
+    reply = request[:20] + b"\0\2" + owner + vip.packed
+    assert observers.arp_reply(reply + asker + bytes(4)) == (vip, "52:54:00:00:00:01")
+    assert [observers.arp_reply(frame) for frame in (request, reply + bytes(10), reply)] == [None] * 3

@@ -9,18 +9,18 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 import pytest
+from halab.dashboard.rehearsal import rehearse
+from halab.fault.course import Conductor, Look
+from halab.fault.messages import counted
+from halab.fault.probe import Loop, StoppedError
+from halab.fault.scene import Fault, Scene
 
 from halab.components.topology import Topology, derive
 from halab.components.variant import Service, load
-from halab.dashboard.rehearsal import rehearse
 from halab.errors import HalabError, RefusedError
 from halab.fault import compute_faults, course, gray_faults
-from halab.fault.course import Conductor, Look
 from halab.fault.faults import FAULTS, active_backend, core, find, only
-from halab.fault.messages import counted
 from halab.fault.outage import STEADY
-from halab.fault.probe import Loop, StoppedError
-from halab.fault.scene import Fault, Scene
 from halab.stack.power import Vm
 from tests.pure.test_scale import example
 

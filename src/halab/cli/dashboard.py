@@ -1,4 +1,4 @@
-"""halab dashboard, and dashboard-feed: what it runs in the stack's network; not for people."""
+"""halab dashboard, and the hidden dashboard-feed, which prints the same data."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """A page in your browser: how the cloud is, what its clients notice, and faults to begin by a button.
+    """A page in your browser: the cloud's health, what its clients notice, and a button for each fault.
 
-Only this host can open it, and only by the address that is printed. Nothing is changed before you confirm what is hit.
+Only this host can open it, and only by the address that is printed. A fault starts only after you confirm its victim.
 Ctrl-C ends it."""
 )
 

@@ -11,9 +11,9 @@ from halab.cli import options
 HELP = options.prose(
     """Break a cloud on purpose and measure, from outside, what its clients notice.
 
-Probes send requests all the time: a ping of the database's VIP, a GET of keystone's API, a new token, a login by
-password, a row written and read, a message through RabbitMQ, a page of an instance where there are any. An outage lasts
-from the first failed request to the first of three successful ones."""
+Probes send overlapping requests all the time: a ping, a page of keystone, a token, a login, an image listing, an SQL
+write, a RabbitMQ message and an RPC call. With instances they also request an instance's page, and create and delete
+ports, volumes and servers. An outage lasts from the first failed request to the first answer after the last failure."""
 )
 
 app = typer.Typer(
@@ -26,7 +26,7 @@ app = typer.Typer(
 
 @app.command("list")
 def list_(stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = False) -> int:
-    """The faults: what each does, what is to come of it, and its goals for this stack."""
+    """List the faults: what each does, what is expected, and its goals for this stack."""
     found = options.workspace(stack)
     from halab.fault.command import show
 
@@ -35,7 +35,7 @@ def list_(stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = 
 
 @app.command(
     "run",
-    epilog="Exit code 1 when the cloud is not healthy in time, loses a write or a message, or repeats a message.",
+    epilog="Exit code 1 unless all checks pass: recovery in time, no lost data, and one owner for each VIP.",
 )
 def run(
     names: Annotated[list[str], typer.Argument(metavar="NAME", help="Fault names; see ./halab fault list.")],
@@ -49,15 +49,16 @@ def run(
         int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not healthy by then.")
     ] = 1800,
     as_json: options.Json = False,
-    confirmed: Annotated[str, typer.Option(hidden=True, help="The blow that the dashboard asked about.")] = "",
+    confirmed: Annotated[str, typer.Option(hidden=True, help="Inject the fault only if it does exactly this.")] = "",
 ) -> int:
-    """Inject a fault and measure until the cloud is healthy again; the result is kept for ./halab compare.
+    """Inject a fault and measure until the cloud is healthy again; the result is stored for ./halab compare.
 
-    Several follow one another on the same cloud, until the first that fails."""
+    Several faults run in turn on the same cloud, until one of them fails."""
     found = options.standing(stack)
-    from halab.fault.command import FaultOptions, run
+    from halab.fault.command import run
+    from halab.fault.experiment import Options
 
-    return run(found, names, FaultOptions(snapshot if restore else "", seed, limit, as_json, confirmed))
+    return run(found, names, Options(snapshot if restore else "", seed, limit, confirmed), as_json=as_json)
 
 
 @app.command(
@@ -66,14 +67,15 @@ def run(
     context_settings={"ignore_unknown_options": True},
 )
 def watch(
-    command: Annotated[list[str], typer.Argument(metavar="COMMAND", help="What is to be watched.")],
+    command: Annotated[list[str], typer.Argument(metavar="COMMAND", help="The command to run and watch.")],
     stack: options.Stack = options.DEFAULT_STACK,
     limit: Annotated[
         int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not healthy by then.")
     ] = 3600,
     as_json: options.Json = False,
 ) -> int:
-    """What clients notice of any command: of a replacement, an up after an edit, one of your own."""
-    from halab.fault.command import FaultOptions, watch
+    """Measure what clients notice while a command runs, such as a replace or an up after an edit."""
+    from halab.fault.command import watch
+    from halab.fault.experiment import Options
 
-    return watch(options.standing(stack), command, FaultOptions(limit=limit, json=as_json))
+    return watch(options.standing(stack), command, Options(restore="", timeout=limit), as_json=as_json)

@@ -1,151 +1,91 @@
-"""What a dashboard shows of a cloud, seen from its network: JSON on stdout, a line each, until it is ended.
+"""What a dashboard shows of a cloud, as a stream of JSON objects.
 
-`{"report": …, "troubles": […], "next": command, "hits": {fault: effect}}` after every poll of the cloud;
-`{"samples": {probe: [[at, seconds, problem], …]}}` every second, `at` on the clock of time.monotonic(), which all
-processes share.
+`{"report": …, "troubles": […], "next": command, "hits": {fault: description}}` after every health check;
+`{"samples": {probe: [[at, seconds, problem], …]}}` for every request, with `at` on the clock of time.monotonic().
 """
 
 from __future__ import annotations
 
-import asyncio
 import json
-import os
-import signal
+import random
 import threading
-from collections.abc import Mapping
-from contextlib import suppress
-from dataclasses import astuple
-from http.client import HTTPException
+import time
+from collections.abc import Callable, Mapping
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack, closing, suppress
+from dataclasses import replace
+from functools import partial
+from queue import SimpleQueue
 from typing import Any
 
-from halab import status
-from halab.components.topology import Topology
-from halab.components.variant import Service
-from halab.dashboard.rehearsal import rehearse
+from halab.api.cloud import Cloud
 from halab.errors import DONE, HalabError, RefusedError
-from halab.fault import clients
-from halab.fault.faults import FAULTS, active_backend
-from halab.fault.probe import Https, Loop, Password, Token, reason
-from halab.fault.scene import Run
-from halab.stack import account, cloud, hypervisors
-from halab.stack.remote import Remote
+from halab.fault import Operation, Workload, workloads
+from halab.fault.catalog import FAULTS
+from halab.fault.runner import Runner
+from halab.fault.targets import Targets
+from halab.stack import cloud as stacks
 from halab.stack.workspace import Workspace
-from halab.status import NodeAnswer
-from halab.status import command as status_action
 from halab.status.advice import next_command
 from halab.status.document import document
 
-#: Seconds from one look at the nodes, which costs each of them a little, to the next; and between a client's questions.
-_LOOK, _QUESTION = 10.0, 1.0
-#: Seconds for which a login is used, half of what it is good for; and those until a login that failed is tried again.
-_RENEWAL, _RETRY = 1800.0, 5.0
-
-
-class Login:
-    """The token probe of a watch without an end: what one login gives expires."""
-
-    def __init__(self, api: Https, password: Password) -> None:
-        self._api, self._password = api, password
-        self._token: Token | None = None
-        self._problem = ""
-        self._tried = threading.Event()
-
-    async def keep(self) -> None:
-        """Logs in again and again; an earlier login stays while there is no other. Never ends by itself."""
-        while True:
-            try:
-                self._token = await asyncio.to_thread(clients.log_in, self._api, self._password)
-                pause = _RENEWAL
-            except (OSError, ValueError, HTTPException) as error:
-                self._problem = f"no login: {reason(error)}"
-                pause = _RETRY
-            self._tried.set()
-            await asyncio.sleep(pause)
-
-    def ask(self) -> None:
-        """The first question waits for the first login."""
-        self._tried.wait()
-        if self._token is None:
-            raise ValueError(self._problem)
-        self._token.ask()
+#: Seconds between two health checks, which cost each node a little, and between two requests of a probe.
+_CHECKS, _REQUESTS = 10.0, 1.0
 
 
 def run(workspace: Workspace) -> int:
-    """Raises RefusedError for a stack that is not up."""
-    # it leaves nothing behind, and must not keep anyone waiting who ends all that is in the stack's network
-    signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    uri = cloud.enter(workspace)
-    asyncio.run(_watch(workspace, uri))
+    """Print the feed until interrupted."""
+    with suppress(BrokenPipeError):
+        follow(workspace, lambda line: print(json.dumps(line), flush=True), threading.Event())
     return DONE
 
 
-async def _watch(workspace: Workspace, uri: str) -> None:
-    async with cloud.remote(workspace) as remote:
-        await asyncio.gather(_look_on(workspace, remote, uri), _ask_on(workspace))
+def follow(workspace: Workspace, tell: Callable[[Mapping[str, Any]], None], ended: threading.Event) -> None:
+    """Until `ended` is set. Raises RefusedError once the stack is down, or is no longer the same cloud."""
+    recorded = SimpleQueue[tuple[str, Operation]]()
+    with ThreadPoolExecutor(1) as checking, closing(Cloud(workspace)) as cloud, ExitStack() as probes:
+        keystone, record = workloads.Keystone.of(cloud), workspace.record()
+        load: dict[str, Workload] = {
+            "ping": workloads.Pings(),
+            "api": workloads.ApiRequests(keystone),
+            "token": workloads.Tokens(keystone),
+            "login": workloads.Logins(keystone),
+        }
+        with cloud.network():
+            for name, workload in load.items():
+                workload.setup(cloud)
+                interval = max(_REQUESTS, 2 * workload.pace(cloud).idle_interval)
+                pace = replace(workload.pace(cloud), interval=interval, idle_interval=interval)
+                runner = Runner(workload, pace, time.monotonic, partial(_put, recorded, name))
+                probes.callback(runner.stop, abandon=True)
+                runner.start()
+        check: Future[dict[str, Any]] | None = checking.submit(observe, cloud)
+        due = 0.0
+        while not ended.wait(_REQUESTS):
+            stacks.running(workspace)
+            if (now := workspace.record()) is None or record is None or now.since != record.since:
+                raise RefusedError(f"{workspace.stack}: not up; run ./halab up --stack {workspace.stack}")
+            while not recorded.empty():
+                name, one = recorded.get()
+                tell({"samples": {name: [(one.start, one.end - one.start, one.error)]}})
+            if check and check.done():
+                with suppress(HalabError):  # A busy libvirt may miss one request.
+                    tell(check.result())
+                check, due = None, time.monotonic() + _CHECKS
+            elif not check and time.monotonic() >= due:
+                check = checking.submit(observe, cloud)
 
 
-async def _look_on(workspace: Workspace, remote: Remote, uri: str) -> None:
-    """Raises RefusedError when the stack is down, or another than it was: its addresses tell that only at times."""
-    begun = workspace.record()
-    while True:
-        now = workspace.record()
-        if now is None or begun is None or now.since != begun.since:
-            raise RefusedError(f"{workspace.stack}: not up; run ./halab up --stack {workspace.stack}")
-        try:
-            vms = await asyncio.to_thread(cloud.domains, workspace, uri)
-        except HalabError:  # a busy libvirt may miss one question
-            await asyncio.sleep(_QUESTION)
-            continue
-        answers, report = await status_action.ask(workspace, remote, vms)
-        _tell(await seen(workspace.topology, remote.run, answers, report))
-        await asyncio.sleep(_LOOK)
+def _put(queue: SimpleQueue[tuple[str, Operation]], name: str, operation: Operation) -> None:
+    queue.put((name, operation))
 
 
-async def seen(
-    topology: Topology, run: Run, answers: Mapping[str, NodeAnswer], report: status.Report
-) -> dict[str, Any]:
-    """The line for one look: `report` as `./halab status --json` has it. `run`: a script on a node."""
-    hits = await _hits(topology, run, answers, report) if report.healthy else {}
-    advice = next_command(topology, report)
-    return {"report": document(report), "troubles": report.troubles, "next": advice, "hits": hits}
-
-
-async def _hits(
-    topology: Topology, run: Run, answers: Mapping[str, NodeAnswer], report: status.Report
-) -> dict[str, str]:
-    """By fault, what it would do now; none where HAProxy names no active database backend."""
-    owners = {vip.name: vip.holders[0] for vip in report.vips}
-    holder = answers[owners[topology.vip(Service.GALERA).name]]
-    writer = active_backend(holder.said.get("haproxy", ""), Service.GALERA)
-    if not writer:
-        return {}
-    found = {}
-    for fault in FAULTS:
-        if not fault.lacking(topology):
+def observe(cloud: Cloud) -> dict[str, Any]:
+    """One health check, and for a healthy cloud what each fault would do now."""
+    report, targets, hits = cloud.status(), Targets(cloud), {}
+    for entry in FAULTS if report.healthy else ():
+        if not entry.why_not(cloud.topology, cloud.connection.domain_type):
             with suppress(HalabError):
-                found[fault.name] = await rehearse(fault, topology, run, owners, writer)
-    return found
-
-
-async def _ask_on(workspace: Workspace) -> None:
-    topology, keys = workspace.topology, cloud.keys(workspace)
-    domain_type = hypervisors.domain_type(workspace)
-    api = clients.api(topology, keys.ca, clients.PROBE_LIMIT[domain_type])
-    login = clients.password(topology, keys.ca, domain_type, account.login(workspace))
-    token = Login(api, login)
-    slower = {"login": 2 * clients.LOGIN_INTERVAL[domain_type]}
-    with Loop({"ping": clients.ping(topology), "api": api, "token": token, "login": login}, _QUESTION, slower) as loop:
-        await asyncio.gather(token.keep(), _hand_on(loop))
-
-
-async def _hand_on(loop: Loop) -> None:
-    while True:
-        await asyncio.sleep(_QUESTION)
-        _tell({"samples": {name: [astuple(one) for one in found] for name, found in loop.take().items()}})
-
-
-def _tell(what: Mapping[str, Any]) -> None:
-    try:
-        print(json.dumps(what), flush=True)
-    except BrokenPipeError:  # the dashboard is gone, and there is nothing to put away
-        os._exit(DONE)
+                hits[entry.name] = str(entry.plan(targets, random.Random()))
+    advice = next_command(cloud.topology, report)
+    return {"report": document(report), "troubles": report.troubles, "next": advice, "hits": hits}

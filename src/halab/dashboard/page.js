@@ -92,7 +92,7 @@ function clients(state) {
     return make("article", { class: "card client" },
       make("h3", {}, client.name),
       make("p", { class: now === null ? "now bad" : "now" }, word),
-      make("p", { class: "quiet" }, client.asks),
+      make("p", { class: "quiet" }, client.request),
       chart(client, state.window),
       make("p", { class: out ? "quiet bad" : "quiet" }, outages(client)),
       make("p", { class: "quiet" }, times));
@@ -171,33 +171,33 @@ function faults({ faults: all, hits, busy }) {
   return all.map((fault) => {
     const button = make("button", { id: `run-${fault.name}`, "aria-label": `Run ${fault.name}` }, "Run …");
     button.disabled = busy || !hits[fault.name];
-    button.addEventListener("click", () => ask(fault, hits[fault.name]));
-    const text = [fault.does, fault.applies ? `goals: ${goals(fault)}` : `not here: ${fault.why_not}`];
+    button.addEventListener("click", () => confirmFault(fault, hits[fault.name]));
+    const text = [fault.does, fault.applies ? `goals: ${goals(fault)}` : `does not apply: ${fault.why_not}`];
     if (fault.applies && fault.limitation) text.push(`inconclusive here: ${fault.limitation}`);
     return row(fault.name, null, text.map((one) => make("span", { class: "line" }, one)), fault.applies ? button : null);
   });
 }
 
-function ask(fault, blow) {
+function confirmFault(fault, description) {
   const dialog = at("confirm");
   refusal = "";
   at("confirm-title").textContent = `Run ${fault.name} on ${at("stack").textContent}?`;
-  at("confirm-blow").textContent = blow;
+  at("confirm-description").textContent = description;
   at("confirm-text").textContent = `Expected: ${fault.expects}.`;
   // Not on `close`: that of a cancelled dialog can come after the next answer, and would run the fault twice.
-  at("confirm-yes").onclick = () => strike(fault.name, blow);
+  at("confirm-yes").onclick = () => inject(fault.name, description);
   dialog.showModal();
 }
 
-async function strike(name, blow) {
+async function inject(name, description) {
   const answer = await fetch(`faults/${name}`, {
     method: "POST",
     headers: { "Content-Type": "application/json" },
-    body: JSON.stringify({ blow }),
+    body: JSON.stringify({ description }),
   });
   refusal = answer.ok ? "" : await answer.text();
   await look();
-  at(refusal ? "notice" : "blow").focus();
+  at(refusal ? "notice" : "injected").focus();
 }
 
 let refusal = "";
@@ -216,20 +216,20 @@ function outcome(result) {
     make("p", {}, result.well === null ? "" : `Healthy again after ${duration(result.well)}. `,
       `${result.acknowledged} writes confirmed, ${result.lost} lost.`),
     ...(result.limitation ? [make("p", {}, `Limitation: ${result.limitation}.`)] : []),
-    ...result.hands.map((one) => make("p", {}, `By hand: ${one}`)),
+    ...result.hands.map((one) => make("p", {}, `Operator action: ${one}`)),
   ];
 }
 
-function course(blow) {
-  if (!blow) return [];
-  const passed = blow.result?.limitation ? "was inconclusive" : "was survived";
-  const word = blow.running ? "is under way" : blow.result?.ok ? passed : `failed${blow.result ? `: ${blow.result.problem}` : ""}`;
-  const good = blow.running || blow.result?.ok;
+function course(injected) {
+  if (!injected) return [];
+  const passed = injected.result?.limitation ? "was inconclusive" : "was survived";
+  const word = injected.running ? "is running" : injected.result?.ok ? passed : `failed${injected.result ? `: ${injected.result.problem}` : ""}`;
+  const good = injected.running || injected.result?.ok;
   return [
-    make("h2", { class: good ? "" : "bad" }, `${blow.fault} ${word}`),
-    make("p", { class: "quiet" }, blow.blow),
-    make("pre", { id: "course", tabindex: "0", "aria-label": "Its course" }, blow.lines.join("\n")),
-    ...(blow.result ? outcome(blow.result) : []),
+    make("h2", { class: good ? "" : "bad" }, `${injected.fault} ${word}`),
+    make("p", { class: "quiet" }, injected.description),
+    make("pre", { id: "course", tabindex: "0", "aria-label": "Events" }, injected.lines.join("\n")),
+    ...(injected.result ? outcome(injected.result) : []),
   ];
 }
 
@@ -255,7 +255,7 @@ function notice(state) {
       make("p", { class: "quiet" }, state.why),
     ];
   }
-  if (!state.report) return [make("p", {}, state.why || "Asking every node; the first answers take some seconds.")];
+  if (!state.report) return [make("p", {}, state.why || "Checking every node; the first answers take some seconds.")];
   const told = state.troubles.slice(0, TOLD);
   if (state.troubles.length > TOLD) told.push(`and ${state.troubles.length - TOLD} more, below`);
   if (!told.length) return [];
@@ -278,8 +278,8 @@ async function render(state) {
   show("notice", [refusal, state.up, state.why, state.troubles, state.next, !state.report], () => told);
   at("notice").hidden = !told.length;
   at("live").hidden = !state.report;
-  show("blow", state.blow, course);
-  at("blow").hidden = !state.blow;
+  show("injected", state.injected, course);
+  at("injected").hidden = !state.injected;
   at("course")?.scrollTo(0, 1e6);
   if (!state.report) return;
   show("clients", { clients: state.clients, window: state.window }, clients);
@@ -287,7 +287,7 @@ async function render(state) {
   show("services", state.report, services);
   show("limits", state.report, limits);
   at("limits-section").hidden = !state.report.limits.length;
-  const busy = Boolean(state.blow?.running);
+  const busy = Boolean(state.injected?.running);
   at("faults-note").textContent = busy ? "One at a time." : name === "healthy"
     ? "Each is measured until the cloud is healthy again. You are asked before anything happens."
     : "Faults are injected only into a healthy cloud.";

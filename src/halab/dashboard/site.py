@@ -1,4 +1,4 @@
-"""Who may ask the dashboard for what, as a WSGI application.
+"""The dashboard's WSGI application and its access rules.
 
 Every address begins with a secret that only the printed one has: no other program or page on this host can read or do
 anything. A page from elsewhere that a browser takes for one from here (DNS rebinding) is refused by the Host that it
@@ -46,17 +46,17 @@ _HEADERS = {
 
 
 class Site:
-    """`state`: the page's document; `drawing`: the topology as SVG; `strike(fault, blow)` begins a fault that does what
-    was confirmed, and raises HalabError where it does not."""
+    """`state`: the page's document; `drawing`: the topology as SVG; `inject(fault, description)` starts a fault
+    that does what was confirmed, and raises HalabError if it would not."""
 
     def __init__(
         self,
         secret: str,
         state: Callable[[], Mapping[str, Any]],
         drawing: Callable[[], str],
-        strike: Callable[[str, str], None],
+        inject: Callable[[str, str], None],
     ) -> None:
-        self._secret, self._state, self._drawing, self._strike = secret, state, drawing, strike
+        self._secret, self._state, self._drawing, self._inject = secret, state, drawing, inject
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
         request = Request(environ)
@@ -83,13 +83,13 @@ class Site:
         if endpoint == "drawing":
             return Response(self._drawing(), mimetype="image/svg+xml")
         if request.headers.get("Origin") != own:
-            raise Forbidden("A fault is begun from the dashboard's own page only.")
+            raise Forbidden("A fault can be started from the dashboard's own page only.")
         request.max_content_length = 10_000
         confirmed = request.get_json()
-        if not isinstance(confirmed, dict) or not isinstance(confirmed.get("blow"), str):
-            raise BadRequest("What was confirmed is missing.")
+        if not isinstance(confirmed, dict) or not isinstance(confirmed.get("description"), str):
+            raise BadRequest("The description that was confirmed is missing.")
         try:
-            self._strike(values["name"], confirmed["blow"])
+            self._inject(values["name"], confirmed["description"])
         except HalabError as error:
             return Response(str(error), 409, mimetype="text/plain")
         return Response(status=204)

@@ -7,13 +7,14 @@ from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from halab.fault.outage import Sample, latency, outages
+from halab.fault.history import Operation, Outcome
+from halab.fault.outage import latency, outages
 
 #: Seconds that the page looks back.
 WINDOW = 600.0
-#: What each client asks, in the order of the page.
+#: Each client's request, in the order of the page.
 CLIENTS = {
-    "ping": "an echo from the database's VIP",
+    "ping": "a ping of the database's VIP",
     "api": "a GET of keystone's API, over TLS",
     "token": "a new token from keystone",
     "login": "a login by password",
@@ -27,7 +28,7 @@ class Watched:
         self._lock = threading.Lock()
         self._seen: Mapping[str, Any] = {}
         self._looked = 0.0
-        self._samples: dict[str, deque[Sample]] = {name: deque() for name in CLIENTS}
+        self._samples: dict[str, deque[Operation]] = {name: deque() for name in CLIENTS}
         self._up, self._why = True, ""
 
     def take(self, line: Mapping[str, Any], now: float) -> None:
@@ -38,8 +39,11 @@ class Watched:
                 self._seen, self._looked = line, now
             for name, found in line.get("samples", {}).items():
                 kept = self._samples[name]
-                kept.extend(Sample(*one) for one in found)
-                while kept and kept[0].at < now - WINDOW:
+                kept.extend(
+                    Operation(0, at, at + seconds, Outcome.FAILED if error else Outcome.OK, error=error)
+                    for at, seconds, error in found
+                )
+                while kept and kept[0].start < now - WINDOW:
                     kept.popleft()
 
     def lost(self, why: str, *, up: bool) -> None:
@@ -70,21 +74,23 @@ class Watched:
         }
 
 
-def _client(name: str, samples: Sequence[Sample], now: float) -> dict[str, Any]:
-    """Times as seconds ago, newest last; answers in milliseconds, None for a question that had none."""
-    recent = [one for one in samples if one.at >= now - WINDOW]
+def _client(name: str, samples: Sequence[Operation], now: float) -> dict[str, Any]:
+    """Times as seconds ago, newest last; answers in milliseconds, None for a request that failed."""
+    recent = sorted((one for one in samples if one.start >= now - WINDOW), key=lambda one: one.start)
     found = latency(recent)
     return {
         "name": name,
-        "asks": CLIENTS[name],
+        "request": CLIENTS[name],
         "median": _milliseconds(found.median),
         "worst": _milliseconds(found.worst),
-        "samples": [(round(now - one.at, 1), _milliseconds(one.seconds) if one.ok else None) for one in recent],
+        "samples": [
+            (round(now - one.start, 1), _milliseconds(one.end - one.start) if one.ok else None) for one in recent
+        ],
         "outages": list(_outages(recent, now)),
     }
 
 
-def _outages(samples: Sequence[Sample], now: float) -> Iterable[dict[str, Any]]:
+def _outages(samples: Sequence[Operation], now: float) -> Iterable[dict[str, Any]]:
     return (
         {
             "ago": round(now - one.start, 1),

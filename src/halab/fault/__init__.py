@@ -1,1 +1,28 @@
-"""Faults on purpose, and what a client of the cloud notices of them."""
+"""Inject faults into a cloud under load, record what its clients see, and judge that history (docs/faults.md)."""
+
+from halab.fault import checkers, faults, targets, workloads
+from halab.fault.history import Event, History, Operation, Outcome, Track
+from halab.fault.injection import Fault, Injection
+from halab.fault.runner import FailedError, StoppedError, Workload
+from halab.fault.scenario import Scenario
+from halab.fault.verdict import Report, Verdict
+
+__all__ = [
+    "Event",
+    "FailedError",
+    "Fault",
+    "History",
+    "Injection",
+    "Operation",
+    "Outcome",
+    "Report",
+    "Scenario",
+    "StoppedError",
+    "Track",
+    "Verdict",
+    "Workload",
+    "checkers",
+    "faults",
+    "targets",
+    "workloads",
+]

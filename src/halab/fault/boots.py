@@ -1,22 +1,23 @@
 """Which nodes are shutting down, which have rebooted by themselves, and which were fenced.
 
-The hypervisor cannot tell these apart: it starts a container anew in either case, and does not see a VM reboot.
+The hypervisor cannot tell these apart: it restarts a container in either case, and does not see a VM reboot.
 """
 
 from __future__ import annotations
 
-import asyncio
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
 
+from halab.api.node import Node
 from halab.errors import HalabError
-from halab.fault.scene import Run
-from halab.verify.context import script
 
 _SCRIPT = Path(__file__).with_suffix(".sh")
+#: Seconds for a node to answer; it may go down at any moment.
+_TIMEOUT = 60.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,22 +46,20 @@ def parse(output: str) -> Boot:
 
 
 class Boots:
-    """Compares the nodes with their state at `begin`."""
+    """Compares the nodes with their state at its creation. Raises HalabError if a node does not answer then."""
 
-    def __init__(self, run: Run) -> None:
-        self._run = run
-        self._first: Mapping[str, Boot] = {}
+    def __init__(self, nodes: Iterable[Node]) -> None:
+        self._first: dict[str, Boot] = {}
         self._last: dict[str, Boot] = {}
         self._fenced: set[str] = set()
+        if problems := self.check(nodes):
+            raise HalabError("; ".join(problems))
+        self._first = dict(self._last)
 
-    async def begin(self, nodes: Iterable[str]) -> None:
-        """Raises HalabError if a node does not answer."""
-        names = list(nodes)
-        self._first = dict(zip(names, await asyncio.gather(*map(self._ask, names)), strict=True))
-
-    async def check(self, nodes: Iterable[str]) -> list[str]:
-        """Ask these nodes again. Returns a line for each that is shutting down or does not answer."""
-        return [line for line in await asyncio.gather(*map(self._check, nodes)) if line]
+    def check(self, nodes: Iterable[Node]) -> list[str]:
+        """Returns a line for each of these nodes that is shutting down or does not answer."""
+        with ThreadPoolExecutor() as pool:
+            return [line for line in pool.map(self._check, nodes) if line]
 
     @property
     def fenced(self) -> frozenset[str]:
@@ -77,15 +76,13 @@ class Boots:
         }
         return frozenset(again - self._fenced)
 
-    async def _check(self, node: str) -> str:
+    def _check(self, node: Node) -> str:
+        first = self._first.get(node.name)
         try:
-            boot = self._last[node] = await self._ask(node)
+            output = node.run(f"EARLIER={first.id if first else ''}\n{_SCRIPT.read_text()}", timeout=_TIMEOUT).stdout
         except HalabError as error:
             return str(error)
-        if first := self._first.get(node):
-            self._fenced |= {target for target, at in boot.fencings if at >= first.clock}
+        boot = self._last[node.name] = parse(output)
+        if first:
+            self._fenced.update(target for target, at in boot.fencings if at >= first.clock)
         return f"{node} is shutting down" if boot.stopping else ""
-
-    async def _ask(self, node: str) -> Boot:
-        earlier = self._first[node].id if node in self._first else ""
-        return parse(await self._run(node, script(_SCRIPT.read_text(), EARLIER=earlier)))

@@ -1,13 +1,15 @@
-"""Faults as tables: those there are, and what one of them did."""
+"""Faults as tables: the catalog, and the result of a run."""
 
 from __future__ import annotations
+
+from collections.abc import Callable, Sequence
 
 from rich.console import Group, RenderableType
 from rich.text import Text
 
 from halab.components.topology import Topology
-from halab.fault import messages
-from halab.fault.faults import FAULTS
+from halab.fault.catalog import FAULTS
+from halab.fault.history import Event, Kind
 from halab.fault.result import Result, label
 from halab.screen.model import table
 from halab.screen.text import duration
@@ -15,13 +17,13 @@ from halab.stack.nodes import WORDS
 
 
 def listing(topology: Topology, domain_type: str) -> RenderableType:
-    """Every fault, what it does, what is to come of it, and its goals for this topology."""
+    """Every fault, what it does, what is expected, and its goals for this topology."""
     found = table("fault", "does", "expects", "goals")
     for fault in FAULTS:
         lacking = fault.why_not(topology, domain_type)
         goals = ", ".join(f"{label(name)} ≤ {seconds:.0f} s" for name, seconds in fault.goals(topology).items())
         if lacking:
-            last = Text(f"not here: {lacking}", style="yellow")
+            last = Text(f"does not apply: {lacking}", style="yellow")
         elif limitation := fault.limitation(domain_type):
             last = Text.assemble(goals, (f"; inconclusive here: {limitation}", "yellow"))
         else:
@@ -31,10 +33,10 @@ def listing(topology: Topology, domain_type: str) -> RenderableType:
 
 
 def outcome(result: Result) -> RenderableType:
-    """One run: per probe its outage beside the goal, and when the cluster was itself again."""
+    """One run: per probe its outage beside the goal, then the recovery and each check."""
     probes = table(
-        "probe", "outage", "goal", "failures", "asked", "median before", "during", "worst",
-        right=("outage", "goal", "failures", "asked", "median before", "during", "worst"),
+        "probe", "outage", "goal", "failures", "requests", "median before", "during", "worst",
+        right=("outage", "goal", "failures", "requests", "median before", "during", "worst"),
     )  # fmt: skip
     for name, one in result.probes.items():
         goal = result.goals.get(name)
@@ -50,9 +52,9 @@ def outcome(result: Result) -> RenderableType:
             _milliseconds(one["during"]["worst"]),
         )
     lines = [f"nodes: {WORDS[result.accelerator]}"]
-    lines += [f"hit: {', '.join(result.victims)}"] if result.victims else []
+    lines += [f"victim: {node}" + _roles(result.held.get(node, ())) for node in result.victims]
     lines += [
-        f"{node} was fenced or switched off, and ran again after {duration(seconds)}"
+        f"{node} was fenced or powered off, and ran again after {duration(seconds)}"
         for node, seconds in result.fenced.items()
     ]
     lines += [f"{node} rebooted by itself and was not fenced" for node in result.rebooted]
@@ -60,8 +62,10 @@ def outcome(result: Result) -> RenderableType:
         goal = result.goals.get("well")
         lines.append(f"the cloud was healthy after {duration(result.well)}" + (f" (goal {goal:.0f} s)" if goal else ""))
     lines.append(f"{result.acknowledged} writes confirmed, {result.lost} lost")
-    lines += [check["evidence"] for check in result.checks if check["check"] == messages.CHECK]
-    lines += [f"by hand: {one}" for one in result.hands]
+    lines += [f"operator action: {action}" for action in result.hands]
+    lines += [f"stuck: {resource}" for resource in result.stuck]
+    states = [check.get("verdict") or ("pass" if check["ok"] else "fail") for check in result.checks]
+    lines.append("checks: " + ", ".join(f"{states.count(state)} {state}" for state in ("pass", "fail", "unknown")))
     missed = [label(name) for name in result.goals if not result.met(name)]
     if missed:
         why = ": guests are emulated on this host" if result.accelerator == "qemu" else ""
@@ -71,9 +75,30 @@ def outcome(result: Result) -> RenderableType:
     return Group(probes, "", *(Text(line) for line in lines), _verdict(result))
 
 
+def commentary(show: Callable[[str], None]) -> Callable[[Event], None]:
+    """Shows each event of a scenario as a line, with the seconds since its first injection."""
+    zero: float | None = None
+
+    def report(event: Event) -> None:
+        nonlocal zero
+        if event.kind is Kind.BASELINE:
+            zero = None
+            return
+        zero = event.at if zero is None else zero
+        show(f"{event.at - zero:7.1f} s  {'operator action: ' * (event.kind is Kind.OPERATOR)}{event.text}")
+
+    return report
+
+
+def _roles(roles: Sequence[str]) -> str:
+    return f" ({', '.join(roles)})" if roles else ""
+
+
 def _verdict(result: Result) -> Text:
     if not result.ok:
-        return Text(f"{result.fault}: {result.problem}", style="bold red")
+        return Text(
+            f"{result.fault}: {result.problem}", style=f"bold {'yellow' if result.verdict == 'unknown' else 'red'}"
+        )
     if result.limitation:
         return Text(f"{result.fault}: inconclusive: nothing failed, but {result.limitation}", style="bold yellow")
     return Text(f"{result.fault}: survived", style="bold green")

@@ -1,305 +1,247 @@
-"""Faults on one cloud: the clients that ask it, each blow, and what is so afterwards."""
+"""Runs the catalog's faults, each as a scenario with the standard workloads and checkers."""
 
 from __future__ import annotations
 
-import asyncio
 import random
 import secrets
-import sys
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
-from functools import partial
-from http.client import HTTPException
+import threading
+from collections.abc import Callable, Generator, Mapping, Sequence
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass, field, replace
+from typing import Any
 
-from rich.console import Console
-
-from halab import children, status
+from halab.admission import admission
+from halab.api.cloud import Cloud
 from halab.components.variant import Service
-from halab.errors import HalabError
-from halab.fault import clients, course, faults, result, witness
-from halab.fault.boots import Boots
-from halab.fault.course import Conductor, Course, Look
-from halab.fault.messages import Messages
-from halab.fault.outage import ProbeSummary, summary
-from halab.fault.probe import Loop, Probe, Row
+from halab.errors import HalabError, RefusedError
+from halab.fault import catalog, checkers, display, faults, result, workloads
+from halab.fault.catalog import Entry
+from halab.fault.checkers import named
+from halab.fault.history import History, Kind
+from halab.fault.injection import Fault
 from halab.fault.result import Result
-from halab.fault.scene import Fault, Scene
-from halab.fault.witness import Witness
-from halab.stack import account, cloud, hypervisors, provenance
-from halab.stack.keys import Keys
-from halab.stack.nodes import CONTAINERS, EMULATED
-from halab.stack.power import Power
-from halab.stack.remote import Remote, RemoteError
-from halab.stack.workspace import Workspace, now
-from halab.status import command as status_action
+from halab.fault.runner import Workload
+from halab.fault.scenario import Scenario, prepare
+from halab.fault.targets import Targets, fencing_cluster
+from halab.fault.verdict import Checker, Report, Verdict, judge
+from halab.snapshot import golden
+from halab.stack import nodes, provenance
+from halab.stack.claims import EMBEDDED
+from halab.stack.workspace import Record, Workspace, now
 from halab.status import failures
-from halab.status.advice import next_command
-from halab.verify.checks.messaging import SECRET
-from halab.verify.context import Context, script
-from halab.verify.report import Finding
 
-#: The longest that a service's own monitor waits between two looks (components/services/*.py), seconds.
-_MONITOR = 45.0
-#: Seconds of calm before a fault, and between two looks at the cloud, where nodes run at the host's speed.
-_CALM, _LOOKS = 5.0, 1.5
-#: How often a recovery is tried, and seconds between two tries: emulated nodes boot for minutes.
-_RECOVERIES, _RECOVERY_PAUSE = 20, 20.0
-#: Seconds for one script on a database member.
-_SQL_LIMIT = 120.0
-_USER = "halab_fault"
-_MAKE = """mysql <<SQL
-DROP DATABASE IF EXISTS $user;
-CREATE DATABASE $user;
-CREATE TABLE $user.probe (n BIGINT PRIMARY KEY) ENGINE=InnoDB;
-CREATE OR REPLACE USER '$user'@'%' IDENTIFIED BY '$password' REQUIRE SSL;
-GRANT ALL ON $user.* TO '$user'@'%';
-SQL
-"""
-_READ = 'mysql -N -B -e "SET SESSION wsrep_sync_wait=1; SELECT n FROM $user.probe"\n'
-_DROP = "mysql -e \"DROP USER IF EXISTS '$user'@'%'; DROP DATABASE IF EXISTS $user\"\n"
-#: Seconds for one node to tell its boot, and for a cloud to be healthy after its failure records were cleared.
-_BOOT_LIMIT, _CLEARED_LIMIT = 60.0, 60.0
+#: Seconds, at least and at most, that clients have to find their way around a fault before an operator repairs it.
+_LEAST, _MOST = 10.0, 60.0
+#: Seconds between two attempts at `recover`, and for a cloud to be healthy after its failure records were cleared.
+_RECOVER, _CLEARED = 10.0, 60.0
+_LIFECYCLES = ("port", "volume", "server")
+MESSAGES = "rabbitmq: every message sent once is delivered once"
 
 
-class Experiment:
-    """From this process, which is where the cloud's addresses are. `seed`: of what is left to chance; `key`: of the
-    golden cloud; `limit`: seconds after each fault until the cloud must be healthy."""
+@dataclass(frozen=True, slots=True)
+class Options:
+    """`restore`: the snapshot to begin with, or "" for the cloud as it is. `timeout`: seconds from the injection until
+    the cloud must be healthy. `confirmed`: the description of the only injection that is allowed, if any."""
 
-    def __init__(self, workspace: Workspace, uri: str, seed: int, key: str, limit: float, console: Console) -> None:
-        self._workspace, self._seed, self._until = workspace, seed, limit
-        self._console, self._key, self._uri, self._power = console, key, uri, Power(workspace.topology, uri)
-        self._accelerator = hypervisors.domain_type(workspace)
-        self._limit = clients.PROBE_LIMIT[self._accelerator]
-        self._keys: Keys = cloud.keys(workspace)
-        self._password = secrets.token_hex(16)
+    restore: str = "golden"
+    seed: int | None = None
+    timeout: float = 1800.0
+    confirmed: str = ""
+    cancel: threading.Event = field(default_factory=threading.Event)
 
-    async def carry_out(self, faults: Sequence[Fault], keep: Callable[[Result], None]) -> bool:
-        """One after the other, while the same instance is asked; `keep` has each result as soon as there is one.
 
-        Returns False after the first fault that fails, and skips the others.
-        """
-        async with cloud.remote(self._workspace) as remote:
-            if self._workspace.topology.running(Service.COMPUTE):
-                self._console.print("before the fault: an instance boots (in emulated VMs: for a quarter of an hour)")
-            async with witness.present(self._context(remote), self._power.vms) as instance:
-                if instance:
-                    self._console.print(f"before the fault: the instance answers on {instance.host}")
-                for fault in faults:
-                    found = await self._one(remote, fault, instance)
-                    keep(found)
-                    if not found.ok:
-                        break
-                if instance:
-                    self._console.print("after the fault: the instance and its network go")
-        return found.ok
+def applicable(workspace: Workspace, name: str) -> Entry:
+    """Raises RefusedError for a fault that does not exist, or does not apply to the stack."""
+    entry = catalog.find(name)
+    if lacking := entry.why_not(workspace.topology, nodes.expected(workspace)):
+        raise RefusedError(f"NAME: {name!r}: does not apply to stack {workspace.stack}: {lacking}")
+    return entry
 
-    async def _one(self, remote: Remote, fault: Fault, instance: Witness | None) -> Result:
-        began = now()
-        await self._sql(remote, script(_MAKE, user=_USER, password=self._password))
-        try:
-            row, probes = await asyncio.to_thread(self._probes)
-            members, password = self._workspace.topology.voters(Service.RABBITMQ), self._keys.secrets.value(SECRET)
-            probes["message"] = messages = await asyncio.to_thread(Messages, members, password, self._limit)
-            if instance:
-                probes["instance"] = instance.probe(self._limit)
-            with Loop(probes, slower={"login": clients.LOGIN_INTERVAL[self._accelerator]}) as loop:
-                done, summaries = await self._watched(remote, fault, loop)
-            seen = await instance.findings(done.restarted) if instance else []
-            seen.append(await asyncio.to_thread(messages.collect, self._workspace.topology.voters(Service.RABBITMQ)))
-            lost = await self._lost(remote, row.acknowledged)
-        finally:
-            with suppress(HalabError):
-                await self._sql(remote, script(_DROP, user=_USER))
-        checks = await self._checks(remote, seen)
-        if not done.problem:
-            with suppress(HalabError):
-                await self._forget()
-        failed = [str(check["check"]) for check in checks if not check["ok"]]
-        problems = [
-            done.problem,
-            *done.breaches,
-            f"fenced: {', '.join(done.fenced)}" if done.fenced and not fault.may_fence else "",
-            f"{lost} confirmed writes are gone" if lost else "",
-            f"fails after the fault: {'; '.join(failed)}" if failed else "",
-        ]
-        told = "; ".join(problem for problem in problems if problem)
-        topology = self._workspace.topology
-        return result.from_course(
-            done,
-            summaries,
-            fault=fault.name,
-            stack=self._workspace.stack,
-            variant=str(topology.stack.variant),
-            began=began,
-            seed=self._seed,
-            ok=not told,
-            problem=told,
-            goals=dict(fault.goals(topology)),
-            acknowledged=len(row.acknowledged),
-            lost=lost,
-            checks=checks,
-            probe_limit=self._limit,
-            accelerator=self._accelerator,
-            host=provenance.host(),
-            versions=provenance.versions(self._workspace),
-            key=self._key[:12],
-            limitation=fault.limitation(self._accelerator),
-        )
 
-    async def _sql(self, remote: Remote, text: str) -> str:
-        """A script on a database member that answers. Raises HalabError where none does."""
-        problem = HalabError("no database member")
-        for node in self._workspace.topology.running(Service.GALERA):
-            try:
-                done = await remote.execute(node.name, text, limit=_SQL_LIMIT)
-            except HalabError as error:
-                problem = error
-                continue
-            if done.status == 0:
-                return done.stdout
-            problem = HalabError(f"{node.name}: {(done.stderr.strip() or 'no output').splitlines()[-1]}")
-        raise problem
-
-    async def _lost(self, remote: Remote, acknowledged: Sequence[int]) -> int:
-        """How many confirmed rows are gone: all of them where no member can tell."""
-        try:
-            rows = {int(n) for n in (await self._sql(remote, script(_READ, user=_USER))).split()}
-        except HalabError as error:
-            self._console.print(f"no database member tells its rows: {error}", style="bold red")
-            rows = set()
-        return len(set(acknowledged) - rows)
-
-    def _probes(self) -> tuple[Row, dict[str, Probe]]:
-        """Logs in once: raises HalabError where that is not possible."""
-        topology, ca = self._workspace.topology, self._keys.ca
-        api = clients.api(topology, ca, self._limit)
-        row = Row(*clients.entrance(topology, Service.GALERA), _USER, self._password, ca, self._limit)
-        login = clients.password(topology, ca, self._accelerator, account.login(self._workspace))
-        try:
-            token = clients.log_in(api, login)
-        except (OSError, ValueError, HTTPException) as error:
-            address, _ = clients.entrance(topology, Service.KEYSTONE)
-            raise HalabError(f"no token through {address} before the fault: {error}; see ./halab status") from None
-        return row, {"ping": clients.ping(topology), "api": api, "token": token, "login": login, "database": row}
-
-    async def _watched(self, remote: Remote, fault: Fault, loop: Loop) -> tuple[Course, Mapping[str, ProbeSummary]]:
-        """The fault between a calm and a calm, and what each probe saw of it."""
-        timers = self._workspace.topology.stack.timers
-        calm, looks = (course.CALM, None) if self._accelerator == EMULATED else (_CALM, _LOOKS)
-        boots = Boots(partial(_briefly, remote)) if fault.may_reboot else None
-        conductor = Conductor(
-            fault,
-            loop,
-            lambda: self._look(remote, boots),
-            self._power.vms,
-            settle=course.settle(timers.token / 1000, _MONITOR),
-            limit=self._until,
-            calm=calm,
-            looks=looks,
-            tell=lambda at, what: self._console.print(f"{at:7.1f} s  {what}"),
-        )
-        self._console.print(f"{fault.name}: {fault.does}; seed {self._seed}")
-        scene = await self._scene(remote, conductor)
-        if boots:
-            await boots.begin(node.name for node in self._workspace.topology.nodes)
-        await conductor.calm()
-        done = await conductor.carry_out(scene)
-        samples = loop.samples(conductor.zero)
-        return done, {name: summary(found, -calm, done.ended) for name, found in samples.items()}
-
-    async def _scene(self, remote: Remote, conductor: Conductor) -> Scene:
-        """Raises HalabError for a cloud that is not healthy."""
-        topology = self._workspace.topology
-        answers, report = await self._report(remote)
-        if not report.healthy:
-            raise HalabError(
-                f"{self._workspace.stack} is not healthy: {_line(report.troubles)}; no fault was injected; "
-                f"run {next_command(topology, report)}"
-            )
-        owners = {vip.name: vip.holders[0] for vip in report.vips}
-        stats = answers[owners[topology.vip(Service.GALERA).name]].said.get("haproxy", "")
-        writer = faults.active_backend(stats, Service.GALERA)
-        if not writer:
-            raise HalabError(f"HAProxy names no active database backend; it says: {stats[:200]!r}")
-        return Scene(
-            topology=topology,
-            power=self._power,
-            run=remote.run,
-            strike=conductor.strike,
-            owners=owners,
-            writer=writer,
-            recover=self._recover,
-            chance=random.Random(self._seed),
-            containers=self._accelerator == CONTAINERS,
-        )
-
-    async def _report(self, remote: Remote) -> tuple[Mapping[str, status.NodeAnswer], status.Report]:
-        vms = await asyncio.to_thread(cloud.domains, self._workspace, self._uri)
-        return await status_action.ask(self._workspace, remote, vms)
-
-    async def _look(self, remote: Remote, boots: Boots | None = None) -> Look:
-        self._renew(remote)
-        _, report = await self._report(remote)
-        twice = "; ".join(
-            f"VIP {vip.name} is held by {vip.owner} at once" for vip in report.vips if len(vip.holders) > 1
-        )
-        troubles = () if report.healthy else report.troubles or (f"the cloud's health is {report.health}",)
-        if boots is None:
-            return Look(_line(troubles), twice)
-        # A node that has begun to shut down is healthy for some seconds more.
-        leaving = await boots.check(node.name for node in report.nodes if not node.problem)
-        return Look(_line((*leaving, *troubles)), twice, boots.rebooted, boots.fenced)
-
-    def _renew(self, remote: Remote) -> None:
-        """The stack as it stands: a command that is watched may change what it consists of."""
-        self._workspace = self._workspace.as_it_stands()
-        remote.meet({node.name: str(node.ip) for node in self._workspace.topology.nodes})
-
-    async def _forget(self) -> None:
-        """Clear Pacemaker's failure records. It then probes those resources again, which the next fault must await."""
-        if self._workspace.topology.clusters:
-            await failures.clear_history(self._workspace)
-            await status_action.until_healthy(self._workspace, _CLEARED_LIMIT)
-
-    async def _recover(self) -> None:
-        """Again and again, as a person would, until the nodes that boot answer. Raises HalabError at the limit."""
-        command = [str(self._workspace.project / "halab"), "recover", "--stack", self._workspace.stack]
-        for _ in range(_RECOVERIES):
-            tried = await asyncio.create_subprocess_exec(
-                *command,
-                stdin=asyncio.subprocess.DEVNULL,
-                stdout=sys.stderr,
-                stderr=sys.stderr,
-                env=children.environment(),
-            )
-            if await tried.wait() == 0:
+def run(
+    cloud: Cloud, entries: Sequence[Entry], options: Options, say: Callable[[str], None]
+) -> Generator[Result, None, None]:
+    """Yields each result when it is stored, and ends after the first that is not ok."""
+    options = replace(options, seed=secrets.randbelow(2**31)) if options.seed is None else options
+    with ExitStack() as held:
+        held.enter_context(admission.under_fault(cloud.workspace))
+        if options.restore:
+            _restore(cloud, options.restore)
+        canary = None
+        if cloud.topology.running(Service.COMPUTE):
+            say("booting a canary instance (a quarter of an hour on emulated VMs)")
+            canary = held.enter_context(workloads.canary(cloud))
+        for entry in entries:
+            say(f"{entry.name}: {entry.does}; seed {options.seed}")
+            found = _run(cloud, entry, options, canary, say)
+            result.write(cloud.workspace, found)
+            yield found
+            if not found.ok:
                 return
-            await asyncio.sleep(_RECOVERY_PAUSE)
-        raise HalabError(f"{self._workspace.stack}: ./halab recover failed {_RECOVERIES} times; it said why above")
-
-    def _context(self, remote: Remote) -> Context:
-        keys = self._keys
-        login = account.login(self._workspace)
-        return Context(self._workspace.topology, run=remote.run, secrets=keys.secrets, ca=keys.ca, login=login)
-
-    async def _checks(self, remote: Remote, found: Sequence[Finding]) -> tuple[Mapping[str, object], ...]:
-        """`found`, and what is too dear to ask every half second: a quorum queue through each RabbitMQ, Galera on each
-        node."""
-        from halab import verify
-        from halab.verify.checks import database, messaging
-
-        report = await verify.run(self._context(remote), (database.component, messaging.quorum_queue))
-        return tuple({"check": f.check, "ok": f.ok, "evidence": f.evidence} for f in (*found, *report.findings))
 
 
-async def _briefly(remote: Remote, node: str, text: str) -> str:
-    """`Remote.run` with a timeout, for a node that may go down at any moment."""
-    done = await remote.execute(node, text, limit=_BOOT_LIMIT)
-    if done.status:
-        raise RemoteError(node, f"exit {done.status} when asked for its boot", done.status)
-    return done.stdout
+def _restore(cloud: Cloud, snapshot: str) -> None:
+    try:
+        cloud.restore(snapshot)
+    except HalabError as error:
+        advice = "Restore failed; no fault was injected. --no-restore takes the cloud as it is"
+        raise (RefusedError if isinstance(error, RefusedError) else HalabError)(f"{error}\n{advice}") from None
 
 
-def _line(troubles: Sequence[str]) -> str:
-    """The first troubles as one line; causes come before their effects."""
-    return "; ".join(troubles[:4]) + (f" and {len(troubles) - 4} more" if len(troubles) > 4 else "")
+def _run(
+    cloud: Cloud, entry: Entry, options: Options, canary: workloads.Canary | None, say: Callable[[str], None]
+) -> Result:
+    began, targets = now(), Targets(cloud)
+    prepare(cloud)
+    fault = entry.plan(targets, random.Random(options.seed))
+    if options.confirmed and options.confirmed != str(fault):
+        raise RefusedError(f"{entry.name}: no fault was injected: {options.confirmed!r} was confirmed, not '{fault}'")
+    held = {node.name: targets.roles(node) for node in fault.nodes}
+    load, commentary = standard_workloads(cloud, fault, canary), display.commentary(say)
+    with Scenario(cloud, load, seed=options.seed, progress=commentary, cancel=options.cancel) as scenario:
+        play(scenario, entry, fault, options.timeout)
+    history = scenario.history
+    report = Report((*judge(history, standard_checkers(entry, load)).verdicts, *_verified(cloud)))
+    if history.of(Kind.RECOVERED) and cloud.topology.clusters:
+        # Pacemaker then probes those resources again, which the next fault must wait for.
+        with suppress(HalabError):
+            cloud.connection.wait(failures.clear_history(cloud.workspace))
+            cloud.wait_healthy(_CLEARED)
+    workspace, domain_type = cloud.workspace, cloud.connection.domain_type
+    embedded = (workspace.record() or Record()).hypervisor == EMBEDDED
+    return Result(
+        fault=entry.name,
+        stack=cloud.name,
+        variant=str(cloud.topology.stack.variant),
+        began=began,
+        seed=scenario.seed,
+        victims=tuple(held),
+        held=held,
+        goals=dict(entry.goals(cloud.topology)),
+        probe_limit=load["api"].pace(cloud).timeout,
+        accelerator=domain_type,
+        host=provenance.host(),
+        versions=provenance.versions(workspace),
+        key=golden.known_key(workspace, "embedded" if embedded else "system")[:12],
+        limitation=entry.limitation(domain_type),
+        history=str(scenario.path),
+        **result.timeline(history),
+        **findings(history, report),
+    )
+
+
+def play(scenario: Scenario, entry: Entry, fault: Fault, timeout: float) -> None:
+    """Inject the fault, keep it for as long as the entry says, do an operator's work, and wait for the recovery."""
+    cloud, deadline = scenario.cloud, scenario.clock() + timeout
+    fenced = [node for node in fault.nodes if fencing_cluster(cloud, node)]
+
+    def give_clients_time() -> None:
+        scenario.sleep(_LEAST)
+        scenario.wait(lambda: not scenario.failing(), _MOST - _LEAST)
+
+    with ExitStack() as active:
+        if entry.without_fencing:
+            disabled = active.enter_context(scenario.inject(faults.DisableFencing(fault.nodes[0])))
+        injection = active.enter_context(scenario.inject(fault))
+        if entry.without_fencing:
+            scenario.sleep(entry.without_fencing)
+            disabled.undo()
+        if entry.lasts is not None:
+            scenario.sleep(entry.lasts)
+        else:
+            if not scenario.wait(lambda: all(map(scenario.restarted, fenced)), deadline - scenario.clock()):
+                waiting = ", ".join(node.name for node in fenced if not scenario.restarted(node))
+                scenario.note(Kind.TIMEOUT, f"waited {timeout:.0f} s for the fencing of {waiting}")
+                return
+            if len(fenced) < len(fault.nodes):
+                give_clients_time()
+    if entry.lasts is None and len(fenced) < len(fault.nodes):
+        scenario.note(Kind.OPERATOR, "; ".join(injection.repairs) or "the fault was removed")
+    if entry.cold_start and not fenced:
+        give_clients_time()
+        _recover(scenario, deadline)
+    scenario.wait_recovered(max(deadline - scenario.clock(), _LEAST))
+
+
+def _recover(scenario: Scenario, deadline: float) -> None:
+    """Again and again, as an operator would, until the booting nodes answer."""
+    while scenario.clock() < deadline:
+        try:
+            if (recovery := scenario.cloud.recover()).ok:
+                scenario.note(Kind.OPERATOR, "./halab recover")
+                return
+            problem = recovery.problem or "; ".join(recovery.health.troubles[:2])
+        except HalabError as error:
+            problem = str(error).splitlines()[0]
+        scenario.note(Kind.UNHEALTHY, f"./halab recover failed: {problem}")
+        scenario.sleep(_RECOVER)
+
+
+def standard_workloads(cloud: Cloud, fault: Fault, canary: workloads.Canary | None = None) -> dict[str, Workload]:
+    """The messaging probes run on a survivor and use a victim's RabbitMQ, if a victim has one."""
+    keystone, counter = workloads.Keystone.of(cloud), workloads.SqlCounter()
+    members = {member.name for member in cloud.topology.voters(Service.RABBITMQ)}
+    broker = next((node for node in fault.nodes if node.name in members), None)
+    load: dict[str, Workload] = {
+        "ping": workloads.Pings(),
+        "api": workloads.ApiRequests(keystone),
+        "token": workloads.Tokens(keystone),
+        "login": workloads.Logins(keystone),
+        "listing": workloads.Listings(keystone),
+        "database": workloads.SqlInserts(),
+        "message": workloads.Messages(broker),
+        "rpc": workloads.RpcCalls(broker, avoid=fault.nodes),
+        "counter": counter,
+        "reads": workloads.SqlReads(counter),
+    }
+    if canary:
+        load |= {"instance": workloads.CanaryRequests(canary), "hosts": workloads.CanaryHosts(canary)}
+        load |= {"port": workloads.Ports(), "server": workloads.Servers()}
+        load |= {"volume": workloads.Volumes()} if cloud.topology.running(Service.VOLUME) else {}
+    return load
+
+
+def standard_checkers(entry: Entry, load: Mapping[str, object]) -> list[Checker]:
+    found = {
+        "the cloud recovers": checkers.recovered,
+        "no VIP has two owners": checkers.single_vip_owner,
+        "galera: no member lacks an acknowledged write": checkers.no_lost_writes("database"),
+        "galera: no member has lost an update": checkers.no_lost_updates("counter"),
+        "galera: no read is stale": checkers.no_stale_reads("reads", "counter"),
+        MESSAGES: checkers.delivered_once("message"),
+    }
+    if not entry.may_fence:
+        found["no node is fenced"] = checkers.nobody_fenced
+    if "instance" in load:
+        survived = checkers.instance_survived("instance", "hosts")
+        found["nova: the instance answers, and rebooted only if its compute was lost"] = survived
+        found["nova: no two computes ran the instance at once"] = checkers.single_instance_host("hosts")
+    return [named(name, checker) for name, checker in found.items()]
+
+
+def _verified(cloud: Cloud) -> list[Verdict]:
+    """Whether the database and the queue are whole again."""
+    try:
+        found = cloud.verify(only=("database", "messaging")).findings
+    except HalabError as error:
+        return [Verdict(None, str(error), "galera and rabbitmq are verified")]
+    return [Verdict(finding.ok, finding.evidence, finding.check) for finding in found]
+
+
+def findings(history: History, report: Report) -> dict[str, Any]:
+    """The fields of a result that tell what the checkers found."""
+    database, read = history["database"], [track for track in history.tracks.values() if not track.final_error]
+    lost = set[int]().union(*checkers.lost_writes(database).values()) if database in read else set()
+    problems = [verdict for state in ("fail", "unknown") for verdict in report.verdicts if verdict.state == state]
+    return {
+        "ok": report.ok,
+        "verdict": report.state,
+        "problem": "; ".join(map(str, problems)),
+        "checks": tuple(
+            {"check": one.name, "ok": one.state == "pass", "verdict": one.state, "evidence": str(one.evidence)}
+            for one in report.verdicts
+        ),
+        "acknowledged": len(database.ok),
+        "lost": len(lost),
+        "stuck": tuple(resource for track in read if track.name in _LIFECYCLES for resource in track.final),
+    }

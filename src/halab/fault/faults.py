@@ -1,240 +1,268 @@
-"""The faults there are: to whom they apply, what they do, what is to come of them. All of it asked of the topology.
-
-Goals are those of OPNFV Yardstick's HA cases, ETSI's service availability levels and fuel-qa, in seconds: what a client
-may notice, and under the released key "well", until the cloud is healthy again.
-"""
+"""The faults. Each is undone at the end of `Scenario.inject`, also after Ctrl-C or a kill."""
 
 from __future__ import annotations
 
-import csv
-from collections.abc import Callable
-from dataclasses import replace
-from functools import partial
+import secrets
+import shlex
+from collections.abc import Iterable, Sequence
+from pathlib import Path
 
-from halab.components.services import openstack
-from halab.components.topology import Node, Topology
-from halab.components.variant import Role, Service, VipManager
+from halab.api.node import Node
+from halab.components.cluster import fencing
+from halab.components.variant import Service, VipManager
 from halab.errors import RefusedError
-from halab.fault import compute_faults, gray_faults, maintenance_faults
-from halab.fault.scene import Fault, Goals, Inject, Scene, fenced, kill_unit, off, unfenced
+from halab.fault import bridge
+from halab.fault.injection import Fault, Injection, Together
+from halab.fault.targets import fencing_cluster
+from halab.stack.nodes import CONTAINERS
+from halab.stack.undo import Action, Undo
 
-#: Roles without a second node to take over by design: switched off, they are an outage that says nothing of a cluster.
-_SINGLE = frozenset({Role.STORAGE, Role.GATEWAY, Role.COMPUTE})
+__all__ = [
+    "ClockSkew",
+    "DisableFencing",
+    "FillDisk",
+    "Hang",
+    "Kill",
+    "LinkDown",
+    "MoveVip",
+    "Netem",
+    "Partition",
+    "Pause",
+    "PowerOff",
+    "Reboot",
+    "Restart",
+    "Script",
+    "Together",
+]
 
-
-def _by_vip_manager(pacemaker: Goals, keepalived: Goals) -> Callable[[Topology], Goals]:
-    return lambda topology: keepalived if topology.stack.vips.manager is VipManager.KEEPALIVED else pacemaker
-
-
-def core(topology: Topology) -> tuple[Node, ...]:
-    """The nodes that the cloud's own clusters are made of."""
-    return tuple(node for node in topology.nodes if node.role not in _SINGLE)
-
-
-async def _owner_off(scene: Scene) -> tuple[str, ...]:
-    return off(scene, scene.owner)
-
-
-async def _member_off(scene: Scene) -> tuple[str, ...]:
-    return off(scene, scene.bystander(Service.GALERA))
-
-
-async def _cut(scene: Scene) -> tuple[str, ...]:
-    victim = scene.owner
-    scene.strike(f"{victim} cut off from all networks")
-    scene.power.link(victim, up=False)
-    return (victim,)
+_FUNCTIONS = Path(__file__).with_suffix(".sh")
+#: Why containers cannot have these faults.
+SHARED_DISK, SHARED_CLOCK = "a container writes to the host's disk", "a container has the host's clock"
 
 
-async def _freeze(scene: Scene) -> tuple[str, ...]:
-    victim = scene.owner
-    scene.strike(f"{victim} frozen")
-    scene.power.freeze(victim)
-    return (victim,)
+def _several(nodes: Node | Iterable[Node]) -> tuple[Node, ...]:
+    found = (nodes,) if isinstance(nodes, Node) else tuple(nodes)
+    if not found or not all(isinstance(node, Node) for node in found):
+        raise RefusedError(f"nodes: {nodes!r}: one or more nodes are needed, such as cloud.node('controller-1')")
+    return found
 
 
-async def _all_off(scene: Scene, *, synced: bool = False) -> tuple[str, ...]:
-    victims = [node.name for node in core(scene.topology)]
-    scene.strike(f"{', '.join(victims)} switched off")
-    for victim in victims if synced else ():
-        await scene.run(victim, "sync --file-system /\n")
-    for victim in victims:
-        scene.power.off(victim)
-    scene.chance.shuffle(victims)
-    for victim in victims:
-        scene.power.on(victim)
-    return tuple(victims)
+def _names(nodes: Iterable[Node]) -> str:
+    return ", ".join(sorted(node.name for node in nodes))
 
 
-def _all_back(topology: Topology) -> Goals:
-    return {"well": 900 if len(topology.clusters) < 2 else 1200}
+def _call(
+    injection: Injection, node: Node, do: Sequence[object], undo: Sequence[object] = (), *, persistent: bool = False
+) -> None:
+    """Run a function of faults.sh on the node, after announcing the function that undoes it."""
+    functions = f"ID=halab-fault-{secrets.token_hex(4)}\n{_FUNCTIONS.read_text()}\n"
+    if undo:
+        injection.undo_with(node, functions + shlex.join(map(str, undo)), persistent=persistent)
+    node.run(functions + shlex.join(map(str, do)))
 
 
-def _kill(process: str, whom: Callable[[Scene], str]) -> Inject:
-    """SIGKILL to every process of that name on one node."""
-
-    async def inject(scene: Scene) -> tuple[str, ...]:
-        victim = whom(scene)
-        scene.strike(f"{process} killed on {victim}")
-        await scene.run(victim, f"pkill -KILL -x {process}\n")
-        return (victim,)
-
-    return inject
+def _in_containers(injection: Injection) -> bool:
+    return injection.cloud.connection.domain_type == CONTAINERS
 
 
-async def _kill_keystone(scene: Scene) -> tuple[str, ...]:
-    return await kill_unit(scene, openstack.KEYSTONE.unit, scene.bystander(Service.KEYSTONE))
+def _fencers(injection: Injection, victims: Sequence[Node]) -> list[Node]:
+    """A surviving member of each cluster that would fence one of the victims."""
+    cloud, names = injection.cloud, {victim.name for victim in victims}
+    clusters = dict.fromkeys(filter(None, (fencing_cluster(cloud, victim) for victim in victims)))
+    survivors = ([member.name for member in cluster.members if member.name not in names] for cluster in clusters)
+    return [cloud.node(members[0]) for members in survivors if members]
 
 
-def _member_beside(scene: Scene) -> str:
-    """A full cluster member that holds no VIP; one of a cluster that has a database, if any."""
-    members = [node.name for cluster in scene.topology.clusters for node in cluster.members]
-    preferred = scene.bystander(Service.GALERA)
-    return preferred if preferred in members else [m for m in members if m not in scene.owners.values()][-1]
+class PowerOff(Fault):
+    """Cut the power. A cluster that fences a node also powers it on again, unless it is to `stay_off`."""
+
+    def __init__(self, nodes: Node | Iterable[Node], *, stay_off: bool = False) -> None:
+        nodes, self._stay_off = _several(nodes), stay_off
+        super().__init__(nodes, f"{_names(nodes)} powered off" + " and kept off" * stay_off)
+
+    def inject(self, injection: Injection) -> None:
+        for member in _fencers(injection, self.nodes) if self._stay_off else ():
+            _call(injection, member, ["fence_to_off"], ["fence_to_reboot"], persistent=True)
+        for node in reversed(self.nodes):
+            injection.journal(Undo(Action.POWER_ON, node.name))
+        for node in self.nodes:
+            node.power_off()
 
 
-async def _recover(scene: Scene, victims: tuple[str, ...]) -> str:
-    if any(fenced(scene.topology, victim) for victim in victims):
-        return ""
-    await scene.recover()
-    return "./halab recover"
+class Pause(Fault):
+    """Stop whole nodes, as a hypervisor can; their memory and connections stay."""
+
+    def __init__(self, nodes: Node | Iterable[Node]) -> None:
+        nodes = _several(nodes)
+        super().__init__(nodes, f"{_names(nodes)} paused")
+
+    def inject(self, injection: Injection) -> None:
+        for node in self.nodes:
+            injection.journal(Undo(Action.RESUME, node.name))
+            if _in_containers(injection):  # The host's kernel would go on answering ARP, ping and TCP for it.
+                bridge.silence(injection, node)
+            node.pause()
 
 
-def _needs_cluster(topology: Topology) -> str:
-    if not topology.clusters:
-        return "no corosync anywhere"
-    return "" if any(len(cluster.members) > 1 for cluster in topology.clusters) else "no member has a second"
+class LinkDown(Fault):
+    """Set all links of the nodes down: neither other nodes nor clients reach them."""
+
+    def __init__(self, nodes: Node | Iterable[Node]) -> None:
+        nodes = _several(nodes)
+        super().__init__(nodes, f"all links of {_names(nodes)} set down")
+
+    def inject(self, injection: Injection) -> None:
+        for node in self.nodes:
+            injection.journal(Undo(Action.LINK_UP, node.name, run=node.power_state().id))
+            node.set_link(up=False)
 
 
-_OWNER_LOST = _by_vip_manager(
-    {"ping": 25, "api": 30, "token": 30, "database": 30}, {"ping": 5, "api": 10, "token": 10, "database": 15}
-)
-_PROXY_LOST = _by_vip_manager(
-    {"ping": 20, "api": 20, "token": 20, "database": 20}, {"ping": 10, "api": 10, "token": 10, "database": 10}
-)
+class Partition(Fault):
+    """Drop the frames between `side` and `other`, by default all other nodes. Clients still reach both sides.
 
-FAULTS = (
-    Fault(
-        "vip-owner-off",
-        "hard power-off of the node that holds the database's VIP",
-        "the VIPs move, the database answers from another node; Pacemaker, where it runs, fences the node",
-        _owner_off,
-        _OWNER_LOST,
-        heal=unfenced("switched on", lambda power, node: power.on(node)),
-    ),
-    Fault(
-        "member-off",
-        "hard power-off of a database member that holds no VIP and takes no writes",
-        "reads hardly notice, writes pause until Galera drops the member; Pacemaker, where it runs, fences it",
-        _member_off,
-        lambda topology: {"ping": 5, "api": 5, "token": 5, "database": 15},
-        heal=unfenced("switched on", lambda power, node: power.on(node)),
-    ),
-    Fault(
-        "proxy-kill",
-        "kill -9 of HAProxy on the node that holds the database's VIP",
-        "HAProxy is started again or the VIPs move, whichever is sooner",
-        _kill("haproxy", lambda scene: scene.owner),
-        _PROXY_LOST,
-    ),
-    Fault(
-        "api-kill",
-        "kill -9 of one keystone",
-        "HAProxy sends requests to the others; the killed one is started again",
-        _kill_keystone,
-        lambda topology: {"api": 5, "token": 5, "well": 30},
-    ),
-    Fault(
-        "database-kill",
-        "kill -9 of the MariaDB that takes the writes",
-        "HAProxy moves all clients to another member; the killed one is started again and joins; no write is lost",
-        _kill("mariadbd", lambda scene: scene.writer),
-        lambda topology: {"database": 15, "well": 300},
-    ),
-    Fault(
-        "queue-kill",
-        "kill -9 of one RabbitMQ",
-        "quorum queues go on with the others; the killed one is started again and joins",
-        _kill("beam.smp", lambda scene: scene.bystander(Service.RABBITMQ)),
-        lambda topology: {"api": 5, "token": 5, "well": 180},
-    ),
-    Fault(
-        "corosync-kill",
-        "kill -9 of corosync on a cluster member that holds no VIP",
-        "the cluster fences the node and takes it back",
-        _kill("corosync", _member_beside),
-        lambda topology: {"api": 5, "token": 5, "well": 300},
-        lacking=_needs_cluster,
-    ),
-    Fault(
-        "network-cut",
-        "all network cables of the node that holds the database's VIP pulled",
-        "the VIPs move; Pacemaker, where it runs, fences the node first, so that no VIP has two owners",
-        _cut,
-        _OWNER_LOST,
-        heal=unfenced("connected again", lambda power, node: power.link(node, up=True)),
-    ),
-    Fault(
-        "freeze",
-        "the node that holds the database's VIP stands still, for longer than corosync's token",
-        "as if it were switched off: a process that hangs is no process that works",
-        _freeze,
-        _OWNER_LOST,
-        heal=unfenced("thawed", lambda power, node: power.thaw(node)),
-    ),
-    Fault(
-        "all-off",
-        "hard power-off of every node of the cloud's clusters, and on again in random order",
-        "it comes back by itself where a cluster manages it, by ./halab recover where none does; no write is lost",
-        _all_off,
-        _all_back,
-        heal=_recover,
-        in_containers="containers lose no unsynced write when they are switched off",
-    ),
-    Fault(
-        "all-reset",
-        "every node of the cloud's clusters syncs its disk, is switched off, and on again in random order",
-        "it comes back by itself where a cluster manages it, by ./halab recover where none does",
-        partial(_all_off, synced=True),
-        _all_back,
-        heal=_recover,
-    ),
-    *maintenance_faults.FAULTS,
-    *gray_faults.FAULTS,
-    *compute_faults.FAULTS,
-)
-
-
-def active_backend(stats: str, proxy: str) -> str:
-    """The server of a proxy that has most clients now, of equal ones the one that is no backup; "" where none is up.
-
-    `stats`: HAProxy's answer to `show stat` (CSV; management guide, 9.1).
+    With `one_way`, only frames from `side` to `other` are dropped, and ARP passes. It needs root.
     """
-    rows = csv.DictReader(stats.lstrip("# ").splitlines())
-    up = [
-        (int(row.get("scur") or 0), row.get("act") == "1", row.get("svname") or "")
-        for row in rows
-        if row.get("pxname") == proxy
-        and row.get("svname") not in ("FRONTEND", "BACKEND")
-        and (row.get("status") or "").startswith("UP")
-    ]
-    return max(up)[2] if up else ""
+
+    def __init__(
+        self, side: Node | Iterable[Node], other: Node | Iterable[Node] | None = None, *, one_way: bool = False
+    ) -> None:
+        side, self._other, self._one_way = _several(side), () if other is None else _several(other), one_way
+        if both := set(side) & set(self._other):
+            raise RefusedError(f"other: {_names(both)}: a node can be on only one side of a partition")
+        relation = "cannot send to" if one_way else "partitioned from"
+        super().__init__(side, f"{_names(side)} {relation} {_names(self._other) or 'all other nodes'}")
+
+    def inject(self, injection: Injection) -> None:
+        other = self._other or tuple(node for node in injection.cloud.nodes if node not in self.nodes)
+        bridge.partition(injection, self.nodes, other, one_way=self._one_way)
 
 
-def only(fault: Fault, confirmed: str) -> Fault:
-    """The same fault, which raises RefusedError in the place of any blow but the one that was confirmed."""
+class Netem(Fault):
+    """Drop the fraction `loss` of the packets that the node sends, and delay the rest by `delay` seconds."""
 
-    async def inject(scene: Scene) -> tuple[str, ...]:
-        def strike(what: str) -> None:
-            if what != confirmed:
-                raise RefusedError(f"{fault.name}: nothing was hit: confirmed was {confirmed!r}, now it is {what!r}")
-            scene.strike(what)
+    def __init__(self, node: Node, *, loss: float = 0.0, delay: float = 0.0) -> None:
+        if not 0 <= loss <= 1:
+            raise RefusedError(f"loss: {loss!r}: a fraction from 0 to 1 is needed")
+        if not 0 <= delay <= 60:
+            raise RefusedError(f"delay: {delay!r}: seconds from 0 to 60 are needed")
+        self._loss, self._delay = loss, delay
+        super().__init__(_several(node), f"{node} loses {loss:.0%} of its packets, delays the rest {delay * 1000:g} ms")
 
-        return await fault.inject(replace(scene, strike=strike))
+    def inject(self, injection: Injection) -> None:
+        if _in_containers(injection):  # Their kernel is the host's, which may lack netem.
+            bridge.impair(injection, self.nodes[0], self._loss, self._delay)
+        else:
+            add = ["add_netem", f"{self._loss * 100:g}", f"{self._delay * 1000:g}"]
+            _call(injection, self.nodes[0], add, ["remove_netem"])
 
-    return replace(fault, inject=inject)
+
+class _OnNode(Fault):
+    """`needs_vms`: why containers cannot have it."""
+
+    needs_vms, persistent = "", False
+
+    def __init__(self, node: Node, description: str, do: Sequence[object], undo: Sequence[object] = ()) -> None:
+        super().__init__(_several(node), description)
+        self._do, self._undo = do, undo
+
+    def inject(self, injection: Injection) -> None:
+        if self.needs_vms and _in_containers(injection):
+            raise RefusedError(f"{type(self).__name__} needs VMs (hypervisor.domain_type): {self.needs_vms}")
+        _call(injection, self.nodes[0], self._do, self._undo, persistent=self.persistent)
 
 
-def find(name: str) -> Fault:
-    """Raises KeyError."""
-    return {fault.name: fault for fault in FAULTS}[name]
+class Kill(_OnNode):
+    """SIGKILL to all processes of a name, or of a systemd unit. Restarting them is the cloud's job."""
+
+    def __init__(self, node: Node, process: str = "", *, unit: str = "") -> None:
+        if bool(process) == bool(unit):
+            raise RefusedError(f"process, unit: {process!r}, {unit!r}: exactly one of them is needed")
+        do = ["signal_unit", "KILL", unit] if unit else ["kill_process", process]
+        super().__init__(node, f"{unit or process} killed on {node}", do)
+
+
+class Hang(_OnNode):
+    """SIGSTOP to a systemd unit: it stays active and accepts connections, but does not answer."""
+
+    def __init__(self, node: Node, unit: str) -> None:
+        super().__init__(node, f"{unit} on {node} stopped by SIGSTOP", ["signal_unit", "STOP", unit])
+        self._undo = ["continue_unit", unit]
+
+
+class Restart(_OnNode):
+    """Restart a systemd unit, and wait only until it listens on its port."""
+
+    def __init__(self, node: Node, unit: str, port: int) -> None:
+        do = ["restart_until_listening", unit, port]
+        super().__init__(node, f"{unit} restarted on {node}", do, ["start_unit", unit])
+
+
+class Reboot(_OnNode):
+    """An orderly `systemctl reboot`."""
+
+    may_reboot = True
+
+    def __init__(self, node: Node) -> None:
+        super().__init__(node, f"systemctl reboot on {node}", ["systemctl", "reboot"])
+
+
+class FillDisk(_OnNode):
+    """Fill the node's root file system."""
+
+    needs_vms, persistent = SHARED_DISK, True
+
+    def __init__(self, node: Node) -> None:
+        super().__init__(node, f"the disk of {node} filled", ["fill_disk"], ["free_disk"])
+
+
+class ClockSkew(_OnNode):
+    """Set the node's clock ahead by `seconds`, or back if that is negative."""
+
+    needs_vms = SHARED_CLOCK
+
+    def __init__(self, node: Node, seconds: int) -> None:
+        skew = f"{int(seconds):+d}"
+        super().__init__(node, f"the clock of {node} moved by {skew} s", ["skew_clock", skew], ["restore_clock"])
+
+
+class MoveVip(Fault):
+    """Take a service's VIP from a node that keeps running: Pacemaker bans it there, or keepalived stops."""
+
+    def __init__(self, node: Node, service: str = Service.GALERA) -> None:
+        self._service = Service(service)
+        super().__init__(_several(node), f"the VIP of {service} moved away from {node}")
+
+    def inject(self, injection: Injection) -> None:
+        topology, (node,) = injection.cloud.topology, self.nodes
+        vip = topology.vip(self._service)
+        if topology.stack.vips.manager is VipManager.KEEPALIVED:
+            _call(injection, node, ["stop_unit", "keepalived"], ["start_unit", "keepalived"])
+        else:
+            # Another node lifts the ban, in case the victim is gone by then.
+            other = injection.cloud.node(next((name for name in vip.nodes if name != node.name), node.name))
+            _call(injection, other, ["ban", vip.resource, node.name], ["unban"], persistent=True)
+
+
+class DisableFencing(Fault):
+    """Stop the fence devices of the cluster that would fence the node."""
+
+    def __init__(self, node: Node) -> None:
+        super().__init__(_several(node), f"no fence device works for {node}")
+
+    def inject(self, injection: Injection) -> None:
+        for member in _fencers(injection, self.nodes):
+            stop, start = (["stop_devices", *fencing.DEVICES], ["start_devices", *fencing.DEVICES])
+            _call(injection, member, stop, start, persistent=True)
+
+
+class Script(Fault):
+    """Your own bash script on a node. For `undo` and `persistent`, see `Injection.undo_with`."""
+
+    def __init__(self, node: Node, script: str, *, undo: str = "", persistent: bool = False) -> None:
+        self._script, self._undo, self._persistent = script, undo, persistent
+        super().__init__(_several(node), f"a script run on {node}")
+
+    def inject(self, injection: Injection) -> None:
+        if self._undo:
+            injection.undo_with(self.nodes[0], self._undo, persistent=self._persistent)
+        self.nodes[0].run(self._script)

@@ -1,32 +1,22 @@
-"""What a probe loop's answers say of a fault. Pure; seconds, counted from the fault: before it they are negative."""
+"""The outages in a probe's operations. Pure; the operations are ordered by their start, and may overlap."""
 
 from __future__ import annotations
 
 import statistics
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-#: Successes in a row after which an outage counts as over.
-STEADY = 3
+from halab.fault.history import Operation
 
-
-@dataclass(frozen=True, slots=True)
-class Sample:
-    """One question of a probe: asked `at`, answered or given up after `seconds`; `problem` is "" for an answer."""
-
-    at: float
-    seconds: float
-    problem: str = ""
-
-    @property
-    def ok(self) -> bool:
-        return not self.problem
+#: Failures belong to one outage unless this many successes, over this many seconds, lie between them.
+SUCCESSES, QUIET = 3, 1.0
 
 
 @dataclass(frozen=True, slots=True)
 class Outage:
-    """From when the first failed question was asked, but not before the fault, to when the first of STEADY successes
-    was; `end` is None for one that is not over. `problem`: what the first failure was."""
+    """It starts when the first failed request was sent, but not before the fault. It ends with the first answer to a
+    request that was sent after the last failed one; `end` is None without such an answer. `problem`: the first error.
+    """
 
     start: float
     end: float | None
@@ -37,52 +27,46 @@ class Outage:
         return (now if self.end is None else self.end) - self.start
 
 
-def outages(samples: Sequence[Sample]) -> tuple[Outage, ...]:
-    """In order of time. Of two outages with fewer than STEADY successes between them there is one."""
+def outages(operations: Iterable[Operation], since: float = 0.0) -> tuple[Outage, ...]:
+    """In order of time. `since` is the time of the fault: requests that ended before it do not count."""
     found: list[Outage] = []
-    row: list[Sample] = []
-    current: list[Sample] = []
-    for sample in samples:
-        if not sample.ok:
-            current.append(sample)
-            row.clear()
-        elif current:
-            row.append(sample)
-            if len(row) == STEADY:
-                found.append(_outage(current, row[0].at))
-                current, row = [], []
-    if current:
-        found.append(_outage(current, None))
+    successes: list[Operation] = []
+    for operation in operations:
+        if operation.ok:
+            successes.append(operation)
+        elif operation.end > since:
+            separate = len(successes) >= SUCCESSES and successes[-1].start - successes[0].start >= QUIET
+            if found and not separate:
+                found[-1] = replace(found[-1], failures=found[-1].failures + 1)
+            else:
+                found[-1:] = [_ended(last, successes) for last in found[-1:]]
+                found.append(Outage(max(operation.start, since), None, 1, operation.error))
+            successes = []
+    found[-1:] = [_ended(last, successes) for last in found[-1:]]
     return tuple(found)
 
 
-def _outage(failed: Sequence[Sample], end: float | None) -> Outage:
-    return Outage(max(failed[0].at, 0.0), end, len(failed), failed[0].problem)
-
-
-def steady(samples: Sequence[Sample], since: float) -> bool:
-    """Whether the last STEADY questions were asked after `since` and answered."""
-    last = samples[-STEADY:]
-    return len(last) == STEADY and all(sample.ok and sample.at >= since for sample in last)
+def _ended(outage: Outage, successes: Sequence[Operation]) -> Outage:
+    return replace(outage, end=min((max(success.end, outage.start) for success in successes), default=None))
 
 
 @dataclass(frozen=True, slots=True)
 class Latency:
-    """Seconds of the questions that were answered; None where none was."""
+    """Seconds of the successful requests; None if there was none."""
 
     median: float | None
     worst: float | None
 
 
-def latency(samples: Iterable[Sample]) -> Latency:
-    """Median and worst over the questions that were answered."""
-    times = [sample.seconds for sample in samples if sample.ok]
+def latency(operations: Iterable[Operation]) -> Latency:
+    times = [operation.end - operation.start for operation in operations if operation.ok]
     return Latency(statistics.median(times), max(times)) if times else Latency(None, None)
 
 
 @dataclass(frozen=True, slots=True)
 class ProbeSummary:
-    """`outage`: seconds of the longest one, 0 without any; `total`: of all together; `over`: whether the last ended."""
+    """A probe in a stored result; times count from the fault. `asked`: requests since the fault; `outage`: seconds of
+    the longest outage; `total`: seconds of all; `over`: whether the last outage ended."""
 
     asked: int
     failures: int
@@ -94,28 +78,19 @@ class ProbeSummary:
     during: Latency
 
 
-def summary(samples: Iterable[Sample], since: float, until: float) -> ProbeSummary:
-    """`since`: when the calm before the fault began (negative); what was before that says nothing of the cloud.
-    `until`: when the watch ended; an outage that is not over lasted until then."""
-    samples = [sample for sample in samples if sample.at >= since]
-    found = outages(samples)
-    after = [sample for sample in samples if sample.at >= 0]
-    lengths = [one.seconds(until) for one in found]
+def summary(operations: Iterable[Operation], fault: float) -> ProbeSummary:
+    """An outage that is not over lasted until the last request ended."""
+    shifted = [replace(one, start=one.start - fault, end=one.end - fault) for one in operations]
+    found = outages(shifted)
+    after = [operation for operation in shifted if operation.start >= 0]
+    lengths = [outage.seconds(max(operation.end for operation in shifted)) for outage in found]
     return ProbeSummary(
         asked=len(after),
-        failures=sum(one.failures for one in found),
+        failures=sum(outage.failures for outage in found),
         outage=max(lengths, default=0.0),
         total=sum(lengths),
-        over=all(one.end is not None for one in found),
+        over=all(outage.end is not None for outage in found),
         outages=found,
-        before=latency(sample for sample in samples if sample.at < 0),
+        before=latency(operation for operation in shifted if operation.start < 0),
         during=latency(after),
     )
-
-
-def streak(looks: Iterable[tuple[float, bool]]) -> float | None:
-    """Since when the checks (time, healthy) have all been healthy: None if the last was not."""
-    began: float | None = None
-    for at, healthy in looks:
-        began = (at if began is None else began) if healthy else None
-    return began

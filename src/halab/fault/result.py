@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping
-from dataclasses import asdict, dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
-from halab.fault.course import Course
-from halab.fault.outage import ProbeSummary
+from halab.fault.history import History, Kind
+from halab.fault.outage import summary
 from halab.stack.workspace import Workspace, write_json
 
 #: Raised when the meaning of a key changes.
@@ -18,15 +18,12 @@ VERSION = 1
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """One fault that was carried out. `goals`: seconds by probe, and "well"; `lost`: confirmed writes that are gone.
+    """One run of a fault (docs/json.md). Times count from the injection; the field names are released JSON keys.
 
-    `accelerator`: kvm or qemu (emulation, which makes every guest ten to twenty times slower); `key`: the beginning of
-    the golden cloud's (halab.snapshot.key), so that results of one and the same cloud are known.
-
-    `limitation`: what this kind of node cannot show of the fault. With one, `ok` only means that nothing failed.
-
-    `fenced`: seconds until each node that was fenced or switched off ran again; `rebooted`: the nodes that rebooted by
-    themselves; `well`: seconds until the cloud was healthy.
+    `well`: seconds until the cloud was healthy, also a key of `goals`. `fenced`: seconds until each node that was
+    fenced or powered off ran again. `hands`: what an operator would have had to do. `held`: each victim's roles.
+    `key`: the beginning of the golden cloud's key. `limitation`: what this kind of node cannot show of the fault.
+    `verdict`: "pass", "fail" or "unknown"; "" in results of older releases.
     """
 
     fault: str
@@ -55,6 +52,10 @@ class Result:
     key: str
     limitation: str = ""
     rebooted: tuple[str, ...] = ()
+    verdict: str = ""
+    held: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    stuck: tuple[str, ...] = ()
+    history: str = ""
     version: int = VERSION
 
     def measured(self, what: str) -> float | None:
@@ -69,20 +70,27 @@ class Result:
         return seconds is not None and seconds <= self.goals[what]
 
 
-def from_course(course: Course, summaries: Mapping[str, ProbeSummary], **rest: Any) -> Result:
-    """`rest`: what the course does not know."""
-    return Result(
-        victims=course.victims,
-        probes={name: _rounded(asdict(one)) for name, one in summaries.items()},
-        fenced=course.fenced,
-        rebooted=tuple(sorted(course.rebooted)),
-        steady=course.steady,
-        well=course.healthy,
-        ended=course.ended,
-        hands=tuple(course.hands),
-        events=tuple(course.events),
-        **rest,
-    )
+def timeline(history: History) -> dict[str, Any]:
+    """The fields of a result that are read off the history of one injection."""
+    zero = history.injected
+    events = sorted((event for event in history.events if event.at >= zero), key=lambda event: event.at)
+    recovered = bool(history.of(Kind.RECOVERED))
+
+    def last(*kinds: Kind) -> float | None:
+        return next((round(event.at - zero, 1) for event in reversed(events) if event.kind in kinds), None)
+
+    probes = {name: summary(track.operations, zero) for name, track in history.tracks.items() if track.probe}
+    ends = [outage.end for probe in probes.values() for outage in probe.outages]
+    return {
+        "probes": {name: _rounded(asdict(probe)) for name, probe in probes.items()},
+        "fenced": {node: round(at - zero, 1) for node, at in history.fenced.items()},
+        "rebooted": tuple(event.node for event in history.of(Kind.REBOOT)),
+        "steady": None if None in ends else round(max(filter(None, ends), default=0.0), 1),
+        "well": last(Kind.HEALTHY) if recovered else None,
+        "ended": last(Kind.RECOVERED, Kind.TIMEOUT) or round(history.ended - zero, 1),
+        "hands": tuple(event.text for event in history.of(Kind.OPERATOR)),
+        "events": tuple((round(event.at - zero, 1), event.text) for event in events),
+    }
 
 
 def _rounded(value: Any) -> Any:
@@ -103,18 +111,21 @@ def folder(state: Path, stack: str) -> Path:
     return state / "faults" / stack
 
 
-def write(workspace: Workspace, result: Result) -> Path:
-    """Keep a result beside the earlier ones, named by its time and fault; the file."""
+def path(workspace: Workspace, result: Result) -> Path:
     stamp = result.began.replace("-", "").replace(":", "")
-    path = folder(workspace.state, workspace.stack) / f"{stamp}-{result.fault}.json"
-    write_json(path, asdict(result))
-    return path
+    return folder(workspace.state, workspace.stack) / f"{stamp}-{result.fault}.json"
 
 
-def read(path: Path) -> Result | None:
-    """None for a file of another version, or none of ours."""
+def write(workspace: Workspace, result: Result) -> Path:
+    """Store a result beside the earlier ones, named by its time and fault."""
+    write_json(file := path(workspace, result), asdict(result))
+    return file
+
+
+def read(file: Path) -> Result | None:
+    """None for a file of another version, or one that is no result."""
     try:
-        found = json.loads(path.read_text())
+        found = json.loads(file.read_text())
         if found.get("version") != VERSION:
             return None
         return Result(**{key: found[key] for key in Result.__dataclass_fields__ if key in found})
@@ -124,6 +135,6 @@ def read(path: Path) -> Result | None:
 
 def read_all(state: Path, stacks: Iterable[str]) -> list[Result]:
     """Of these stacks, oldest first."""
-    paths = [path for stack in stacks for path in folder(state, stack).glob("*.json")]
-    found = [result for path in paths if (result := read(path)) is not None]
+    files = [file for stack in stacks for file in folder(state, stack).glob("*.json")]
+    found = [result for file in files if (result := read(file)) is not None]
     return sorted(found, key=lambda result: result.began)

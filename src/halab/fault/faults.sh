@@ -1,0 +1,62 @@
+# shellcheck shell=bash
+# What faults do on a node, and how each is undone. ID names whatever one injection leaves there.
+set -eu
+
+fill_disk() {
+    # Both end when there is no more room.
+    fallocate --length "$(df --output=avail --block-size=1 / | tail -n 1)" "/var/lib/$ID" || true
+    cat /dev/zero >>"/var/lib/$ID" || true
+}
+free_disk() { rm -f "/var/lib/$ID"; }
+
+add_netem() { tc qdisc add dev eth0 root netem loss "$1%" delay "$2ms"; }
+remove_netem() { if [[ $(tc qdisc show dev eth0 root) == *netem* ]]; then tc qdisc delete dev eth0 root; fi; }
+
+# The mark in /run goes with a restart, after which the clock is the hypervisor's again.
+skew_clock() {
+    echo "$1" >"/run/$ID"
+    date --set="$1 seconds"
+}
+restore_clock() {
+    [[ -s /run/$ID ]] || return 0
+    date --set="$((-$(<"/run/$ID"))) seconds"
+    rm "/run/$ID"
+}
+
+kill_process() { pkill -KILL -x "$1" || { echo "no process is named $1" >&2 && false; }; }
+signal_unit() { systemctl kill --kill-whom=all --signal="$1" "$2"; }
+continue_unit() { signal_unit CONT "$1" || ! systemctl is-active --quiet "$1"; }
+stop_unit() { systemctl stop "$1"; }
+start_unit() { systemctl start --no-block "$1"; }
+restart_until_listening() { # UNIT PORT
+    stop_unit "$1"
+    start_unit "$1"
+    until [[ -n $(ss -Htn state listening "sport = :$2") ]]; do sleep 0.5; done
+}
+
+# A node that was fenced a moment ago has SSH before it has its cluster.
+await_cluster() {
+    for _ in {1..100}; do cibadmin --query --scope nodes >/dev/null 2>&1 && return || sleep 1; done
+    return 1
+}
+
+# A constraint with an id of its own: `crm_resource --clear` would also remove the user's.
+ban() { # RESOURCE NODE
+    cibadmin --create --scope constraints --xml-text "<rsc_location id=\"$ID\" rsc=\"$1\" node=\"$2\" score=\"-INFINITY\"/>"
+}
+unban() {
+    await_cluster
+    cibadmin --delete --scope constraints --xml-text "<rsc_location id=\"$ID\"/>"
+}
+
+stop_devices() { for device; do crm_resource --resource "$device" --meta --set-parameter target-role --parameter-value Stopped; done; }
+start_devices() {
+    await_cluster
+    for device; do crm_resource --resource "$device" --meta --delete-parameter target-role; done
+}
+
+fence_to_off() { crm_attribute --type crm_config --name stonith-action --update off; }
+fence_to_reboot() {
+    await_cluster
+    crm_attribute --type crm_config --name stonith-action --delete
+}

@@ -1,0 +1,129 @@
+"""What happened in a scenario: every request and every event. Pure; times are seconds since the scenario began."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import StrEnum, auto
+from typing import Any
+
+from halab.errors import HalabError, RefusedError
+
+
+class UnavailableError(HalabError):
+    """A checker needs something that was not observed. Its verdict is "unknown"."""
+
+
+class Outcome(StrEnum):
+    """A failed request certainly had no effect. An unknown one, such as a timeout, may have had its effect."""
+
+    OK = auto()
+    FAILED = auto()
+    UNKNOWN = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Operation:
+    """Request number `n` of a workload. `value` is what `invoke` returned, as JSON stores it."""
+
+    n: int
+    start: float
+    end: float
+    outcome: Outcome = Outcome.OK
+    value: Any = None
+    error: str = ""
+
+    @property
+    def ok(self) -> bool:
+        return self.outcome is Outcome.OK
+
+
+@dataclass(frozen=True, slots=True)
+class Track:
+    """One workload's operations, ordered by their start. A `probe`'s failures are outages."""
+
+    name: str
+    operations: tuple[Operation, ...] = ()
+    probe: bool = True
+    final_value: Any = None
+    final_error: str = ""
+
+    @property
+    def ok(self) -> tuple[Operation, ...]:
+        return self._with(Outcome.OK)
+
+    @property
+    def failed(self) -> tuple[Operation, ...]:
+        return self._with(Outcome.FAILED)
+
+    @property
+    def unknown(self) -> tuple[Operation, ...]:
+        return self._with(Outcome.UNKNOWN)
+
+    @property
+    def final(self) -> Any:
+        """What `final_read` returned. If that failed, the checker that needs it has the verdict "unknown"."""
+        if self.final_error:
+            raise UnavailableError(f"the final read of {self.name} failed: {self.final_error}")
+        return self.final_value
+
+    def _with(self, outcome: Outcome) -> tuple[Operation, ...]:
+        return tuple(operation for operation in self.operations if operation.outcome is outcome)
+
+
+class Kind(StrEnum):
+    """A node that restarts has a `restart` event, and also a `reboot` event if it did so by itself, unfenced."""
+
+    BASELINE = auto()
+    INJECT = auto()
+    UNDO = auto()
+    RESTART = auto()
+    REBOOT = auto()
+    OPERATOR = auto()
+    STOPPED = auto()
+    STEADY = auto()
+    UNHEALTHY = auto()
+    HEALTHY = auto()
+    RECOVERED = auto()
+    TIMEOUT = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Event:
+    at: float
+    kind: Kind
+    text: str
+    node: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class History:
+    """`history["sql"]` is the track of the workload with that name."""
+
+    tracks: Mapping[str, Track]
+    events: tuple[Event, ...] = ()
+
+    def __getitem__(self, name: str) -> Track:
+        if name not in self.tracks:
+            raise RefusedError(f"workload: {name!r}: the history has {', '.join(self.tracks)}")
+        return self.tracks[name]
+
+    def of(self, *kinds: Kind) -> tuple[Event, ...]:
+        return tuple(event for event in self.events if event.kind in kinds)
+
+    @property
+    def injected(self) -> float:
+        """The time of the first injection; without one, the end of the baseline."""
+        return next((event.at for event in self.of(Kind.INJECT) or self.of(Kind.BASELINE)), 0.0)
+
+    @property
+    def ended(self) -> float:
+        ends = [operation.end for track in self.tracks.values() for operation in track.operations]
+        return max([*ends, *(event.at for event in self.events)], default=0.0)
+
+    @property
+    def fenced(self) -> dict[str, float]:
+        """The nodes that were fenced or powered off, with the time at which each first ran again."""
+        rebooted = {event.node for event in self.of(Kind.REBOOT)}
+        first = {event.node: event.at for event in reversed(self.of(Kind.RESTART))}
+        return {node: at for node, at in sorted(first.items(), key=lambda item: item[1]) if node not in rebooted}

@@ -1,0 +1,82 @@
+"""What a fault is, and how it announces the steps that undo it."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Iterable
+from contextlib import ExitStack
+from functools import partial
+from typing import TYPE_CHECKING
+
+from halab.stack.undo import Action, Journal, Undo
+
+if TYPE_CHECKING:
+    from halab.api.cloud import Cloud
+    from halab.api.node import Node
+
+
+class Fault:
+    """`nodes` are its victims, and `description` says what happens to them. `first + second` injects both."""
+
+    #: Whether a node may reboot by itself, which a scenario then tells apart from fencing.
+    may_reboot = False
+
+    def __init__(self, nodes: Iterable[Node], description: str) -> None:
+        self.nodes, self.description = tuple(dict.fromkeys(nodes)), description
+
+    def inject(self, injection: Injection) -> None:
+        """Announce how each step is undone, and only then take the step."""
+        raise NotImplementedError
+
+    def __add__(self, other: Fault) -> Fault:
+        return Together([self, other])
+
+    def __str__(self) -> str:
+        return self.description
+
+
+class Together(Fault):
+    """Several faults, injected in this order and undone in reverse."""
+
+    def __init__(self, faults: Iterable[Fault], description: str = "") -> None:
+        self._faults = tuple(faults)
+        nodes = (node for fault in self._faults for node in fault.nodes)
+        super().__init__(nodes, description or "; ".join(map(str, self._faults)))
+        self.may_reboot = any(fault.may_reboot for fault in self._faults)
+
+    def inject(self, injection: Injection) -> None:
+        for fault in self._faults:
+            fault.inject(injection)
+
+
+class Injection:
+    """One injected fault. `random` has the scenario's seed. `repairs`: what the undo changed on the hypervisor."""
+
+    def __init__(self, cloud: Cloud, chance: random.Random, journal: Journal) -> None:
+        self.cloud, self.random, self._journal = cloud, chance, journal
+        self.repairs: list[str] = []
+        self._steps = ExitStack()
+
+    def undo_with(self, node: Node, script: str, *, persistent: bool = False) -> None:
+        """The script must be harmless if the step was never taken, or if the node has restarted since.
+
+        It is skipped for a node that is off, unless the step is `persistent` across a restart.
+        """
+        self.journal(Undo(Action.PERSISTENT if persistent else Action.SCRIPT, node.name, script))
+
+    def journal(self, undo: Undo) -> None:
+        """Store a step of the undo, so that it is taken even if this process is killed."""
+        self._steps.callback(partial(self._take, undo))
+        self._journal.add(undo)
+
+    def defer(self, cleanup: Callable[[], object]) -> None:
+        """For what ends with this process anyway."""
+        self._steps.callback(cleanup)
+
+    def undo(self) -> None:
+        """Take all steps, the last one first, even if some of them fail."""
+        self._steps.close()
+
+    def _take(self, undo: Undo) -> None:
+        if repair := self._journal.take(undo):
+            self.repairs.append(repair)

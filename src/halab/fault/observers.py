@@ -1,0 +1,107 @@
+"""Workloads that only watch, from the hypervisor's side. Every scenario has them."""
+
+from __future__ import annotations
+
+import os
+import select
+import socket
+import struct
+import time
+from collections.abc import Callable
+from ipaddress import IPv4Address
+
+from halab import children
+from halab.api.cloud import Cloud
+from halab.errors import HalabError
+from halab.fault.runner import Workload
+from halab.fault.targets import Targets
+
+POWER, VIPS = "power", "vips"
+_ETH_P_ARP = 0x0806
+#: Replies go to this made-up address. If they went to the bridge's own, they would refresh this host's ARP cache, and
+#: the probes would never notice a new owner that fails to announce itself.
+_ASKER = "02:68:61:6c:61:62"
+#: RFC 826, for Ethernet and IPv4: types, lengths, operation, and the sender's and the target's addresses.
+_ARP = struct.Struct("!HHBBH6s4s6s4s")
+
+
+class PowerStates(Workload):
+    """Each value maps nodes to the hypervisor's id of their current run, or "" while they are off."""
+
+    interval, timeout, concurrency, probe = 0.5, 60.0, 1, False
+
+    def __init__(self, restarted: Callable[[str], None]) -> None:
+        self._restarted = restarted
+
+    def setup(self, cloud: Cloud) -> None:
+        self._cloud = cloud
+        self._runs = self._look()
+
+    def invoke(self, n: int) -> dict[str, str]:
+        runs = self._look()
+        for node, run in runs.items():
+            if run and self._runs.setdefault(node, run) != run:
+                self._runs[node] = run
+                self._restarted(node)
+        return runs
+
+    def _look(self) -> dict[str, str]:
+        return {node: vm.id for node, vm in self._cloud.connection.power.vms().items() if vm.state != "absent"}
+
+
+class VipOwners(Workload):
+    """Each value maps the VIPs to the nodes that answered one ARP request on the cloud's bridge.
+
+    Raw sockets need root. Without it, the nodes are asked over SSH for their addresses, once a second.
+    """
+
+    concurrency, probe = 1, False
+
+    def __init__(self) -> None:
+        self._wire: socket.socket | None = None
+        self.interval = 0.1 if os.geteuid() == 0 else 1.0
+
+    def setup(self, cloud: Cloud) -> None:
+        self._cloud, self._patience = cloud, self.pace(cloud).interval * 0.8
+        if os.geteuid() != 0:
+            return
+        bridge = cloud.topology.cloud.bridge
+        done = children.ask(["bridge", "fdb", "replace", _ASKER, "dev", bridge, "self", "local"])
+        if done.returncode:
+            raise HalabError(f"cannot watch the VIPs on {bridge}: {done.stderr.strip()}")
+        self._wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
+        self._wire.bind((bridge, _ETH_P_ARP))
+
+    def invoke(self, n: int) -> dict[str, list[str]]:
+        if (wire := self._wire) is None:
+            return {vip: [node.name for node in nodes] for vip, nodes in Targets(self._cloud).holders.items()}
+        topology = self._cloud.topology
+        names = {node.nics[0].mac: node.name for node in topology.nodes}
+        owners: dict[IPv4Address, set[str]] = {vip.ip: set() for vip in topology.vips}
+        for address in owners:
+            wire.send(arp_probe(wire.getsockname()[4], address))
+        deadline = time.monotonic() + self._patience
+        # What has arrived is read even after the deadline: this thread may have been kept from running.
+        while select.select([wire], [], [], max(0.0, deadline - time.monotonic()))[0]:
+            if (reply := arp_reply(wire.recv(128))) and reply[0] in owners:
+                owners[reply[0]].add(names.get(reply[1], reply[1]))
+        return {vip.name: sorted(owners[vip.ip]) for vip in topology.vips}
+
+    def teardown(self) -> None:
+        if self._wire:
+            self._wire.close()
+
+
+def arp_probe(source: bytes, address: IPv4Address) -> bytes:
+    """A request without a sender's IP address (RFC 5227), from which no node learns anything."""
+    asker = bytes.fromhex(_ASKER.replace(":", ""))
+    request = _ARP.pack(1, 0x0800, 6, 4, 1, asker, bytes(4), bytes(6), address.packed)
+    return b"\xff" * 6 + source + struct.pack("!H", _ETH_P_ARP) + request
+
+
+def arp_reply(frame: bytes) -> tuple[IPv4Address, str] | None:
+    """The IP and MAC address in a reply to `arp_probe`; None for any other frame."""
+    if len(frame) < 14 + _ARP.size:
+        return None
+    *_, operation, mac, address, asker, _ = _ARP.unpack_from(frame, 14)
+    return (IPv4Address(address), mac.hex(":")) if operation == 2 and asker.hex(":") == _ASKER else None

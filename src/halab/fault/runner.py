@@ -1,0 +1,182 @@
+"""Workloads, and the threads that send their requests. A request that hangs does not delay the next one."""
+
+from __future__ import annotations
+
+import math
+import os
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from itertools import count
+from typing import TYPE_CHECKING
+
+from halab.fault.history import Operation, Outcome
+from halab.fault.outage import QUIET
+from halab.stack.nodes import EMULATED
+
+if TYPE_CHECKING:
+    from halab.api.cloud import Cloud
+
+
+class FailedError(Exception):
+    """Raised by `invoke` for a request that certainly had no effect."""
+
+
+class StoppedError(FailedError):
+    """Raised by `invoke` when no further request may be sent, as after a refused password."""
+
+
+@dataclass(frozen=True, slots=True)
+class Pace:
+    """A workload's `interval`, `idle_interval` and `timeout` on a given cloud."""
+
+    interval: float
+    idle_interval: float
+    timeout: float
+
+
+class Workload:
+    """A client of the cloud. All its methods run where the cloud's addresses can be reached.
+
+    `interval`: seconds between the starts of two requests, of which at most `concurrency` are under way at once.
+    `idle_interval`: a longer interval for costly requests. `interval` then applies only for a second after an injection
+    and while requests fail outright. While they time out, the pause doubles: a server that hangs answers the waiting
+    requests as soon as it recovers, and a backlog of abandoned ones would prolong its outage.
+    `timeout`: seconds after which a request's outcome is unknown.
+    `probe`: whether a failed request is an outage, for whose end a scenario waits.
+    """
+
+    interval: float = 0.1
+    idle_interval: float | None = None
+    timeout: float = 10.0
+    concurrency: int = 32
+    probe: bool = True
+
+    def pace(self, cloud: Cloud) -> Pace:
+        """Emulated nodes get fewer requests, and more time for each."""
+        slower, longer = (5.0, 2.5) if cloud.connection.domain_type == EMULATED else (1.0, 1.0)
+        return Pace(slower * self.interval, slower * (self.idle_interval or self.interval), longer * self.timeout)
+
+    def setup(self, cloud: Cloud) -> None:
+        """Called once, before the first request."""
+
+    def invoke(self, n: int) -> object:
+        """Send request number `n`, in a thread of its own, and return a value that JSON can store.
+
+        The outcome is "failed" after FailedError or a refused connection, and "unknown" after any other exception.
+        """
+        raise NotImplementedError
+
+    def final_read(self) -> object:
+        """Called once after the last request; checkers find the result as `final`."""
+        return None
+
+    def teardown(self) -> None:
+        """Remove what `setup` and the requests created. It is called even if `setup` failed."""
+
+
+class Runner:
+    """Sends one workload's requests from `start` until `stop`. `record` receives each operation when it has ended."""
+
+    def __init__(
+        self, workload: Workload, pace: Pace, clock: Callable[[], float], record: Callable[[Operation], None]
+    ) -> None:
+        self._workload, self._pace, self._clock, self._record = workload, pace, clock, record
+        self._changed = threading.Condition()
+        self._thread = threading.Thread(target=self._schedule, daemon=True)
+        #: The start of each request that has neither ended nor timed out.
+        self._pending: dict[int, float] = {}
+        self._threads, self._ending, self._latest = 0, False, Outcome.OK
+        self._hurry_until = self._last_failure = -math.inf
+        #: The start of the latest successful request, the latest error, and why the workload stopped by itself.
+        self.last_success, self.error, self.stopped = -math.inf, "", ""
+
+    def start(self) -> None:
+        """Requests are sent from the calling thread's network namespace."""
+        self._thread.start()
+
+    def hurry(self) -> None:
+        """A fault is being injected."""
+        with self._changed:
+            self._hurry_until = self._clock() + QUIET
+            self._changed.notify()
+
+    def stop(self, *, abandon: bool = False) -> None:
+        """Send no more requests. With `abandon`, do not wait for those under way either."""
+        with self._changed:
+            self._ending = True
+            for n in list(self._pending) if abandon else ():
+                self._finish(n, Outcome.UNKNOWN, None, "the scenario ended")
+            self._changed.notify()
+
+    def join(self) -> None:
+        if self._thread.is_alive():
+            self._thread.join()
+
+    def steady(self, since: float, seconds: float = QUIET) -> bool:
+        """Whether the requests of at least `seconds` since that time have all succeeded, up to the latest answer."""
+        with self._changed:
+            overtaken = any(start < self.last_success for start in self._pending.values())
+            return not overtaken and self.last_success - max(since, self._last_failure) >= seconds
+
+    def _schedule(self) -> None:
+        numbers, last, timeout = count(1), -math.inf, self._pace.timeout
+        with self._changed:
+            while self._pending or not self._ending:
+                now = self._clock()
+                for n in [n for n, start in self._pending.items() if now - start >= timeout]:
+                    self._finish(n, Outcome.UNKNOWN, None, f"no answer within {timeout:g} s")
+                due = last + self._interval(now)
+                if self._ending or self._threads >= self._workload.concurrency:
+                    due = now + (timeout if self._pending or not self._ending else 0)
+                elif now >= due:
+                    n, last = next(numbers), now
+                    self._pending[n], self._threads = now, self._threads + 1
+                    threading.Thread(target=self._invoke, args=(n,), daemon=True).start()
+                    continue
+                self._changed.wait(min([due, *(start + timeout for start in self._pending.values())]) - now)
+
+    def _interval(self, now: float) -> float:
+        pace = self._pace
+        if self._latest is Outcome.FAILED or now < self._hurry_until or pace.idle_interval == pace.interval:
+            return pace.interval
+        return pace.idle_interval * (1 if self._latest is Outcome.OK else 2)
+
+    def _invoke(self, n: int) -> None:
+        outcome, value, error, stopped = Outcome.OK, None, "", False
+        try:
+            value = self._workload.invoke(n)
+        except Exception as raised:
+            outcome = Outcome.FAILED if isinstance(raised, FailedError | ConnectionRefusedError) else Outcome.UNKNOWN
+            error, stopped = reason(raised), isinstance(raised, StoppedError)
+        with self._changed:
+            self._threads -= 1
+            if n in self._pending:
+                self._finish(n, outcome, value, error)
+            if stopped:
+                self._ending, self.stopped = True, error
+            self._changed.notify()
+
+    def _finish(self, n: int, outcome: Outcome, value: object, error: str) -> None:
+        start = self._pending.pop(n)
+        self._latest = outcome
+        if outcome is Outcome.OK:
+            self.last_success = max(self.last_success, start)
+        else:
+            self._last_failure, self.error = max(self._last_failure, start), error
+        self._record(Operation(n, round(start, 4), round(self._clock(), 4), outcome, value, error))
+
+
+def stopwatch() -> Callable[[], float]:
+    """A clock that counts seconds from now."""
+    zero = time.monotonic()
+    return lambda: time.monotonic() - zero
+
+
+def reason(error: BaseException) -> str:
+    """An error in one line."""
+    if isinstance(error, TimeoutError):
+        return "no answer in time"
+    text = os.strerror(error.errno) if isinstance(error, OSError) and error.errno else str(error)
+    return " ".join((text or type(error).__name__).split())[:200]

@@ -1,0 +1,292 @@
+"""A scenario: workloads run against a cloud while faults are injected and undone, and a history is stored."""
+
+from __future__ import annotations
+
+import random
+import secrets
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
+from pathlib import Path
+from types import TracebackType
+
+from halab.admission import admission
+from halab.api.cloud import Cloud
+from halab.api.node import Node
+from halab.errors import HalabError, RefusedError
+from halab.fault import observers, store
+from halab.fault.boots import Boots
+from halab.fault.history import Event, History, Kind
+from halab.fault.injection import Fault, Injection
+from halab.fault.result import folder
+from halab.fault.runner import Runner, Workload, reason, stopwatch
+from halab.fault.verdict import Checker, Report, judge
+from halab.stack import undo
+from halab.stack.nodes import EMULATED
+from halab.status.advice import next_command
+
+#: Seconds without a failed request before the first fault, and between two health checks. Emulation needs more.
+_BASELINE, _CHECKS, _EMULATED_BASELINE, _EMULATED_CHECKS = 5.0, 1.5, 20.0, 10.0
+#: Seconds for every probe to get its first answer, and for a baseline, which a busy host is slow to give.
+_FIRST_ANSWER, _BASELINE_TIMEOUT = 180.0, 600.0
+#: Seconds after which the slowest resource monitor (components/services/) has noticed a fault.
+_MONITORS = 55.0
+_TICK = 0.1
+
+
+class Scenario:
+    """Use it with `with`. It starts only on a healthy cloud, and meanwhile no other process can change the stack.
+
+    `workloads` maps names to workloads. `seed` fixes what faults leave to chance. `progress` receives every event.
+    Setting `cancel` from another thread ends any wait with a HalabError. `path` is the stored history.
+    """
+
+    def __init__(
+        self,
+        cloud: Cloud,
+        workloads: Mapping[str, Workload] | None = None,
+        *,
+        seed: int | None = None,
+        progress: Callable[[Event], None] | None = None,
+        cancel: threading.Event | None = None,
+    ) -> None:
+        self.cloud, self.seed = cloud, secrets.randbelow(2**31) if seed is None else seed
+        watching = {observers.POWER: observers.PowerStates(self._restarted), observers.VIPS: observers.VipOwners()}
+        for name, workload in (workloads or {}).items():
+            if name in watching or not isinstance(workload, Workload):
+                raise RefusedError(f"workloads: {name!r}: a Workload is needed, not named {' or '.join(watching)}")
+        self._workloads = {**(workloads or {}), **watching}
+        self._progress, self._cancel, self._random = progress, cancel or threading.Event(), random.Random(self.seed)
+        self._runners: dict[str, Runner] = {}
+        self._events: list[Event] = []
+        self._victims: frozenset[str] = frozenset()
+        self._boots: Boots | None = None
+        self._injected, self._running, self._cleanup = 0.0, False, ExitStack()
+        self._emulated, workspace = cloud.connection.domain_type == EMULATED, cloud.connection.workspace
+        stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+        self.path: Path = folder(workspace.state, workspace.stack) / f"{stamp}-{secrets.token_hex(2)}.history.jsonl"
+
+    def __enter__(self) -> Scenario:
+        if self.path.exists():
+            raise RefusedError("a scenario runs only once; create another")
+        with ExitStack() as cleanup:
+            cleanup.enter_context(admission.under_fault(self.cloud.connection.workspace))
+            prepare(self.cloud)
+            self._journal = undo.Journal(self.cloud.connection)
+            cleanup.callback(self._journal.close)
+            self._writer = store.Writer(self.path, {name: load.probe for name, load in self._workloads.items()})
+            cleanup.callback(self._writer.close)
+            with self.cloud.network():
+                for workload in self._workloads.values():
+                    cleanup.callback(self._tear_down, workload)
+                    workload.setup(self.cloud)
+                self.clock = stopwatch()
+                cleanup.callback(self._stop, abandon=True)
+                for name, workload in self._workloads.items():
+                    record = partial(self._writer.operation, name)
+                    self._runners[name] = Runner(workload, workload.pace(self.cloud), self.clock, record)
+                    self._runners[name].start()
+            self._running = True
+            self._baseline()
+            self._cleanup = cleanup.pop_all()
+        return self
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        with self._cleanup:
+            if error is None:
+                self._stop(abandon=False)
+                self._read_finally()
+
+    @contextmanager
+    def inject(self, fault: Fault) -> Iterator[Injection]:
+        """The fault lasts for the block. It is undone however the block ends."""
+        if not self._running:
+            raise RefusedError("inject: the scenario is not running; call it inside `with Scenario(...)`")
+        if fault.may_reboot and self._boots is None:
+            self._boots = Boots(self.cloud.nodes)
+        injection = Injection(self.cloud, self._random, self._journal)
+        self.cloud.injections += 1
+        self._victims |= {node.name for node in fault.nodes}
+        self._injected = self.note(Kind.INJECT, str(fault)).at
+        for runner in self._runners.values():
+            runner.hurry()
+        try:
+            fault.inject(injection)
+            yield injection
+        finally:
+            injection.undo()
+            self.note(Kind.UNDO, "; ".join(injection.repairs) or "the fault is over")
+
+    def wait(self, condition: Callable[[], object], timeout: float) -> bool:
+        """Returns whether the condition became true within `timeout` seconds."""
+        deadline = self.clock() + timeout
+        while not (met := bool(condition())) and self.clock() < deadline:
+            if self._cancel.wait(_TICK):
+                raise HalabError("the scenario was cancelled")
+        return met
+
+    def sleep(self, seconds: float) -> None:
+        self.wait(lambda: False, seconds)
+
+    def restarted(self, node: Node | str) -> bool:
+        """Whether the node has restarted since the latest injection."""
+        return any(e.kind is Kind.RESTART and e.node == str(node) and e.at >= self._injected for e in self._events)
+
+    def wait_fenced(self, node: Node, timeout: float = 300.0) -> None:
+        """Wait until the hypervisor has power-cycled the node. Raises HalabError after `timeout` seconds."""
+        if not self.wait(partial(self.restarted, node), timeout):
+            raise HalabError(
+                f"waited {timeout:.0f} s for {node} to be fenced; it is {node.power_state().state} and has not "
+                f"restarted; history: {self.path}; see ./halab status --stack {self.cloud.name}"
+            )
+
+    def failing(self) -> list[str]:
+        """The probes that have not had a second of successful requests since the injection and their last failure."""
+        return [name for name, runner in self._probes() if not runner.stopped and not runner.steady(self._injected)]
+
+    def wait_recovered(self, timeout: float = 600.0) -> bool:
+        """Wait until the probes succeed and the cloud stays healthy; `checkers.recovered` judges the result.
+
+        A healthy cloud may not have noticed the fault yet. So it must be healthy after all victims have restarted, or
+        else after every failure detector has had its time.
+        """
+        deadline, problem = self.clock() + timeout, "no health check had ended"
+        settled = self._injected + max(2.2 * self.cloud.topology.stack.timers.token / 1000, _MONITORS)
+        while self.wait(lambda: not self.failing(), deadline - self.clock()):
+            if not any(event.kind is Kind.STEADY and event.at > self._injected for event in self._events):
+                self.note(Kind.STEADY, "all probes succeed")
+            began, seen = self.clock(), len(self._restarts())
+            problem = self._problem()
+            self._note_health(problem, began)
+            rebooted = self._boots.rebooted if self._boots else frozenset()
+            victims = self._victims or rebooted
+            noticed = began >= settled or (bool(victims) and victims <= {event.node for event in self._restarts()})
+            # A check during which a node restarted cannot have seen how that node went down.
+            if not problem and noticed and seen == len(self._restarts()) and not self.failing():
+                for node in sorted(rebooted):
+                    self.note(Kind.REBOOT, f"{node} rebooted by itself and was not fenced", node)
+                self.note(Kind.RECOVERED, "the cloud has recovered")
+                self._victims = frozenset()
+                return True
+            if self.clock() >= deadline:
+                break
+            self.sleep(_EMULATED_CHECKS if self._emulated else _CHECKS)
+        self.note(Kind.TIMEOUT, f"waited {timeout:.0f} s for a healthy cloud; saw: {self._errors() or problem}")
+        return False
+
+    def note(self, kind: Kind, text: str, node: str = "", *, at: float | None = None) -> Event:
+        """Add an event to the history."""
+        event = Event(round(self.clock() if at is None else at, 4), kind, text, node)
+        self._events.append(event)
+        self._writer.event(event)
+        if self._progress:
+            self._progress(event)
+        return event
+
+    @property
+    def history(self) -> History:
+        """The history as it is stored."""
+        return store.load(self.path)
+
+    def check(self, *checkers: Checker) -> Report:
+        """Judge the stored history. Call it after the `with` block, which ends with the final reads."""
+        if self._running or not checkers:
+            raise RefusedError("check: call it after the scenario's `with` block, with one or more checkers")
+        return judge(self.history, checkers)
+
+    def _baseline(self) -> None:
+        seconds = _EMULATED_BASELINE if self._emulated else _BASELINE
+        probes = [runner for _, runner in self._probes()]
+
+        def stopped() -> bool:
+            return any(runner.stopped for runner in probes)
+
+        def steady() -> bool:
+            return all(runner.steady(0.0, seconds) for runner in probes)
+
+        answered = self.wait(lambda: stopped() or all(runner.last_success >= 0 for runner in probes), _FIRST_ANSWER)
+        if not (answered and self.wait(lambda: stopped() or steady(), _BASELINE_TIMEOUT)) or stopped():
+            raise HalabError(
+                f"waited {self.clock():.0f} s for {seconds:.0f} s without a failed request; saw: "
+                f"{self._errors(seconds)}; no fault was injected; history: {self.path}; see ./halab status"
+            )
+        self.note(Kind.BASELINE, "all probes succeed")
+
+    def _probes(self) -> list[tuple[str, Runner]]:
+        return [(name, runner) for name, runner in self._runners.items() if self._workloads[name].probe]
+
+    def _errors(self, seconds: float = 1.0) -> str:
+        failing = [(name, one) for name, one in self._probes() if one.stopped or not one.steady(0.0, seconds)]
+        erring = [f"{name}: {runner.error}" for name, runner in failing if runner.error]
+        return "; ".join(erring or [f"{name}: no answer" for name, _ in failing])
+
+    def _problem(self) -> str:
+        """One health check; "" for a healthy cloud."""
+        try:
+            report = self.cloud.status()
+        except HalabError as error:
+            return str(error)
+        troubles = () if report.healthy else report.troubles or (f"the cloud's health is {report.health}",)
+        if self._boots is None:
+            return _line(troubles)
+        # A node that has begun to shut down is healthy for some more seconds.
+        leaving = self._boots.check(self.cloud.node(node.name) for node in report.nodes if not node.problem)
+        # The hypervisor does not see a VM reboot.
+        for node in sorted(self._boots.rebooted | self._boots.fenced):
+            if not any(event.kind is Kind.RESTART and event.node == node for event in self._events):
+                self._restarted(node)
+        return _line((*leaving, *troubles))
+
+    def _note_health(self, problem: str, at: float) -> None:
+        text = problem or "the cloud is healthy"
+        checks = [e for e in self._events if e.kind in (Kind.HEALTHY, Kind.UNHEALTHY) and e.at > self._injected]
+        if not checks or checks[-1].text != text:
+            self.note(Kind.UNHEALTHY if problem else Kind.HEALTHY, text, at=at)
+
+    def _restarts(self) -> list[Event]:
+        return [event for event in self._events if event.kind is Kind.RESTART and event.at >= self._injected]
+
+    def _restarted(self, node: str) -> None:
+        self.note(Kind.RESTART, f"{node} has restarted", node)
+
+    def _stop(self, *, abandon: bool) -> None:
+        self._running = False
+        for runner in self._runners.values():
+            runner.stop(abandon=abandon)
+        for runner in self._runners.values():
+            runner.join()
+
+    def _read_finally(self) -> None:
+        for name, workload in self._workloads.items():
+            if stopped := self._runners[name].stopped:
+                self.note(Kind.STOPPED, f"{name}: {stopped}")
+            try:
+                with self.cloud.network():
+                    self._writer.final(name, workload.final_read())
+            except Exception as error:
+                self._writer.final(name, None, reason(error))
+
+    def _tear_down(self, workload: Workload) -> None:
+        """A cloud that has not recovered may refuse the teardown. That must not hide the scenario's own result."""
+        with suppress(Exception), self.cloud.network():
+            workload.teardown()
+
+
+def prepare(cloud: Cloud) -> None:
+    """Undo what an interrupted scenario left. Raises HalabError unless the cloud is healthy."""
+    if undo.replay(cloud.connection):
+        cloud.wait_healthy()
+    if not (report := cloud.status()).healthy:
+        raise HalabError(
+            f"{cloud.name} is not healthy: {_line(report.troubles)}; no fault was injected; "
+            f"run {next_command(cloud.topology, report)}"
+        )
+
+
+def _line(troubles: tuple[str, ...]) -> str:
+    """The first troubles in one line; causes come before their effects."""
+    return "; ".join(troubles[:4]) + (f" and {len(troubles) - 4} more" if len(troubles) > 4 else "")

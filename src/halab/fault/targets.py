@@ -1,0 +1,124 @@
+"""Find a fault's victim by the role that it has right now."""
+
+from __future__ import annotations
+
+import csv
+from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
+from functools import cached_property
+
+from halab.api.cloud import Cloud
+from halab.api.node import Node
+from halab.components.cluster import fencing
+from halab.components.topology import Cluster
+from halab.components.variant import Service
+from halab.errors import HalabError, RefusedError
+
+#: Seconds for a node to answer.
+_TIMEOUT = 60.0
+
+
+def vip_owner(cloud: Cloud, service: str = Service.GALERA) -> Node:
+    """The node that holds a service's VIP; by default the database's, on which all services depend."""
+    return Targets(cloud).vip_owner(service)
+
+
+def galera_writer(cloud: Cloud) -> Node:
+    """The database member to which HAProxy sends all clients."""
+    return Targets(cloud).writer
+
+
+def busiest_compute(cloud: Cloud) -> Node:
+    """The compute that runs the most instances."""
+    return Targets(cloud).busiest_compute
+
+
+def bystander(cloud: Cloud, service: str) -> Node:
+    """The node of a service that matters least: if possible not the database's writer, and without a VIP."""
+    return Targets(cloud).bystander(service)
+
+
+def running(cloud: Cloud, service: str) -> list[Node]:
+    """The nodes that run a service. Raises RefusedError if there are none."""
+    if found := [node for node in cloud.nodes if service in node.services]:
+        return found
+    known = sorted({name for node in cloud.nodes for name in node.services})
+    raise RefusedError(f"service: {str(service)!r}: {cloud.name} runs {', '.join(known)}")
+
+
+def fencing_cluster(cloud: Cloud, node: Node) -> Cluster | None:
+    """The Pacemaker cluster that fences the node when it fails, if there is one."""
+    topology = cloud.topology
+    cluster = topology.cluster_of(topology.node(node.name))
+    return cluster if cluster and topology.node(node.name) in fencing.targets(topology, cluster) else None
+
+
+class Targets:
+    """The roles at one moment: each is looked up once. Raises HalabError where a role has no single node."""
+
+    def __init__(self, cloud: Cloud) -> None:
+        self.cloud = cloud
+
+    @cached_property
+    def holders(self) -> dict[str, list[Node]]:
+        """By VIP. A node that is off or paused holds none."""
+        vips = self.cloud.topology.vips
+        nodes = [node for node in self.cloud.nodes if any(node.name in vip.nodes for vip in vips)]
+        addresses = _outputs(nodes, "ip -o -4 address")
+        return {vip.name: [node for node, text in addresses.items() if f" {vip.ip}/" in text] for vip in vips}
+
+    def vip_owner(self, service: str = Service.GALERA) -> Node:
+        vips = {str(served): vip.name for vip in self.cloud.topology.vips for served in vip.services}
+        if service not in vips:
+            raise RefusedError(f"service: {str(service)!r}: {self.cloud.name} has a VIP for {', '.join(vips)}")
+        if len(holders := self.holders[vips[service]]) != 1:
+            names = ", ".join(map(str, holders)) or "no node"
+            raise HalabError(f"the VIP of {service} is held by {names}; see ./halab status --stack {self.cloud.name}")
+        return holders[0]
+
+    @cached_property
+    def writer(self) -> Node:
+        statistics = self.vip_owner().run("socat stdio /run/haproxy/admin.sock <<<'show stat'", timeout=_TIMEOUT).stdout
+        if name := active_backend(statistics, Service.GALERA):
+            return self.cloud.node(name)
+        raise HalabError(f"HAProxy has no active database backend; see ./halab status --stack {self.cloud.name}")
+
+    @cached_property
+    def busiest_compute(self) -> Node:
+        computes = running(self.cloud, Service.COMPUTE)
+        counts = _outputs(computes, "pgrep -c qemu-system || :")
+        return max(computes, key=lambda node: int(counts.get(node) or 0))
+
+    def bystander(self, service: str) -> Node:
+        return self.least_busy(running(self.cloud, service))
+
+    def least_busy(self, nodes: Iterable[Node]) -> Node:
+        """Of equal nodes, the last one."""
+        ranked = [(node == self.writer, node == self.vip_owner(), len(self.roles(node)), node) for node in nodes]
+        return min(reversed(ranked), key=lambda rank: rank[:3])[3]
+
+    def roles(self, node: Node) -> list[str]:
+        """What the node holds: VIPs, and the database's writes."""
+        vips = [f"VIP {name}" for name, holders in self.holders.items() if node in holders]
+        return [*vips, *(["database writer"] if node == self.writer else [])]
+
+
+def _outputs(nodes: Iterable[Node], script: str) -> dict[Node, str]:
+    alive = [node for node in nodes if node.power_state().runs]
+    with ThreadPoolExecutor() as pool:
+        return dict(zip(alive, pool.map(lambda node: node.run(script, timeout=_TIMEOUT).stdout, alive), strict=True))
+
+
+def active_backend(statistics: str, proxy: str) -> str:
+    """The proxy's server with the most sessions, of equal ones the one that is no backup; "" if none is up.
+
+    `statistics` is HAProxy's answer to `show stat` (management guide, 9.1).
+    """
+    up = [
+        (int(row.get("scur") or 0), row.get("act") == "1", row.get("svname") or "")
+        for row in csv.DictReader(statistics.lstrip("# ").splitlines())
+        if row.get("pxname") == proxy
+        and row.get("svname") not in ("FRONTEND", "BACKEND")
+        and (row.get("status") or "").startswith("UP")
+    ]
+    return max(up)[2] if up else ""

@@ -1,0 +1,64 @@
+"""Verdicts on a history: pass, fail or unknown. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, replace
+from typing import Literal, TypeAlias
+
+from halab.fault.history import History, UnavailableError
+
+State: TypeAlias = Literal["pass", "fail", "unknown"]
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """`ok` is None if the history does not decide the matter. `name` defaults to the checker's."""
+
+    ok: bool | None
+    evidence: object = ""
+    name: str = ""
+
+    @property
+    def state(self) -> State:
+        return "unknown" if self.ok is None else "pass" if self.ok else "fail"
+
+    def __str__(self) -> str:
+        return f"{self.state}: {self.name}" + (f": {self.evidence}" if self.evidence else "")
+
+
+Checker: TypeAlias = Callable[[History], Verdict]
+
+
+@dataclass(frozen=True, slots=True, repr=False)
+class Report:
+    """It fails if any verdict fails, and passes only if all pass."""
+
+    verdicts: tuple[Verdict, ...]
+
+    @property
+    def state(self) -> State:
+        states = {verdict.state for verdict in self.verdicts}
+        return "fail" if "fail" in states else "pass" if states == {"pass"} else "unknown"
+
+    @property
+    def ok(self) -> bool:
+        return self.state == "pass"
+
+    def __bool__(self) -> bool:
+        return self.ok
+
+    def __repr__(self) -> str:
+        return "\n".join(map(str, self.verdicts))
+
+
+def judge(history: History, checkers: Iterable[Checker]) -> Report:
+    """Apply each checker to the history."""
+    verdicts = []
+    for checker in checkers:
+        try:
+            verdict = checker(history)
+        except UnavailableError as error:
+            verdict = Verdict(None, str(error))
+        verdicts.append(replace(verdict, name=verdict.name or getattr(checker, "__name__", repr(checker))))
+    return Report(tuple(verdicts))

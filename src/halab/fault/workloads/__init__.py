@@ -1,0 +1,30 @@
+"""The clients that come with halab. Subclass `Workload` for your own."""
+
+from halab.fault.workloads.api import ApiRequests, Keystone, Listings, Logins, Tokens
+from halab.fault.workloads.canary import Canary, CanaryHosts, CanaryRequests, canary
+from halab.fault.workloads.messages import Messages
+from halab.fault.workloads.ping import Pings
+from halab.fault.workloads.resources import Ports, Servers, Volumes
+from halab.fault.workloads.rpc import RpcCalls
+from halab.fault.workloads.sql import SqlCounter, SqlInserts, SqlReads
+
+__all__ = [
+    "ApiRequests",
+    "Canary",
+    "CanaryHosts",
+    "CanaryRequests",
+    "Keystone",
+    "Listings",
+    "Logins",
+    "Messages",
+    "Pings",
+    "Ports",
+    "RpcCalls",
+    "Servers",
+    "SqlCounter",
+    "SqlInserts",
+    "SqlReads",
+    "Tokens",
+    "Volumes",
+    "canary",
+]

@@ -1,0 +1,154 @@
+"""Requests to the OpenStack APIs through their VIPs, each on a new TLS connection."""
+
+from __future__ import annotations
+
+import ssl
+import threading
+import time
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import urllib3
+
+from halab.api.cloud import Cloud
+from halab.components.services import openstack
+from halab.fault.runner import FailedError, Pace, StoppedError, Workload, reason
+from halab.stack import account
+from halab.stack.account import Login
+from halab.stack.nodes import EMULATED
+
+#: Seconds for a TCP connection, which a node's kernel accepts however slow its programs are.
+CONNECT = 2.0
+#: Seconds for the login that gets the shared token; for which that is used (half its life); and between two attempts.
+_LOGIN, _RENEWAL, _RETRY = 120.0, 1800.0, 10.0
+
+
+class Endpoint:
+    """An API at an address; its certificate is checked against the stack's CA and `name`."""
+
+    def __init__(self, address: str, port: int, name: str, ca: Path) -> None:
+        self._address, self._port, self._name = address, port, name
+        self._context = ssl.create_default_context(cafile=ca)
+
+    @classmethod
+    def of(cls, cloud: Cloud, api: openstack.Api) -> Endpoint:
+        vip, name = cloud.topology.vip(api.service), cloud.topology.endpoint_host(api.service)
+        return cls(str(vip.ip), api.port, name, cloud.connection.keys.ca)
+
+    def request(self, path: str, timeout: float, *, body: Any = None, token: str = "") -> urllib3.BaseHTTPResponse:
+        """A GET, or with a body a POST. Raises FailedError if no connection was made, so that nothing was sent."""
+        with urllib3.HTTPSConnectionPool(
+            self._address, self._port, ssl_context=self._context, server_hostname=self._name, retries=False
+        ) as pool:
+            # A little less than the request's timeout, so that the runner learns why the request failed.
+            timeouts = urllib3.Timeout(connect=min(CONNECT, timeout) * 0.9, read=timeout)
+            headers = {"X-Auth-Token": token} if token else {}
+            try:
+                return pool.request(
+                    "GET" if body is None else "POST", path, json=body, headers=headers, timeout=timeouts
+                )
+            except urllib3.exceptions.ConnectTimeoutError as error:
+                raise FailedError(f"no connection: {reason(error.__cause__ or error)}") from None
+            except urllib3.exceptions.ReadTimeoutError:
+                raise TimeoutError from None
+
+
+def accepted(response: urllib3.BaseHTTPResponse) -> urllib3.BaseHTTPResponse:
+    if response.status >= 300:
+        raise FailedError(f"status {response.status}")
+    return response
+
+
+class Keystone:
+    """Logs in with halab's account. After one refused password it sends no more, or keystone would lock the account."""
+
+    def __init__(self, endpoint: Endpoint, login: Login) -> None:
+        self.endpoint, self.account = endpoint, login
+        self._token, self._refused, self._renewing = "", False, threading.Lock()
+        self._due = self._tried = float("-inf")
+
+    @classmethod
+    def of(cls, cloud: Cloud) -> Keystone:
+        return cls(Endpoint.of(cloud, openstack.KEYSTONE), account.login(cloud.connection.workspace))
+
+    def log_in(self, timeout: float) -> str:
+        if not self._refused:
+            response = self.endpoint.request("/v3/auth/tokens", timeout, body=self.account.request())
+            if response.status != 401:
+                return accepted(response).headers["X-Subject-Token"]
+            self._refused = True
+        raise StoppedError(f"keystone refused the password of {self.account.user} (401), so no more logins are tried")
+
+    def token(self) -> str:
+        """A token that is renewed before it expires. The old one stays in use while a renewal fails."""
+        with self._renewing:
+            now = time.monotonic()
+            if renew := now >= max(self._due, self._tried + _RETRY):
+                self._tried = now
+        if renew:
+            self._token, self._due = self.log_in(_LOGIN), now + _RENEWAL
+        if not self._token:
+            raise FailedError("no login has succeeded yet")
+        return self._token
+
+    def checked(self, response: urllib3.BaseHTTPResponse) -> None:
+        """Raises FailedError unless a request with the token succeeded; a rejected token is renewed."""
+        if response.status in (401, 404):
+            self._due = float("-inf")
+        accepted(response)
+
+
+class _Requests(Workload):
+    """Workloads that share a `keystone` share its token, and all stop at the first refused password."""
+
+    idle_interval, timeout = 0.5, 2.0
+
+    def __init__(self, keystone: Keystone | None = None) -> None:
+        self._shared = keystone
+
+    def setup(self, cloud: Cloud) -> None:
+        self._keystone, self._timeout = self._shared or Keystone.of(cloud), self.pace(cloud).timeout
+
+
+class ApiRequests(_Requests):
+    """`GET /v3` of keystone: a static page, which shows only that the VIP, HAProxy and a keystone answer."""
+
+    def invoke(self, n: int) -> None:
+        accepted(self._keystone.endpoint.request("/v3", self._timeout))
+
+
+class Logins(_Requests):
+    """Logins by password, which need the database. Each costs a password hash, so they are at least 0.5 s apart."""
+
+    interval, idle_interval = 0.5, 1.0
+
+    def pace(self, cloud: Cloud) -> Pace:
+        pace = super().pace(cloud)
+        return replace(pace, timeout=3 * pace.timeout) if cloud.connection.domain_type == EMULATED else pace
+
+    def invoke(self, n: int) -> None:
+        self._keystone.log_in(self._timeout)
+
+
+class Tokens(_Requests):
+    """A new token in exchange for an old one, which keystone can answer from its cache."""
+
+    def invoke(self, n: int) -> None:
+        keystone = self._keystone
+        body: Mapping[str, Any] = keystone.account.request(keystone.token())
+        keystone.checked(keystone.endpoint.request("/v3/auth/tokens", self._timeout, body=body))
+
+
+class Listings(_Requests):
+    """An authenticated listing that needs the database: of glance's images, or without glance of keystone's domains."""
+
+    def setup(self, cloud: Cloud) -> None:
+        super().setup(cloud)
+        self._api = openstack.GLANCE if cloud.topology.running(openstack.GLANCE.service) else openstack.KEYSTONE
+        self._endpoint = Endpoint.of(cloud, self._api)
+
+    def invoke(self, n: int) -> None:
+        token = self._keystone.token()
+        self._keystone.checked(self._endpoint.request(self._api.listing, self._timeout, token=token))

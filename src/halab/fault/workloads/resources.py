@@ -1,0 +1,129 @@
+"""Create and delete ports, volumes and servers, as a user does, and list afterwards what is stuck."""
+
+from __future__ import annotations
+
+import secrets
+import time
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Any
+
+from halab.api.cloud import Cloud
+from halab.components.services.cloud import GUEST
+from halab.fault.runner import Workload
+
+#: Seconds between two looks at a resource, and for which the final read waits for a resource to leave its transition.
+_POLL, _GRACE = 0.5, 30.0
+
+
+class _Lifecycle(Workload):
+    """A request succeeds when its resource has been ready and is gone again.
+
+    The final read lists this kind's resources, of any project, that are in an error or a transition and were not so
+    before the scenario. See `checkers.nothing_stuck`.
+    """
+
+    kind, concurrency = "", 3
+    at_rest: tuple[str, ...] = ()
+
+    def setup(self, cloud: Cloud) -> None:
+        self._timeout, self._name = self.pace(cloud).timeout, f"halab-fault-{secrets.token_hex(4)}"
+        self._api: Any = cloud.openstack(timeout=self._timeout)
+        self._before = set(self._stuck())
+
+    def final_read(self) -> list[str]:
+        deadline = time.monotonic() + _GRACE
+        while (stuck := sorted(set(self._stuck()) - self._before)) and time.monotonic() < deadline:
+            time.sleep(4 * _POLL)
+        return stuck
+
+    def teardown(self) -> None:
+        for resource in self._all():
+            if resource.name == self._name:
+                with suppress(Exception):
+                    self._remove(resource)
+
+    def _stuck(self) -> Iterable[str]:
+        for resource in self._all():
+            task = getattr(resource, "task_state", None)
+            if task or resource.status not in self.at_rest:
+                yield f"{self.kind} {resource.id}: {resource.status}" + (f" ({task})" if task else "")
+
+    def _all(self) -> Iterable[Any]:
+        raise NotImplementedError
+
+    def _remove(self, resource: Any) -> None:
+        """Delete it in any state."""
+        raise NotImplementedError
+
+
+class Ports(_Lifecycle):
+    """Ports on a network of their own."""
+
+    kind, at_rest, interval, timeout = "port", ("ACTIVE", "DOWN", "N/A"), 2.0, 15.0
+
+    def setup(self, cloud: Cloud) -> None:
+        super().setup(cloud)
+        self._network = self._api.network.create_network(name=self._name)
+        self._api.network.create_subnet(network_id=self._network.id, ip_version=4, cidr="10.0.0.0/22")
+
+    def invoke(self, n: int) -> str:
+        port = self._api.network.create_port(name=self._name, network_id=self._network.id)
+        self._remove(port)
+        return str(port.id)
+
+    def teardown(self) -> None:
+        super().teardown()
+        self._api.network.delete_network(self._network)
+
+    def _all(self) -> Iterable[Any]:
+        return list(self._api.network.ports())
+
+    def _remove(self, resource: Any) -> None:
+        self._api.network.delete_port(resource)
+
+
+class Volumes(_Lifecycle):
+    """Volumes of 1 GiB."""
+
+    kind, at_rest, interval, timeout = "volume", ("available", "in-use"), 8.0, 60.0
+
+    def invoke(self, n: int) -> str:
+        storage = self._api.block_storage
+        volume = storage.create_volume(name=self._name, size=1)
+        storage.wait_for_status(volume, "available", ["error"], _POLL, self._timeout)
+        storage.delete_volume(volume)
+        storage.wait_for_delete(volume, _POLL, self._timeout)
+        return str(volume.id)
+
+    def _all(self) -> Iterable[Any]:
+        return list(self._api.block_storage.volumes(all_projects=True))
+
+    def _remove(self, resource: Any) -> None:
+        self._api.block_storage.delete_volume(resource, force=True)
+
+
+class Servers(_Lifecycle):
+    """Servers of the tiny image and flavor, without a network."""
+
+    kind, interval, timeout = "server", 15.0, 90.0
+    at_rest = ("ACTIVE", "SHUTOFF", "PAUSED", "SUSPENDED", "SHELVED", "SHELVED_OFFLOADED", "RESCUE", "VERIFY_RESIZE")
+
+    def setup(self, cloud: Cloud) -> None:
+        super().setup(cloud)
+        self._image = self._api.image.find_image(GUEST, ignore_missing=False).id
+        self._flavor = self._api.compute.find_flavor(GUEST, ignore_missing=False).id
+
+    def invoke(self, n: int) -> str:
+        compute = self._api.compute
+        server = compute.create_server(name=self._name, image_id=self._image, flavor_id=self._flavor, networks="none")
+        compute.wait_for_server(server, interval=_POLL, wait=self._timeout)
+        self._remove(server)
+        compute.wait_for_delete(server, _POLL, self._timeout)
+        return str(server.id)
+
+    def _all(self) -> Iterable[Any]:
+        return list(self._api.compute.servers(all_projects=True))
+
+    def _remove(self, resource: Any) -> None:
+        self._api.compute.delete_server(resource)

@@ -1,0 +1,88 @@
+"""Real oslo.messaging calls, as OpenStack's services make them."""
+
+from __future__ import annotations
+
+import socket
+import threading
+import time
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+
+from halab.api.cloud import Cloud
+from halab.api.node import Node
+from halab.components.services import messaging, openstack
+from halab.components.variant import Service
+from halab.errors import HalabError
+from halab.fault.runner import FailedError, Workload
+from halab.fault.targets import running
+from halab.fault.workloads.messages import brokers, channel
+from halab.verify.checks.messaging import SECRET, USER
+from halab.verify.context import script
+
+_NAME, _PORT = "halab-rpc-probe", 5699
+_SCRIPT, _PROGRAM = Path(__file__).with_suffix(".sh"), Path(__file__).with_name("rpc_agent.py")
+#: Seconds for the node to run the script, and between two attempts to start the probe again.
+_SCRIPT_TIMEOUT, _RESTART = 60.0, 2.0
+
+
+class RpcCalls(Workload):
+    """A client and a server with the options that halab gives nova, on a node that has keystone and is not in `avoid`.
+
+    Both connect to RabbitMQ on `broker` first, so losing that node shows how long a service takes to find another.
+    """
+
+    idle_interval, timeout = 0.5, 2.0
+
+    def __init__(self, broker: Node | None = None, *, avoid: Iterable[Node] = ()) -> None:
+        self._broker, self._avoid = broker, {broker, *avoid}
+        self._starting, self._started = threading.Lock(), float("-inf")
+
+    def setup(self, cloud: Cloud) -> None:
+        self._cloud, self._timeout = cloud, self.pace(cloud).timeout
+        self._node = min(running(cloud, Service.KEYSTONE), key=lambda node: node in self._avoid)
+        login = f"{USER}:{cloud.connection.keys.secrets.value(SECRET)}"
+        members = ",".join(f"{login}@{member.ip}:{messaging.PORT}" for member in brokers(cloud, self._broker))
+        self._config = openstack.ini(
+            {
+                "DEFAULT": {"transport_url": f"rabbit://{members}/", "control_exchange": _NAME},
+                "oslo_concurrency": {"lock_path": f"/run/{_NAME}"},
+                "oslo_messaging_rabbit": {**messaging.options(), "hostname": "halab", "processname": _NAME},
+            }
+        )
+        self._run("stop; start")
+
+    def invoke(self, n: int) -> None:
+        try:
+            connection = socket.create_connection((self._node.address, _PORT), self._timeout)
+        except ConnectionRefusedError:
+            self._restart()
+            raise FailedError(f"the probe on {self._node} is starting") from None
+        with connection, connection.makefile() as replies:
+            connection.sendall(f"{n} {self._timeout}\n".encode())
+            if (reply := replies.readline().strip()) != str(n):
+                raise HalabError(reply or f"the probe on {self._node} ended")
+
+    def teardown(self) -> None:
+        with suppress(HalabError):
+            self._run("stop")
+        own = [f"{kind}_halab:{_NAME}:{number}" for kind in ("reply", f"{_NAME}_fanout") for number in (1, 2)]
+        with channel(self._cloud, brokers(self._cloud, None)[0]) as opened:
+            for queue in (_NAME, f"{_NAME}.one", *own):
+                opened.queue_delete(queue)
+            for exchange in (_NAME, f"{_NAME}_fanout", *own):
+                opened.exchange_delete(exchange)
+
+    def _restart(self) -> None:
+        """Its node may have been restarted."""
+        if time.monotonic() - self._started > _RESTART and self._starting.acquire(blocking=False):
+            try:
+                self._run("start")
+            finally:
+                self._starting.release()
+
+    def _run(self, functions: str) -> None:
+        values = {"CONFIG": self._config, "PROGRAM": _PROGRAM.read_text(), "ADDRESS": self._node.address}
+        text = script(f"{_SCRIPT.read_text()}\n{functions}\n", NAME=_NAME, PORT=str(_PORT), **values)
+        self._node.run(text, timeout=_SCRIPT_TIMEOUT)
+        self._started = time.monotonic()
