@@ -1,8 +1,7 @@
-"""A dashboard over a recorded cloud: in the place of ./halab stands a script that plays what the real one would say."""
+"""A dashboard over a recorded cloud: run as a program, this module replays files instead of reaching a cloud."""
 
 from __future__ import annotations
 
-import asyncio
 import json
 import os
 import random
@@ -10,39 +9,47 @@ import re
 import signal
 import subprocess
 import sys
+import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from dataclasses import make_dataclass
 from pathlib import Path
 from typing import Any
 
-from halab import status
+from halab import cli, status
 from halab.components.topology import derive
 from halab.components.variant import load
 from halab.dashboard import feed
-from halab.stack.workspace import write_json
+from halab.fault import experiment
+from halab.stack.connection import running
+from halab.stack.workspace import Workspace, write_json
 from halab.status import NodeAnswer
+from tests.pure.standins.hypervisor import StandIn
 from tests.pure.status_answers import healthy
 
 ROOT = Path(__file__).parents[2]
-_HALAB = """#!/bin/sh
-cd "$(dirname "$0")" || exit 1
-echo "$@" >>asked
-echo $$ >>pids
-case $1 in
-dashboard-feed)
-    cat feed.jsonl
-    exec sleep 600
-    ;;
-fault)
-    while read -r line; do
-        echo "$line" >&2
-        sleep "$PAUSE"
-    done <course.txt
-    cat result.json
-    ;;
-esac
-"""
+
+
+def _follow(workspace: Workspace, tell: Callable[[Any], None], ended: threading.Event) -> None:
+    running(workspace)
+    for line in (workspace.project / "feed.jsonl").read_text().splitlines():
+        tell(json.loads(line))
+    ended.wait()
+
+
+def _run(cloud: Any, entries: Any, options: experiment.Options, say: Callable[[str], None]) -> Iterator[Any]:
+    """Notes in `asked` what it was asked for. Without a result.json, it runs until it is cancelled."""
+    project = cloud.workspace.project
+    with (project / "asked").open("a", buffering=1) as asked:
+        print(f"{entries[0].name}; restore {options.restore!r}; {options.confirmed}", file=asked)
+        say(f"0.0 s  {options.confirmed}")
+        if (project / "result.json").exists():
+            result = json.loads((project / "result.json").read_text())
+            yield make_dataclass("Result", list(result))(**result)
+        else:
+            options.cancel.wait()
+            print("undone", file=asked)
 
 
 def make(folder: Path, variant: str = "collapsed") -> tuple[Path, Path]:
@@ -50,8 +57,7 @@ def make(folder: Path, variant: str = "collapsed") -> tuple[Path, Path]:
     project, state = folder / "project", folder / "state"
     (project / "stacks").mkdir(parents=True)
     (project / "stacks" / f"Pulumi.{variant}.yaml").write_text((ROOT / "stacks" / f"Pulumi.{variant}.yaml").read_text())
-    (project / "halab").write_text(_HALAB)
-    (project / "halab").chmod(0o755)
+    (project / "asked").touch()
     write_json(state / "stacks" / variant / "halab.json", {"hypervisor": "qemu:///system", "built": "2026-12-17"})
     return project, state
 
@@ -64,10 +70,9 @@ def record(project: Path, variant: str = "collapsed", off: str = "", clients: Ma
         answers[off] = NodeAnswer("shut off", problem="shut off")
     proofs = {node.name: 13.4 for node in topology.nodes}
 
-    async def run(node: str, script: str) -> str:
-        return ""
-
-    seen = asyncio.run(feed.seen(topology, run, answers, status.report(topology, answers, proofs)))
+    cloud = StandIn(topology, project / "stand-in")
+    cloud.status = lambda: status.report(topology, answers, proofs)
+    seen = feed.observe(cloud)
     lines = [{"samples": clients or {}}, seen]
     (project / "feed.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
 
@@ -83,16 +88,15 @@ def samples(seconds: int, median: float, outage: Sequence[int] = (), seed: int =
 
 
 @contextmanager
-def dashboard(project: Path, state: Path, pause: str = "0") -> Iterator[tuple[subprocess.Popen[str], str]]:
+def dashboard(project: Path, state: Path, module: str = __name__) -> Iterator[tuple[subprocess.Popen[str], str]]:
     """The command at work, and the address that it printed."""
     environment = {
         **os.environ,
         "PYTHONPATH": f"{ROOT}:{ROOT / 'src'}:{os.environ.get('PYTHONPATH', '')}",
         "HALAB_PROJECT": str(project),
         "HALAB_STATE": str(state),
-        "PAUSE": pause,
     }
-    command = [sys.executable, "-m", "halab", "dashboard", "--stack", "collapsed"]
+    command = [sys.executable, "-m", module, "dashboard", "--stack", "collapsed"]
     with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout is not None
@@ -102,3 +106,8 @@ def dashboard(project: Path, state: Path, pause: str = "0") -> Iterator[tuple[su
         finally:
             if process.poll() is None:
                 process.send_signal(signal.SIGTERM)  # a Ctrl-C that a shell's background ignores
+
+
+if __name__ == "__main__":
+    feed.follow, experiment.run = _follow, _run
+    cli.main()

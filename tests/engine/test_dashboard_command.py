@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import signal
 import tempfile
 import time
@@ -22,6 +21,7 @@ from tests.engine.browser import Browser
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 
 pytestmark = pytest.mark.thorough
+DESCRIPTION = "controller-1 powered off"
 RESULT = {
     "ok": True,
     "problem": "",
@@ -54,8 +54,8 @@ def ask(url: str, **confirmed: str) -> Any:
         with urllib.request.urlopen(f"{url}state", timeout=60) as answer:
             return json.load(answer)
     headers = {"Origin": url[: url.index("/", 7)], "Content-Type": "application/json"}
-    for fault, blow in confirmed.items():
-        data = json.dumps({"blow": blow}).encode()
+    for fault, description in confirmed.items():
+        data = json.dumps({"description": description}).encode()
         urllib.request.urlopen(urllib.request.Request(f"{url}faults/{fault}", data, headers), timeout=60).close()
 
 
@@ -63,11 +63,10 @@ def ask(url: str, **confirmed: str) -> Any:
 def test_the_page_shows_a_cloud_and_a_fault_is_run_only_when_it_was_confirmed(folder: Path) -> None:
     project, state = recorded.make(folder)
     recorded.record(project, clients={"api": recorded.samples(300, 0.03, range(100, 112))})
-    (project / "course.txt").write_text("0.0 s  controller-2 switched off\n")
     (project / "result.json").write_text(json.dumps(RESULT))
 
     def asked() -> list[str]:
-        return [line for line in (project / "asked").read_text().splitlines() if line.startswith("fault")]
+        return (project / "asked").read_text().splitlines()
 
     with recorded.dashboard(project, state) as (_, url), Browser(folder / "profile") as browser:
         browser.appear(width=390)
@@ -78,33 +77,28 @@ def test_the_page_shows_a_cloud_and_a_fault_is_run_only_when_it_was_confirmed(fo
         assert "an outage of 12 s" in seen
         assert browser.run("document.documentElement.scrollWidth") <= 390, "a telephone need not scroll sideways"
         browser.run("document.getElementById('run-vip-owner-off').click()")
-        assert browser.run("document.getElementById('confirm-blow').innerText") == "controller-2 switched off"
+        assert browser.run("document.getElementById('confirm-description').innerText") == DESCRIPTION
         browser.run("document.activeElement.click()")  # Enter, without a look
         browser.until("!document.getElementById('confirm').open")
         assert not asked()
         # Faster than the browser tells of the cancelled dialog's end.
         clicks = ["run-vip-owner-off", "confirm-no", "run-vip-owner-off", "confirm-yes"]
         browser.run(f"{json.dumps(clicks)}.forEach(id => document.getElementById(id).click())")
-        browser.until("document.querySelector('#blow table') !== null")
-        (command,) = asked()
-        assert command.startswith("fault run vip-owner-off --no-restore")
-        assert "--confirmed controller-2 switched off --stack collapsed" in command
-        assert "vip-owner-off was survived" in browser.run("document.getElementById('blow').innerText")
+        browser.until("document.querySelector('#injected table') !== null")
+        assert asked() == [f"vip-owner-off; restore ''; {DESCRIPTION}"]
+        assert "vip-owner-off was survived" in browser.run("document.getElementById('injected').innerText")
 
 
-def test_ctrl_c_ends_the_dashboard_and_what_it_began(folder: Path) -> None:
+def test_ctrl_c_ends_the_dashboard_and_undoes_its_fault(folder: Path) -> None:
     project, state = recorded.make(folder)
     recorded.record(project)
-    (project / "course.txt").write_text("0.0 s  controller-2 switched off\nall is well\n")
-    with recorded.dashboard(project, state, pause="600") as (process, url):
+    with recorded.dashboard(project, state) as (process, url):
         until(lambda: ask(url)["report"])
-        ask(url, **{"vip-owner-off": "controller-2 switched off"})
-        until(lambda: len((project / "pids").read_text().split()) == 2)
+        ask(url, **{"vip-owner-off": DESCRIPTION})
+        until(lambda: (project / "asked").read_text())
         process.send_signal(signal.SIGTERM)  # a Ctrl-C that a shell's background ignores
         assert process.wait(120) == 0
-    for pid in (project / "pids").read_text().split():
-        with pytest.raises(ProcessLookupError):
-            os.kill(int(pid), 0)
+    assert (project / "asked").read_text().endswith("undone\n")
 
 
 def test_a_stack_that_is_not_up_says_so_and_how_to_bring_it_up(folder: Path) -> None:
@@ -122,7 +116,7 @@ def test_a_stack_that_is_watched_goes_down_as_if_it_were_not() -> None:
         state = root.parent.parent
         Keys.create("collapsed", state)
         write_json(root / "halab.json", {"hypervisor": "embedded"})
-        with recorded.dashboard(recorded.ROOT, state) as (_, url):
+        with recorded.dashboard(recorded.ROOT, state, "halab") as (_, url):
             until(lambda: ask(url)["clients"][0]["samples"])
             assert hypervisor.stop() == []
             until(lambda: not ask(url)["up"])

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from rich.console import Console, RenderableType
 
+from halab import Cloud
 from halab.compare import command as action
 from halab.compare import comparison, figures, headline
 from halab.compare import pages as display
@@ -20,9 +21,9 @@ from halab.compare.figures import Figures
 from halab.components.topology import Topology, derive
 from halab.components.variant import Variant, load
 from halab.errors import RefusedError
-from halab.fault import command, result
+from halab.fault import command, experiment, result
 from halab.fault import display as display_fault
-from halab.fault.faults import FAULTS, find
+from halab.fault.catalog import FAULTS, find
 from halab.fault.result import Result
 from halab.stack import nodes
 from halab.stack.timing import CpuTime, RunTimes, StepTime
@@ -175,7 +176,7 @@ def test_a_cloud_that_did_not_come_back_is_no_number(found: Comparison) -> None:
 
 def test_what_was_not_run_and_what_cannot_be_are_told_apart(found: Comparison) -> None:
     assert display.words(cell(found, "proxy-kill", "database", "collapsed")) == "not run"
-    assert display.words(cell(found, "corosync-kill", "well", "keepalived")) == "no corosync anywhere"
+    assert display.words(cell(found, "corosync-kill", "well", "keepalived")) == "no cluster has two members"
 
 
 def test_faults_that_no_stack_has_gone_through_have_no_rows(topologies: dict[str, Topology]) -> None:
@@ -302,7 +303,7 @@ def test_an_outcome_names_the_goals_that_were_missed_and_why() -> None:
     console.print(display_fault.outcome(run("collapsed", "vip-owner-off", 40.5)))
     text = console.export_text()
     assert "goals not met: ping, api, token, database: guests are emulated on this host" in text
-    assert "controller-1 was fenced or switched off, and ran again after 31 s" in text
+    assert "controller-1 was fenced or powered off, and ran again after 31 s" in text
     assert "200 writes confirmed, 0 lost" in text
     assert "vip-owner-off: survived" in text
 
@@ -327,8 +328,8 @@ def test_a_fault_with_a_limitation_is_accepted_and_listed_with_it(
 ) -> None:
     monkeypatch.setattr(nodes, "expected", lambda workspace: "lxc")
     workspace = Workspace(ROOT, example("full"), tmp_path)
-    limitation = command.named(workspace, name).limitation("lxc")
-    (row,) = (row for row in command.catalogue(workspace) if row["name"] == name)
+    limitation = experiment.applicable(workspace, name).limitation("lxc")
+    (row,) = (row for row in command.listing(workspace) if row["name"] == name)
     assert (row["applies"], row["why_not"], row["limitation"]) == (True, "", limitation)
     assert f"inconclusive here: {limitation}" in printed(display_fault.listing(workspace.topology, "lxc"))
 
@@ -361,17 +362,19 @@ def test_a_run_with_a_limitation_changes_no_comparison(
 def test_compare_runs_no_fault_that_has_a_limitation(
     kind: str, faults: list[str], topologies: dict[str, Topology], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    commands: list[tuple[str, ...]] = []
+    done: list[str] = []
 
-    def halab(workspace: Workspace, console: Console, *arguments: str) -> bool:
-        commands.append(arguments)
-        return True
+    def inject(cloud: Cloud, entries: Any, *_: object) -> list[Result]:
+        done.append(entries[0].name)
+        return [run("collapsed", entries[0].name, 1.0)]
 
     monkeypatch.setattr(nodes, "expected", lambda workspace: kind)
-    monkeypatch.setattr(action, "_halab", halab)
+    monkeypatch.setattr(experiment, "run", inject)
+    monkeypatch.setattr(Cloud, "update", lambda cloud, **_: done.append("up"))
+    monkeypatch.setattr(Cloud, "down", lambda cloud: done.append("down"))
     workspaces = [Workspace(tmp_path, topologies["collapsed"], tmp_path / "state")]
     assert action.run(workspaces, ["all-off", "all-reset"], carry_out=True, written=[], as_json=False) == 0
-    assert [arguments[2] for arguments in commands if arguments[0] == "fault"] == faults
+    assert done == ["up", *faults, "down"]
 
 
 def test_a_machine_without_results_writes_the_same_documents_again(

@@ -24,10 +24,10 @@ class Board:
     def __init__(self) -> None:
         self.begun: list[tuple[str, str]] = []
 
-    def strike(self, fault: str, blow: str) -> None:
-        if blow != "controller-2 switched off":
+    def inject(self, fault: str, description: str) -> None:
+        if description != "controller-2 switched off":
             raise RefusedError("it would now do something else")
-        self.begun.append((fault, blow))
+        self.begun.append((fault, description))
 
 
 @pytest.fixture
@@ -37,11 +37,11 @@ def board() -> Board:
 
 @pytest.fixture
 def client(board: Board) -> Client:
-    return Client(Site("secret", lambda: {"stack": "mine"}, lambda: "<svg/>", board.strike))
+    return Client(Site("secret", lambda: {"stack": "mine"}, lambda: "<svg/>", board.inject))
 
 
-def confirm(client: Client, blow: str = "controller-2 switched off", **headers: str) -> TestResponse:
-    return client.post("/secret/faults/vip-owner-off", base_url=OWN, json={"blow": blow}, headers=headers)
+def confirm(client: Client, description: str = "controller-2 switched off", **headers: str) -> TestResponse:
+    return client.post("/secret/faults/vip-owner-off", base_url=OWN, json={"description": description}, headers=headers)
 
 
 def test_the_page_and_all_it_loads_are_there_for_who_has_the_address(client: Client) -> None:
@@ -85,7 +85,7 @@ def test_a_fault_is_begun_as_it_was_confirmed_or_not_at_all(client: Client, boar
     refused = confirm(client, "controller-3 switched off", Origin=OWN)
     assert (refused.status_code, refused.text) == (409, "it would now do something else")
     assert client.get("/secret/faults/vip-owner-off", base_url=OWN).status_code == 405
-    for said in ("{}", "[]", '{"blow": 3}', "blow"):
+    for said in ("{}", "[]", '{"description": 3}', "description"):
         path, kind = "/secret/faults/vip-owner-off", "application/json"
         answer = client.post(path, base_url=OWN, data=said, content_type=kind, headers={"Origin": OWN})
         assert answer.status_code == 400

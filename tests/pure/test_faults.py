@@ -1,438 +1,516 @@
-"""The faults: whom they hit in each of the five topologies, and the course of one from calm to calm."""
+"""Scenarios and the catalog on a stand-in cloud: victims, undo and recovery."""
 
 from __future__ import annotations
 
-import asyncio
+import io
 import random
-import time
-from collections.abc import Callable, Mapping
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
-from halab.dashboard.rehearsal import rehearse
-from halab.fault.course import Conductor, Look
-from halab.fault.messages import counted
-from halab.fault.probe import Loop, StoppedError
-from halab.fault.scene import Fault, Scene
 
-from halab.components.topology import Topology, derive
+from halab import HalabError, Node, RefusedError, children
+from halab.components.topology import derive
 from halab.components.variant import Service, load
-from halab.errors import HalabError, RefusedError
-from halab.fault import compute_faults, course, gray_faults
-from halab.fault.faults import FAULTS, active_backend, core, find, only
-from halab.fault.outage import STEADY
-from halab.stack.power import Vm
+from halab.fault import (
+    FailedError,
+    Scenario,
+    StoppedError,
+    Workload,
+    bridge,
+    checkers,
+    experiment,
+    faults,
+    observers,
+    workloads,
+)
+from halab.fault import runner as runners
+from halab.fault import scenario as scenarios
+from halab.fault.catalog import FAULTS, core, find
+from halab.fault.history import Kind
+from halab.fault.targets import Targets, active_backend, bystander, galera_writer, vip_owner
+from halab.stack import undo
+from halab.stack.remote import RemoteError
+from tests.pure.conftest import PROJECT, STACKS
+from tests.pure.standins.hypervisor import StandIn
 from tests.pure.test_scale import example
 
-ROOT = Path(__file__).parents[2]
-VARIANTS = ("collapsed", "segregated", "keepalived", "cloned", "endpoint")
+#: How much faster than the wall clock a scenario's time passes.
+SPEED = 20
 
 
-class World:
-    """VMs that can be switched, and nodes that run what they are told."""
-
-    def __init__(self, topology: Topology) -> None:
-        self.topology = topology
-        self.done: list[str] = []
-        self.struck: list[str] = []
-
-    def off(self, node: str) -> None:
-        self.done.append(f"off {node}")
-
-    def on(self, node: str) -> None:
-        self.done.append(f"on {node}")
-
-    def freeze(self, node: str) -> None:
-        self.done.append(f"freeze {node}")
-
-    def thaw(self, node: str) -> None:
-        self.done.append(f"thaw {node}")
-
-    def link(self, node: str, *, up: bool) -> None:
-        self.done.append(f"link {node} {'up' if up else 'down'}")
-
-    async def run(self, node: str, script: str) -> str:
-        self.done.append(f"{node}: {script.strip()}")
-        return ""
-
-    def port(self, node: str) -> str:
-        return f"port of {node}"
-
-    async def recover(self) -> None:
-        self.done.append("recover")
-
-    def scene(self, seed: int = 1, strike: Callable[[str], None] | None = None) -> Scene:
-        holders = self.topology.vips[0].nodes
-        owners = {vip.name: holders[0] for vip in self.topology.vips}
-        writer = self.topology.running(Service.GALERA)[0].name
-        chance = random.Random(seed)
-        return Scene(self.topology, self, self.run, strike or self.struck.append, owners, writer, self.recover, chance)
-
-
-@pytest.fixture(params=[*VARIANTS, "instances"])
-def topology(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Topology:
-    monkeypatch.setattr(compute_faults, "STORAGE_AWAY", 0.0)
-    monkeypatch.setattr(gray_faults, "LASTS", 0)
-    monkeypatch.setattr(compute_faults, "FENCING_AWAY", 0.0)
-    return example("instances") if request.param == "instances" else derive(load(ROOT, request.param))
-
-
-def test_every_fault_hits_nodes_that_the_topology_has(topology: Topology) -> None:
-    for fault in FAULTS:
-        if fault.lacking(topology):
-            continue
-        world = World(topology)
-        victims = asyncio.run(fault.inject(world.scene()))
-        assert victims, fault.name
-        assert {topology.node(victim).name for victim in victims} == set(victims)
-        assert len(world.struck) == 1, f"{fault.name}: the moment of the fault is marked once"
-        assert world.done, fault.name
-
-
-def test_a_rehearsal_says_what_the_fault_does(topology: Topology) -> None:
-    """It is what a person confirms."""
-    for fault in FAULTS:
-        if fault.lacking(topology):
-            continue
-        world = World(topology)
-        scene = world.scene()
-        said = asyncio.run(rehearse(fault, topology, world.run, scene.owners, scene.writer))
-        assert not [one for one in world.done if "pgrep" not in one], "it only asks"
-        victims = asyncio.run(fault.inject(scene))
-        assert [said] == world.struck
-        assert all(victim in said for victim in victims)
-
-
-def test_a_fault_whose_victim_is_not_the_confirmed_one_hits_nobody(topology: Topology) -> None:
-    world = World(topology)
-    said = f"{world.scene().owner} switched off"
-    with pytest.raises(RefusedError, match="nothing was hit"):
-        asyncio.run(only(find("vip-owner-off"), "controller-9 switched off").inject(world.scene()))
-    assert not world.done
-    asyncio.run(only(find("vip-owner-off"), said).inject(world.scene()))
-    assert world.struck == [said]
-
-
-def test_what_is_killed_beside_the_owner_runs_on_the_node_that_is_hit(topology: Topology) -> None:
-    for name, service in (("queue-kill", Service.RABBITMQ), ("api-kill", Service.KEYSTONE)):
-        (victim,) = asyncio.run(find(name).inject(World(topology).scene()))
-        assert service in topology.node(victim).services
-
-
-def test_a_member_is_no_owner_and_no_writer(topology: Topology) -> None:
-    scene = World(topology).scene()
-    (victim,) = asyncio.run(find("member-off").inject(scene))
-    assert victim != scene.writer
-    assert victim not in scene.owners.values()
-
-
-@pytest.mark.parametrize("name", VARIANTS)
-def test_corosync_is_killed_only_where_it_is(name: str) -> None:
-    topology = derive(load(ROOT, name))
-    assert bool(find("corosync-kill").lacking(topology)) is (name in ("keepalived", "endpoint"))
-
-
-def test_the_compute_that_is_hit_is_the_one_with_most_instances() -> None:
-    class Busy(World):
-        async def run(self, node: str, script: str) -> str:
-            return {"compute-1": "0\n", "compute-2": "3\n"}[node] if "pgrep" in script else ""
-
-    for name in ("compute-off", "nova-compute-kill"):
-        assert asyncio.run(find(name).inject(Busy(example("instances")).scene())) == ("compute-2",)
-
-
-def test_fencing_works_again_after_the_compute_was_cut_off_without_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(compute_faults, "FENCING_AWAY", 0.0)
-
-    class Unplugged(World):
-        def link(self, node: str, *, up: bool) -> None:
-            raise HalabError("virsh domif-setlink: no answer")
-
-    world = Unplugged(example("instances"))
-    with pytest.raises(HalabError):
-        asyncio.run(find("fencing-broken").inject(world.scene()))
-    devices = [one for one in world.done if "fence-a fence-b" in one]
-    assert ["Stopped" in one for one in devices] == [True, False]
-
-
-def test_a_machine_that_no_cluster_fences_is_switched_on_by_hand(topology: Topology) -> None:
-    world = World(topology)
-    scene = world.scene()
-    fault = find("vip-owner-off")
-    assert fault.heal is not None
-    victims = asyncio.run(fault.inject(scene))
-    told = asyncio.run(fault.heal(scene, victims))
-    assert bool(told) is not bool(topology.clusters)
-    assert (f"on {victims[0]}" in world.done) is bool(told)
-
-
-def test_all_nodes_of_the_clusters_go_off_and_on_in_the_order_of_the_seed(topology: Topology) -> None:
-    orders = set()
-    for seed in range(6):
-        world, again = World(topology), World(topology)
-        victims = asyncio.run(find("all-off").inject(world.scene(seed)))
-        assert victims == asyncio.run(find("all-off").inject(again.scene(seed)))
-        assert {f"off {node.name}" for node in core(topology)} == {one for one in world.done if one.startswith("off")}
-        assert [one for one in world.done if one.startswith("on")] == [f"on {victim}" for victim in victims]
-        orders.add(victims)
-    assert len(orders) > 1
-
-
-@pytest.mark.parametrize("name", ["vip-move", "proxy-hang", "cache-hang", "api-deaf"])
-def test_a_timed_fault_is_undone_at_once_when_it_is_interrupted(
-    topology: Topology, name: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(gray_faults, "LASTS", 3600)
-    world = World(topology)
-
-    async def interrupted() -> None:
-        with pytest.raises(TimeoutError):
-            await asyncio.wait_for(find(name).inject(world.scene()), 0.01)
-
-    asyncio.run(interrupted())
-    injection, undoing = (script.splitlines() for script in world.done)
-    assert undoing[-1] == "undo"
-    assert injection[:-1] == undoing[:-1], "on the same node, and with the same name of the unit"
-
-
-def test_a_vip_is_moved_by_the_software_that_manages_it(topology: Topology) -> None:
-    world = World(topology)
-    (victim,) = asyncio.run(find("vip-move").inject(world.scene()))
-    node, action = world.done[0].partition(":")[0], world.done[0].splitlines()[-1]
-    if topology.running(Service.KEEPALIVED):
-        assert (node, action) == (victim, "stop_keepalived")
-    else:
-        assert node != victim
-        assert action == f"ban {topology.vip(Service.GALERA).resource} {victim}"
-
-
-def test_goals_name_probes_or_the_cluster(topology: Topology) -> None:
-    measures = {"ping", "api", "token", "login", "database", "message", "instance", "well"}
-    for fault in FAULTS:
-        assert fault.goals(topology).keys() <= measures
-
-
-HEAD = "# pxname,svname,scur,status,act,bck,\n"
-
-
-def test_the_active_backend_is_the_one_with_clients_then_the_one_that_is_no_backup() -> None:
-    rows = "galera,FRONTEND,9,OPEN,,,\ngalera,controller-1,0,UP,1,0,\ngalera,controller-2,4,UP,0,1,\n"
-    assert active_backend(HEAD + rows + "galera,BACKEND,9,UP,1,1,\n", "galera") == "controller-2"
-    rows = "galera,controller-2,0,UP,0,1,\ngalera,controller-1,0,UP,1,0,\n"
-    assert active_backend(HEAD + rows, "galera") == "controller-1"
-    assert active_backend(HEAD + "galera,controller-1,3,DOWN,1,0,\n", "galera") == ""
-    assert active_backend("", "galera") == ""
-
-
-class Client:
-    """A probe that is answered unless the world says otherwise."""
-
-    def __init__(self) -> None:
-        self.down = False
-        self.answers = 0
-
-    def ask(self) -> None:
-        if self.down:
-            self.answers = 0
-            raise ConnectionRefusedError(111, "refused")
-        self.answers += 1
-
-
-@pytest.fixture
+@pytest.fixture(autouse=True)
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Everything that a course waits for, at a tenth of its time and less; its limits as they are."""
-    monkeypatch.setattr(course, "_TICK", 0.02)
-    monkeypatch.setattr(course, "_LOOK", 0.05)
-    monkeypatch.setattr("halab.fault.probe.INTERVAL", 0.02)
+    """No guard process, no raw socket, and short waits."""
+
+    def stopwatch() -> Callable[[], float]:
+        clock = runners.stopwatch()
+        return lambda: SPEED * clock()
+
+    monkeypatch.setattr(children, "start", lambda *_, **__: SimpleNamespace(wait=int, stdin=io.BytesIO()))
+    monkeypatch.setattr(observers, "os", SimpleNamespace(geteuid=lambda: 1000))
+    monkeypatch.setattr(observers.PowerStates, "interval", 0.02)
+    monkeypatch.setattr(observers.PowerStates, "timeout", 1e4)
+    monkeypatch.setattr(scenarios, "stopwatch", stopwatch)
+    monkeypatch.setattr(scenarios, "next_command", lambda *_: "./halab recover")
+    for name, seconds in (("_TICK", 0.005), ("_BASELINE", 0.1), ("_CHECKS", 0.1), ("_MONITORS", 0.0)):
+        monkeypatch.setattr(scenarios, name, seconds)
+    monkeypatch.setattr(experiment, "_LEAST", 0.1)
 
 
-class Clock:
-    """The time, and as much more as a test makes pass."""
-
-    def __init__(self) -> None:
-        self.skipped = 0.0
-
-    def monotonic(self) -> float:
-        return time.monotonic() + self.skipped
+def stand_in(stack: str, state: Path) -> StandIn:
+    topology = example(stack) if stack == "instances" else derive(load(PROJECT, stack))
+    timers = replace(topology.stack.timers, token=1000)
+    return StandIn(replace(topology, stack=replace(topology.stack, timers=timers)), state)
 
 
 @pytest.fixture
-def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
-    """The course's."""
-    found = Clock()
-    monkeypatch.setattr(course, "time", found)
-    return found
+def cloud(state: Path) -> StandIn:
+    return stand_in("collapsed", state)
 
 
-def conduct(
-    fault: Fault, client: Client, look: Callable[[], Look], vms: Callable[[], Mapping[str, Vm]], limit: float = 60.0
-) -> course.Course:
-    world = World(derive(load(ROOT, "collapsed")))
-
-    async def looked() -> Look:
-        return look()
-
-    async def all_of_it() -> course.Course:
-        with Loop({"api": client}) as loop:
-            conductor = Conductor(fault, loop, looked, vms, settle=0.2, limit=limit, calm=0.5)
-            await conductor.calm()
-            return await conductor.carry_out(world.scene(strike=conductor.strike))
-
-    return asyncio.run(all_of_it())
+@pytest.fixture(params=[*STACKS, "instances"])
+def every(request: pytest.FixtureRequest, state: Path) -> StandIn:
+    return stand_in(request.param, state)
 
 
-def on() -> dict[str, Vm]:
-    return {"controller-1": Vm("1", "running")}
+@pytest.fixture
+def on_host(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """What would have been run on the host, with its input."""
+    commands: list[str] = []
+
+    def ask(command: list[str], input: str = "", **_: object) -> SimpleNamespace:
+        commands.append(" ".join(command) + f"\n{input}")
+        return SimpleNamespace(returncode=0)
+
+    monkeypatch.setattr(children, "ask", ask)
+    monkeypatch.setattr(bridge, "os", SimpleNamespace(geteuid=lambda: 0))
+    return commands
 
 
-@pytest.mark.usefixtures("quick")
-def test_a_course_ends_when_probes_and_cluster_are_healthy_again_and_tells_when_each_was() -> None:
+class Client(Workload):
+    interval, timeout = 0.01, 1e4
+
+    def __init__(self) -> None:
+        self.error: Exception | None = None
+        self.calls: list[str] = []
+
+    def invoke(self, n: int) -> int:
+        if self.error:
+            raise self.error
+        return n
+
+    def final_read(self) -> list[int]:
+        self.calls.append("final read")
+        return [1]
+
+    def teardown(self) -> None:
+        self.calls.append("teardown")
+
+
+def plan(name: str, cloud: StandIn, seed: int = 1) -> Any:
+    return find(name).plan(Targets(cloud), random.Random(seed))
+
+
+def test_planning_any_fault_changes_nothing_and_names_its_victims_whatever_the_seed(every: StandIn) -> None:
+    for entry in FAULTS:
+        if not entry.lacking(every.topology):
+            fault = plan(entry.name, every)
+            assert fault.nodes
+            assert all(node.name in str(fault) for node in fault.nodes), entry.name
+            assert str(fault) == str(plan(entry.name, every, seed=2))
+    assert every.hypervisor.done == []
+
+
+def test_every_fault_does_something_and_leaves_every_node_running_and_no_undo_pending(
+    every: StandIn, on_host: list[str]
+) -> None:
+    with Scenario(every) as run:
+        for entry in FAULTS:
+            if not entry.lacking(every.topology):
+                before = len(every.hypervisor.done) + len(on_host)
+                with run.inject(plan(entry.name, every)):
+                    assert len(every.hypervisor.done) + len(on_host) > before, entry.name
+                assert all(state.runs for state in every.hypervisor.nodes.values()), entry.name
+                assert not undo.pending(every.connection.workspace)
+
+
+def test_goals_name_probes_or_the_recovery(every: StandIn) -> None:
+    probes = {"ping", "api", "token", "login", "listing", "database", "message", "rpc", "instance"}
+    assert {name for entry in FAULTS for name in entry.goals(every.topology)} <= {*probes, "well"}
+
+
+def test_a_bystander_runs_the_service_and_is_never_the_writer(every: StandIn) -> None:
+    for service in (Service.GALERA, Service.RABBITMQ, Service.KEYSTONE):
+        victim = bystander(every, service)
+        assert service in victim.services
+        assert victim not in (galera_writer(every), vip_owner(every))
+
+
+def test_where_every_member_holds_a_vip_the_writer_is_spared_and_the_victim_s_roles_are_known(cloud: StandIn) -> None:
+    addresses = dict(zip(core(cloud.topology), (vip.ip for vip in cloud.topology.vips), strict=False))
+    writer = "# pxname,svname,status\ngalera,controller-3,UP\n"
+    cloud.hypervisor.answer = lambda node, script: writer if "show stat" in script else f" {addresses[node]}/24"
+    targets = Targets(cloud)
+    assert targets.bystander(Service.GALERA).name == "controller-2"
+    assert targets.roles(cloud.node("controller-3")) == [f"VIP {cloud.topology.vips[2].name}", "database writer"]
+
+
+def test_a_target_that_no_single_node_fills_is_an_error(cloud: StandIn) -> None:
+    with pytest.raises(RefusedError, match=r"service: 'nova': collapsed has a VIP for .*keystone"):
+        vip_owner(cloud, "nova")
+    cloud.hypervisor.answer = lambda node, script: ""
+    with pytest.raises(HalabError, match="the VIP of galera is held by no node"):
+        vip_owner(cloud)
+
+
+def test_the_active_backend_has_the_clients_or_else_is_no_backup() -> None:
+    head = "# pxname,svname,scur,status,act,bck,\n"
+    rows = "galera,FRONTEND,9,OPEN,,,\ngalera,controller-1,0,UP,1,0,\ngalera,controller-2,4,UP,0,1,\n"
+    assert active_backend(head + rows + "galera,BACKEND,9,UP,1,1,\n", "galera") == "controller-2"
+    assert active_backend(head + "galera,b,0,UP,0,1,\ngalera,a,0,UP,1,0,\n", "galera") == "a"
+    assert active_backend(head + "galera,a,3,DOWN,1,0,\n", "galera") == active_backend("", "galera") == ""
+
+
+@pytest.mark.parametrize("name", STACKS)
+def test_corosync_is_killed_only_where_it_runs(name: str) -> None:
+    assert bool(find("corosync-kill").lacking(derive(load(PROJECT, name)))) is (name in ("keepalived", "endpoint"))
+
+
+def test_all_nodes_go_off_and_come_on_in_the_order_of_the_seed(cloud: StandIn) -> None:
+    orders = {plan("all-off", cloud, seed).nodes for seed in (*range(6), *range(6))}
+    assert 1 < len(orders) <= 6
+    with Scenario(cloud) as run, run.inject(fault := plan("all-off", cloud)):
+        pass
+    assert cloud.hypervisor.done == [f"{change} {node}" for change in ("off", "on") for node in fault.nodes]
+
+
+def test_a_vip_is_moved_by_the_software_that_manages_it(every: StandIn) -> None:
+    with Scenario(every) as run, run.inject(plan("vip-move", every)):
+        pass
+    owner, vip = vip_owner(every), every.topology.vip(Service.GALERA)
+    by_keepalived = [f"{owner}: stop_unit keepalived", f"{owner}: start_unit keepalived"]
+    by_pacemaker = [f"{vip.nodes[1]}: ban {vip.resource} {owner}", f"{vip.nodes[1]}: unban"]
+    assert every.hypervisor.done == (by_keepalived if every.topology.running(Service.KEEPALIVED) else by_pacemaker)
+
+
+@pytest.mark.parametrize("one_way", [False, True])
+def test_a_partition_drops_frames_between_its_sides_only(cloud: StandIn, on_host: list[str], one_way: bool) -> None:
+    first, second, _ = (cloud.topology.node(name) for name in core(cloud.topology))
+    with (
+        Scenario(cloud) as run,
+        run.inject(faults.Partition(cloud.node(first.name), [cloud.node(second.name)], one_way=one_way)),
+    ):
+        rules = [line.split(maxsplit=2)[2] for line in on_host[0].splitlines() if line.endswith("DROP")]
+    pairs = [(first, second)] if one_way else [(first, second), (second, first)]
+    assert rules == [
+        f"{'-p ! ARP ' * one_way}-s {sender.nics[0].mac} {target} -j DROP"
+        for sender, receiver in pairs
+        for target in (f"-d {receiver.nics[0].mac}", f"-o port-{receiver.name}")
+    ]
+    assert "ebtables-nft -X halab-" in on_host[1]
+
+
+@pytest.mark.parametrize(
+    ("make", "message"),
+    [
+        (lambda node: faults.PowerOff([]), r"nodes: \[\]: one or more nodes"),
+        (lambda node: faults.Pause("controller-1"), "nodes: 'controller-1': one or more nodes"),
+        (lambda node: faults.Partition(node, node), "other: controller-1: a node can be on only one side"),
+        (lambda node: faults.Netem(node, loss=10), "loss: 10: a fraction from 0 to 1"),
+        (lambda node: faults.Netem(node, delay=100), "delay: 100: seconds from 0 to 60"),
+        (lambda node: faults.Kill(node), "exactly one of them"),
+    ],
+)
+def test_a_fault_with_bad_arguments_is_refused(cloud: StandIn, make: Callable[[Node], object], message: str) -> None:
+    with pytest.raises(RefusedError, match=message):
+        make(cloud.node("controller-1"))
+
+
+def test_containers_refuse_a_full_disk_before_anything_is_done(cloud: StandIn) -> None:
+    cloud.hypervisor.domain_type = "lxc"
+    with (
+        Scenario(cloud) as run,
+        pytest.raises(RefusedError, match="FillDisk needs VMs"),
+        run.inject(faults.FillDisk(cloud.nodes[0])),
+    ):
+        pass
+    assert cloud.hypervisor.done == []
+
+
+def three_faults(cloud: StandIn) -> Any:
+    first, second, third = map(cloud.node, core(cloud.topology))
+    return faults.Hang(first, "haproxy") + faults.LinkDown(second) + faults.Pause(third)
+
+
+UNDONE = ["resume controller-3", "link up controller-2", "controller-1: continue_unit haproxy"]
+
+
+@pytest.mark.parametrize("error", [KeyboardInterrupt, AssertionError])
+def test_composed_faults_are_undone_in_reverse_however_the_block_ends(
+    cloud: StandIn, error: type[BaseException]
+) -> None:
     client = Client()
-    vm, back, noticed = "1", 0.0, 0
-
-    async def inject(scene: Scene) -> tuple[str, ...]:
-        nonlocal vm, back
-        scene.strike("controller-1 switched off")
-        client.down, vm, back = True, "", time.monotonic() + 0.4
-        return ("controller-1",)
-
-    def vms() -> dict[str, Vm]:
-        nonlocal vm, noticed
-        if not vm and time.monotonic() > back:
-            client.down, vm = False, "2"
-        noticed += vm == "2" and client.answers > STEADY + 1
-        return {"controller-1": Vm(vm, "running" if vm else "shut off")}
-
-    def look() -> Look:
-        # At the second such question at the latest the course knows that the probes are answered.
-        late = time.monotonic() > back + 0.4 and noticed >= 2
-        return Look("" if late else "galera on controller-1: Joining")
-
-    found = conduct(Fault("off", "", "", inject, lambda _: {}), client, look, vms)
-    assert found.problem == ""
-    assert found.fenced["controller-1"] >= 0.4
-    assert found.steady is not None
-    assert found.healthy is not None
-    assert found.steady <= found.healthy
-    assert found.healthy >= 0.7
-    events = [what for _, what in found.events]
-    assert events[0] == "controller-1 switched off"
-    assert "galera on controller-1: Joining" in events
-    assert events[-1] == "the cloud is healthy"
+    with pytest.raises(error), Scenario(cloud, {"client": client}) as run, run.inject(three_faults(cloud)):
+        raise error
+    assert cloud.hypervisor.done[3:] == UNDONE
+    assert (client.calls, cloud.injections) == (["teardown"], 1)
+    assert [event.kind for event in run.history.events] == ["baseline", "inject", "undo"]
 
 
-async def nothing(scene: Scene) -> tuple[str, ...]:
-    scene.strike("nothing")
-    return ("controller-1",)
+def test_an_injection_that_fails_half_way_is_undone(cloud: StandIn) -> None:
+    def refuse(node: str) -> None:
+        raise HalabError("libvirt does not answer")
+
+    cloud.hypervisor.freeze = refuse
+    with pytest.raises(HalabError, match="libvirt"), Scenario(cloud) as run, run.inject(three_faults(cloud)):
+        pytest.fail("the block must not run")
+    assert cloud.hypervisor.done[2:] == UNDONE[1:]
 
 
-@pytest.mark.usefixtures("quick")
-def test_a_cluster_that_has_not_noticed_yet_is_not_believed_to_be_healthy() -> None:
-    found = conduct(Fault("none", "", "", nothing, lambda _: {}), Client(), lambda: Look(), on)
-    assert found.problem == ""
-    assert found.healthy is not None
-    assert found.ended >= 0.2
+def test_the_links_of_a_node_that_was_fenced_meanwhile_are_left_alone(cloud: StandIn) -> None:
+    node = cloud.node("controller-2")
+    with Scenario(cloud) as run, run.inject(faults.LinkDown(node)):
+        with pytest.raises(HalabError, match="waited 1 s for controller-2 to be fenced; it is running"):
+            run.wait_fenced(node, timeout=1)
+        cloud.hypervisor.fence(node.name)
+        run.wait_fenced(node, timeout=1e4)
+    assert cloud.hypervisor.done == ["link down controller-2"]
+    assert list(run.history.fenced) == [node.name]
 
 
-@pytest.mark.usefixtures("quick")
-def test_a_course_that_times_out_says_what_it_saw(clock: Clock) -> None:
-    def look() -> Look:
-        clock.skipped += 30
-        return Look("no quorum")
-
-    found = conduct(Fault("none", "", "", nothing, lambda _: {}), Client(), look, on)
-    assert found.problem == "waited 60 s for a healthy cloud; seen: no quorum"
-    assert found.healthy is None
-
-
-@pytest.mark.usefixtures("quick")
-def test_a_cloud_that_does_not_answer_is_not_hit(clock: Clock) -> None:
-    class Down(Client):
-        def ask(self) -> None:
-            clock.skipped += 30
-            raise ConnectionRefusedError(111, "refused")
-
-    with pytest.raises(HalabError, match=r"api: not answered .* Connection refused"):
-        conduct(Fault("none", "", "", nothing, lambda _: {}), Down(), lambda: Look(), on)
+def test_a_killed_run_s_faults_are_undone_by_the_next_scenario_but_a_running_one_s_are_not(cloud: StandIn) -> None:
+    with Scenario(cloud) as run, run.inject(three_faults(cloud)):
+        assert undo.replay(cloud.connection) == []
+        (journal,) = cloud.connection.workspace.paths.keys.glob("undo/*.json")
+        left, states = journal.read_text(), cloud.hypervisor.vms()
+    journal.write_text(left)
+    cloud.hypervisor.nodes, cloud.hypervisor.done = states, []
+    with Scenario(cloud):
+        assert cloud.hypervisor.done == UNDONE
+    assert list(journal.parent.iterdir()) == []
 
 
-@pytest.mark.usefixtures("quick")
-def test_what_must_never_be_is_kept_even_if_it_passes() -> None:
-    looks = iter([Look("two owners", breach="VIP galera is held by controller-1, controller-2 at once")] * 2)
-    found = conduct(Fault("none", "", "", nothing, lambda _: {}), Client(), lambda: next(looks, None) or Look(), on)
-    assert found.problem == ""
-    assert found.breaches == ["VIP galera is held by controller-1, controller-2 at once"]
+def test_a_step_that_cannot_be_undone_stays_in_the_journal_and_stops_no_other(
+    cloud: StandIn, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def silent(node: str, script: str) -> None:
+        if script == "lift":
+            raise RemoteError(node, "no answer")
+
+    monkeypatch.setattr(undo, "_TIMEOUT", 0.0)
+    first, second, _ = map(cloud.node, core(cloud.topology))
+    fault, cloud.hypervisor.answer = faults.Pause(first) + faults.Script(second, "ban", undo="lift"), silent
+    message = r"a fault on controller-2 was not undone: .* run \./halab up"
+    with pytest.raises(HalabError, match=message), Scenario(cloud) as run, run.inject(fault):
+        pass
+    assert cloud.hypervisor.done[-1] == "resume controller-1"
+    cloud.hypervisor.answer = lambda node, script: None
+    assert undo.replay(cloud.connection) == ["undid an interrupted fault: cleaned up on controller-2"]
+    assert cloud.hypervisor.done[-1] == "controller-2: lift"
 
 
-@pytest.mark.usefixtures("quick")
-def test_a_libvirt_that_misses_a_question_ends_no_course() -> None:
-    asked = 0
-
-    def vms() -> dict[str, Vm]:
-        nonlocal asked
-        asked += 1
-        if asked == 2:
-            raise HalabError("virsh list: no answer within 30 s")
-        return on()
-
-    looks = iter([HalabError("libvirt: no answer")])
-
-    def look() -> Look:
-        if error := next(looks, None):
-            raise error
-        return Look()
-
-    found = conduct(Fault("none", "", "", nothing, lambda _: {}), Client(), look, vms)
-    assert found.problem == ""
-    assert "libvirt: no answer" in [what for _, what in found.events]
+def test_a_journal_of_format_1_is_replayed_and_a_persistent_step_waits_for_its_node(cloud: StandIn) -> None:
+    journal = cloud.connection.workspace.paths.keys / "undo" / "1-a.json"
+    journal.parent.mkdir()
+    step = '{"action": "persistent", "node": "controller-1", "script": "lift", "run": ""}'
+    journal.write_text(f'{{"version": 1, "steps": [{step}]}}')
+    cloud.hypervisor.off("controller-1")
+    assert "was not undone: the node is off" in undo.replay(cloud.connection)[0]
+    cloud.hypervisor.on("controller-1")
+    undo.replay(cloud.connection)
+    assert (cloud.hypervisor.done[-1], journal.exists()) == ("controller-1: lift", False)
 
 
-async def command(scene: Scene) -> tuple[str, ...]:
-    scene.strike("begun: reboot")
-    return ()
+def test_no_scenario_starts_on_an_unhealthy_cloud(cloud: StandIn) -> None:
+    cloud.troubles = lambda: ("no quorum",)
+    with pytest.raises(HalabError, match=r"not healthy: no quorum; no fault was injected; run \./halab recover"):
+        Scenario(cloud).__enter__()
 
 
-@pytest.mark.usefixtures("quick")
-@pytest.mark.parametrize("new_domain", [False, True], ids=["VM", "container"])
+@pytest.mark.parametrize("error", [FailedError("status 503"), StoppedError("the password was refused")])
+def test_no_scenario_starts_while_a_probe_fails(
+    cloud: StandIn, error: Exception, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(scenarios, "_FIRST_ANSWER", 40.0)
+    client = Client()
+    client.error = error
+    with pytest.raises(HalabError, match=f"saw: client: {error}; no fault was injected"):
+        Scenario(cloud, {"client": client}).__enter__()
+    assert client.calls == ["teardown"]
+
+
+def test_misuse_of_a_scenario_is_refused(cloud: StandIn) -> None:
+    with pytest.raises(RefusedError, match="workloads: 'sql': a Workload is needed"):
+        Scenario(cloud, {"sql": Client})
+    with Scenario(cloud) as run, pytest.raises(RefusedError, match="after the scenario's `with` block"):
+        run.check(checkers.recovered)
+    with pytest.raises(RefusedError, match="not running"), run.inject(three_faults(cloud)):
+        pass
+    with pytest.raises(RefusedError, match="only once"), run:
+        pass
+
+
+def test_a_final_read_that_fails_makes_its_checker_s_verdict_unknown(cloud: StandIn) -> None:
+    client = Client()
+    client.final_read = lambda: 1 / 0
+    with Scenario(cloud, {"client": client}) as run:
+        pass
+    assert repr(run.check(checkers.delivered_once("client"))) == (
+        "unknown: delivered_once('client'): the final read of client failed: division by zero"
+    )
+
+
+def test_a_scenario_that_is_cancelled_from_another_thread_undoes_its_fault(cloud: StandIn) -> None:
+    cancel = threading.Event()
+    with pytest.raises(HalabError, match="cancelled"), Scenario(cloud, cancel=cancel) as run:  # noqa: PT012, SIM117
+        with run.inject(three_faults(cloud)):
+            threading.Thread(target=cancel.set).start()
+            run.sleep(1e4)
+    assert cloud.hypervisor.done[3:] == UNDONE
+
+
+@contextmanager
+def injected(cloud: StandIn, client: Client | None = None) -> Iterator[Scenario]:
+    with Scenario(cloud, {"client": client or Client()}) as run:
+        with run.inject(faults.Kill(cloud.node("controller-1"), "haproxy")):
+            pass
+        yield run
+
+
+def test_a_healthy_cloud_has_recovered_only_when_it_has_had_time_to_notice(cloud: StandIn) -> None:
+    with injected(cloud) as run:
+        assert run.wait_recovered(1e4)
+    assert run.history.of(Kind.RECOVERED)[0].at - run.history.injected >= 2.2
+    assert run.check(checkers.recovered).ok
+
+
+def test_the_events_tell_each_change_of_health_once_and_outlast_a_failed_check(cloud: StandIn) -> None:
+    found: list[Any] = [("galera: Joining",), ("galera: Joining",), HalabError("libvirt does not answer")]
+
+    def troubles() -> tuple[str, ...]:
+        if found and isinstance(found[0], Exception):
+            raise found.pop()
+        return found.pop(0) if found else ()
+
+    with injected(cloud) as run:
+        cloud.troubles = troubles
+        run.wait_recovered(1e4)
+    texts = [event.text for event in run.history.of(Kind.HEALTHY, Kind.UNHEALTHY)]
+    assert texts == ["galera: Joining", "libvirt does not answer", "the cloud is healthy"]
+
+
+@pytest.mark.parametrize("cause", ["no quorum", "client: status 503"])
+def test_a_cloud_that_does_not_recover_fails_with_what_was_seen(cloud: StandIn, cause: str) -> None:
+    with injected(cloud, client := Client()) as run:
+        if cause == "no quorum":
+            cloud.troubles = lambda: (cause,)
+            run.wait(lambda: not run.failing(), 1e4)
+            run.failing = list
+        else:
+            client.error = FailedError("status 503")
+            run.wait(lambda: run.history["client"].failed, 1e4)
+        assert not run.wait_recovered(10)
+    assert f"fail: recovered: waited 10 s for a healthy cloud; saw: {cause}" in repr(run.check(checkers.recovered))
+
+
+def test_a_refused_login_fails_the_run_without_waiting_for_the_timeout(cloud: StandIn) -> None:
+    with injected(cloud, client := Client()) as run:
+        client.error = StoppedError("the password was refused")
+        run.wait_recovered(1e4)
+    assert repr(run.check(checkers.recovered)) == "fail: recovered: client: the password was refused"
+
+
 @pytest.mark.parametrize("fenced", [False, True], ids=["rebooted", "fenced"])
-def test_a_watch_outlasts_a_slow_reboot_and_tells_it_from_fencing(new_domain: bool, fenced: bool) -> None:
-    node = frozenset({"controller-1"})
-    # Ten checks take longer than the cluster's time to settle.
-    leaving = [Look("controller-1 is shutting down")] * 10
+def test_a_scenario_outlasts_a_slow_reboot_and_tells_it_from_fencing(cloud: StandIn, fenced: bool) -> None:
+    fencing = (
+        'fencing <fence_event action="reboot" target="controller-1" status="success" completed="2026-12-26 08:00:00Z"/>'
+    )
+    answers = [*["boot a\nclock 2\nstopping yes"] * 30, f"boot b\nclock 3\n{fencing * fenced}"]
 
-    def look() -> Look:
-        return leaving.pop() if leaving else Look(fenced=node) if fenced else Look(rebooted=node)
+    def boot(node: str, script: str) -> str | None:
+        if node != "controller-1" or "boot_id" not in script:
+            return None
+        return answers.pop(0) if len(answers) > 1 else answers[0]
 
-    def vms() -> dict[str, Vm]:
-        return {"controller-1": Vm("2" if new_domain and not leaving else "1", "running")}
-
-    found = conduct(Fault("watch", "", "", command, lambda _: {}), Client(), look, vms)
-    assert (found.problem, leaving) == ("", [])
-    assert (set(found.fenced), found.rebooted) == ((node, set()) if fenced else (set(), node))
-
-
-class Refused(Client):
-    def ask(self) -> None:
-        if self.down:
-            raise StoppedError("keystone refused the password")
+    with Scenario(cloud) as run:
+        with run.inject(faults.Reboot(cloud.node("controller-1"))):
+            cloud.hypervisor.answer = boot
+        assert run.wait_recovered(1e4)
+    assert len(answers) == 1
+    assert run.check(checkers.nobody_fenced).ok is not fenced
 
 
-@pytest.mark.usefixtures("quick")
-def test_a_login_that_is_refused_fails_the_run_without_waiting_for_the_timeout() -> None:
-    client = Refused()
-
-    async def inject(scene: Scene) -> tuple[str, ...]:
-        client.down = True
-        return await command(scene)
-
-    found = conduct(Fault("watch", "", "", inject, lambda _: {}), client, Look, on)
-    assert found.problem == "api: keystone refused the password"
-    with pytest.raises(HalabError, match="refused the password; no fault was injected"):
-        conduct(Fault("watch", "", "", inject, lambda _: {}), client, Look, on)
+def played(cloud: StandIn, name: str, timeout: float = 1e4, progress: Any = None, **changes: float) -> Scenario:
+    with Scenario(cloud, {"client": Client()}, progress=progress) as run:
+        experiment.play(run, replace(find(name), **changes), plan(name, cloud), timeout)
+    return run
 
 
-def test_a_message_may_be_missing_only_if_it_was_never_confirmed_and_never_come_twice() -> None:
-    assert counted([0, 3], [0, 1, 3]).ok
-    assert not counted([0, 3], [0]).ok
-    assert not counted([0], [0, 1, 1]).ok
-    assert counted([0, 1, 2], [2, 2]).evidence == "3 messages confirmed, 2 lost, 1 repeated"
+@pytest.mark.parametrize(
+    ("name", "action"), [("vip-owner-off", "controller-1 powered on"), ("all-off", "./halab recover")]
+)
+def test_without_pacemaker_an_operator_repairs(state: Path, name: str, action: str) -> None:
+    run = played(stand_in("keepalived", state), name)
+    assert [event.text for event in run.history.of(Kind.OPERATOR)] == [action]
+    assert run.check(checkers.recovered).ok
+
+
+def test_a_node_that_a_cluster_should_have_fenced_fails_the_run_and_is_powered_on(cloud: StandIn) -> None:
+    run = played(cloud, "vip-owner-off", timeout=3)
+    assert repr(run.check(checkers.recovered)) == "fail: recovered: waited 3 s for the fencing of controller-1"
+    assert cloud.hypervisor.done == ["off controller-1", "on controller-1"]
+
+
+def test_a_node_that_is_to_stay_off_is_fenced_to_off_for_as_long(cloud: StandIn) -> None:
+    played(cloud, "vip-owner-lost", lasts=0.1)
+    expected = ["controller-2: fence_to_off", "off controller-1", "on controller-1", "controller-2: fence_to_reboot"]
+    assert cloud.hypervisor.done == expected
+
+
+def test_fencing_works_again_while_the_compute_is_still_cut_off(state: Path) -> None:
+    cloud = stand_in("instances", state)
+
+    def fence(node: str, script: str) -> None:
+        if script.splitlines()[-1].startswith("start_devices"):
+            cloud.hypervisor.fence("compute-2")
+
+    cloud.hypervisor.answer = fence
+    run = played(cloud, "fencing-broken", without_fencing=0.1)
+    assert cloud.hypervisor.done == [
+        "controller-1: stop_devices fence-a fence-b",
+        "link down compute-2",
+        "controller-1: start_devices fence-a fence-b",
+    ]
+    assert (list(run.history.fenced), run.history.of(Kind.OPERATOR)) == (["compute-2"], ())
+
+
+def test_a_fault_that_would_do_something_else_than_was_confirmed_is_not_injected(cloud: StandIn) -> None:
+    options = experiment.Options(restore="", confirmed="controller-9 powered off")
+    with pytest.raises(RefusedError, match=r"no fault was injected: .* not 'controller-1 powered off'"):
+        next(experiment.run(cloud, [find("vip-owner-off")], options, print))
+    assert cloud.hypervisor.done == []
+
+
+def test_a_compute_that_does_not_answer_runs_the_canary_until_it_was_off(state: Path) -> None:
+    cloud, counts = stand_in("instances", state), {"compute-1": "1", "compute-2": "0"}
+
+    def answer(node: str, script: str) -> str:
+        if not counts[node]:
+            raise RemoteError(node, "no answer")
+        return counts[node]
+
+    cloud.hypervisor.answer = answer
+    hosts = workloads.CanaryHosts(workloads.Canary("the-id", "172.20.1.130"))
+    hosts.setup(cloud)
+    assert hosts.invoke(1) == ["compute-1"]
+    counts.update({"compute-1": "", "compute-2": "1"})
+    assert hosts.invoke(2) == ["compute-1", "compute-2"]
+    for change in (cloud.hypervisor.off, cloud.hypervisor.on):
+        change("compute-1")
+        assert hosts.invoke(3) == ["compute-2"]

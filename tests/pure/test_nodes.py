@@ -11,7 +11,7 @@ from halab.components.topology import derive
 from halab.components.variant import load
 from halab.embedded.hypervisor import container
 from halab.errors import RefusedError
-from halab.fault.faults import FAULTS
+from halab.fault.catalog import FAULTS
 from halab.host.probe import Probe
 from halab.stack import engines, nodes
 from halab.stack.workspace import Workspace

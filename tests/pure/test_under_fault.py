@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import os
 import re
@@ -14,26 +13,27 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from rich.console import Console
 
 from halab import Cloud
 from halab.admission import admission
 from halab.cli.app import run
-from halab.components.variant import Service
 from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import Lock
-from halab.errors import HalabError
-from halab.fault import command as fault
-from halab.fault.experiment import Experiment
-from halab.fault.scene import Fault
-from halab.stack import cloud, hypervisors
+from halab.errors import DONE, HalabError
+from halab.fault import experiment, result
+from halab.fault.catalog import Entry
+from halab.stack import hypervisors
 from halab.stack.claims import EMBEDDED
-from halab.stack.keys import Keys
-from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 from tests.pure.conftest import PROJECT
 
 COMMAND = ["fault", "run", "vip-owner-off", "--no-restore", "--stack", "mine"]
+
+
+class OverError(HalabError):
+    """Ends a run whose fault the test has replaced."""
+
+    code = DONE
 
 
 @pytest.fixture
@@ -45,7 +45,7 @@ def mine(tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch) -> Worksp
     monkeypatch.setenv("HALAB_PROJECT", str(tmp_path))
     monkeypatch.setenv("HALAB_STATE", str(state))
     monkeypatch.setattr(hypervisors, "SOCKETS", ())
-    monkeypatch.setattr(cloud, "reach", lambda workspace: None)
+    monkeypatch.setattr(Cloud, "topology", property(lambda cloud: cloud.workspace.topology))
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     monkeypatch.setattr(sys, "argv", ["halab", *COMMAND])
     workspace = Workspace.load(tmp_path, "mine")
@@ -85,10 +85,10 @@ def test_while_a_fault_runs_all_that_would_change_the_stack_is_refused_in_one_li
         rows = json.loads(capsys.readouterr().out)["stacks"]
         (row,) = [one for one in rows if (one["name"], one["state"]) == ("mine", str(mine.state))]
         assert row["condition"] == "busy"
-        return 0
+        raise OverError
 
-    monkeypatch.setattr(fault, "_carry_out", meanwhile)
-    assert run(COMMAND) == 0
+    monkeypatch.setattr(experiment, "_run", meanwhile)
+    assert run(COMMAND) == DONE
     assert mine.record() is not None
     assert run(["down", "--stack", "mine"]) == 0
     assert list((mine.state / "stacks").iterdir()) == []
@@ -105,67 +105,38 @@ def test_a_fault_does_not_stand_in_the_way_of_what_it_begins_itself(
         # through a shell, as ./halab is one
         command = ["/bin/sh", "-c", f"({halab}); exit $?"]
         done.append(subprocess.run(command, env=environment, capture_output=True, text=True, check=False))
-        return 0
+        raise OverError
 
-    monkeypatch.setattr(fault, "_carry_out", begins_a_down)
-    assert run(COMMAND) == 0
+    monkeypatch.setattr(experiment, "_run", begins_a_down)
+    assert run(COMMAND) == DONE
     assert done[0].returncode == 0, done[0].stderr
     assert mine.record() is None
 
 
-def test_a_watched_command_may_change_what_the_cloud_consists_of(
+def test_of_several_faults_those_after_a_failed_one_are_left_out(
     mine: Workspace, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    Keys.create("mine", mine.state)
-    file = mine.project / "stacks" / "Pulumi.mine.yaml"
-    experiment = Experiment(mine, "test:///", 0, "", 60, Console(quiet=True))
-    asked: list[int] = []
+    def inject(cloud: Cloud, entry: Entry, *_: object) -> SimpleNamespace:
+        return SimpleNamespace(fault=entry.name, ok=entry.name != "queue-kill")
 
-    async def ask(workspace: Workspace, remote: Remote, vms: object) -> object:
-        nodes = workspace.topology.running(Service.GALERA)
-        asked.append(len(nodes))
-        # whoever joined can be asked: there is an address to dial
-        with pytest.raises(RemoteError, match=r"ssh to|no answer"):
-            await remote.dial(nodes[-1].name, limit=0.01)
-        raise HalabError("seen")
-
-    monkeypatch.setattr("halab.status.command.ask", ask)
-    monkeypatch.setattr("halab.stack.cloud.domains", lambda workspace, uri: {})
-
-    async def look() -> None:
-        async with cloud.remote(mine) as remote:
-            for count in (3, 5, 3):
-                mine.description.write_text(file.read_text().replace("count: 3", f"count: {count}"))
-                with pytest.raises(HalabError, match="seen"):
-                    await experiment._look(remote)
-
-    asyncio.run(look())
-    assert asked == [3, 5, 3]
+    monkeypatch.setattr(experiment, "_run", inject)
+    monkeypatch.setattr(result, "write", lambda *_: None)
+    entries = [experiment.applicable(mine, name) for name in ("proxy-kill", "queue-kill", "all-reset")]
+    runs = experiment.run(Cloud(mine), entries, experiment.Options(restore=""), print)
+    assert [found.fault for found in runs] == ["proxy-kill", "queue-kill"]
 
 
-def test_of_several_faults_those_after_one_that_failed_are_left_out(
-    mine: Workspace, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    Keys.create("mine", mine.state)
-    experiment = Experiment(mine, "test:///", 0, "", 60, Console(quiet=True))
-    kept: list[str] = []
-
-    async def one(remote: Remote, chosen: Fault, instance: object) -> SimpleNamespace:
-        return SimpleNamespace(fault=chosen.name, ok=chosen.name != "queue-kill")
-
-    monkeypatch.setattr(experiment, "_one", one)
-    names = ("proxy-kill", "queue-kill", "all-reset")
-    faults = [fault.named(mine, name) for name in names]
-    assert not asyncio.run(experiment.carry_out(faults, lambda found: kept.append(found.fault)))
-    assert kept == ["proxy-kill", "queue-kill"]
+def test_after_a_failed_restore_no_fault_is_injected(mine: Workspace, capsys: pytest.CaptureFixture[str]) -> None:
+    assert run(["fault", "run", "vip-owner-off", "--from", "absent", "--stack", "mine"]) == 2
+    assert "Restore failed; no fault was injected" in capsys.readouterr().err
 
 
 def test_no_fault_begins_while_another_command_changes_the_stack(
     mine: Workspace, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     begun: list[Any] = []
-    monkeypatch.setattr(fault, "_carry_out", lambda *_: begun.append("fault"))
-    monkeypatch.setattr(fault, "_restore", lambda *_: begun.append("restore"))
+    monkeypatch.setattr(experiment, "_run", lambda *_: begun.append("fault"))
+    monkeypatch.setattr(experiment, "_restore", lambda *_: begun.append("restore"))
     with admission.alone(mine):
         assert run(["fault", "run", "vip-owner-off", "--stack", "mine"]) == 2
         assert f"locked by pid {os.getpid()}" in capsys.readouterr().err

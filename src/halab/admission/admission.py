@@ -5,7 +5,7 @@ from __future__ import annotations
 import fcntl
 import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -180,8 +180,8 @@ def alone(workspace: Workspace) -> Iterator[None]:
 
 @contextmanager
 def under_fault(workspace: Workspace) -> Iterator[None]:
-    """Nothing changes the stack but what this process begins. Raises LockedError while anything does."""
-    with _locked(workspace.fault_lock):
+    """Nothing changes the stack but this process and its children. Raises LockedError while anything else does."""
+    with nullcontext() if held_above(workspace.fault_lock) else _locked(workspace.fault_lock):
         with _locked(workspace.up_lock):
             pass
         workspace.mark_touched()

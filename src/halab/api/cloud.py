@@ -66,6 +66,8 @@ class Cloud(AbstractContextManager["Cloud"]):
         self._workspace, self._reporter = workspace, reporter or Callback(None)
         self._opened: Connection | None = None
         self._opening, self._owned = threading.Lock(), False
+        #: How many faults scenarios have injected through this handle.
+        self.injections = 0
         #: For a fork: the restore that created it.
         self.source: SnapshotResult | None = None
 
@@ -143,6 +145,11 @@ class Cloud(AbstractContextManager["Cloud"]):
     def connection(self) -> Connection:
         """For halab's own packages; it is not part of the stable API."""
         return self._connect()
+
+    @property
+    def workspace(self) -> Workspace:
+        """For halab's own packages, like `connection`, but also while the cloud is down."""
+        return self._deployed()
 
     @property
     def topology(self) -> Topology:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import json
-import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import asdict
 from datetime import UTC, datetime
 from pathlib import Path
@@ -12,17 +12,19 @@ from typing import Any
 
 from rich.console import Console
 
-from halab import children
+from halab.api.cloud import Cloud
 from halab.compare import comparison, figures, headline
 from halab.compare import pages as display
 from halab.compare.comparison import Comparison
 from halab.compare.figures import Figures
-from halab.errors import DONE, FAILED, RefusedError
-from halab.fault import result
-from halab.fault.faults import FAULTS, find
+from halab.errors import DONE, FAILED, HalabError, RefusedError
+from halab.fault import display as fault_display
+from halab.fault import experiment, result
+from halab.fault.catalog import FAULTS, Entry, find
 from halab.fault.result import Result
 from halab.host import owner
 from halab.screen import text
+from halab.screen.progress import Reporter
 from halab.stack import nodes
 from halab.stack.timing import whole
 from halab.stack.workspace import Workspace
@@ -42,10 +44,7 @@ def run(
     """
     console = text.console(error=as_json)
     for name in faults:
-        try:
-            find(name)
-        except KeyError:
-            raise RefusedError(f"--fault {name}: no such fault; see ./halab fault list") from None
+        find(name, "--fault")
     docs = (workspaces[0].project / "stacks").resolve().with_name("docs")
     kept = _kept(docs / "comparison.json")
     if written:
@@ -120,41 +119,42 @@ def _write(folder: Path, found: Comparison, kept: Figures, written: Sequence[Wor
 
 
 def _all(workspaces: Sequence[Workspace], faults: Sequence[str], console: Console) -> list[str]:
-    """One stack after the other: up (from its golden cloud, if there is one), every fault, down. What failed."""
-    problems: list[str] = []
+    """For each stack in turn: up (from its golden cloud, if there is one), every fault, down. Returns what failed."""
     for workspace in workspaces:
         if workspace.record() is not None:
-            raise RefusedError(f"{workspace.stack} is up: ./halab down --stack {workspace.stack} first")
+            raise RefusedError(f"{workspace.stack} is up: run ./halab down --stack {workspace.stack} first")
+    problems, reporter = list[str](), Reporter(console)
+
+    @contextmanager
+    def attempt(what: str) -> Iterator[None]:
+        reporter.say(what)
+        try:
+            yield
+        except HalabError as error:
+            problems.append(f"{what} failed: {error}")
+
     for workspace in workspaces:
-        if not _halab(workspace, console, "up", "--no-fence-proof"):
-            problems.append(f"{workspace.stack}: did not come up; ./halab logs --stack {workspace.stack}")
-        else:
-            problems += [
-                f"{workspace.stack}: {name} failed"
-                for name in _comparable(workspace, faults, console)
-                if not _halab(workspace, console, "fault", "run", name)
-            ]
-        if not _halab(workspace, console, "down"):
-            problems.append(f"{workspace.stack}: down left something")
+        with Cloud(workspace, reporter) as cloud:
+            with attempt(f"{workspace.stack}: up"):
+                cloud.update(fence_proof=False)
+                for entry in _comparable(workspace, faults, console):
+                    with attempt(f"{workspace.stack}: {entry.name}"):
+                        (found,) = experiment.run(cloud, [entry], experiment.Options(), reporter.say)
+                        console.print(fault_display.outcome(found))
+                        if not found.ok:
+                            raise HalabError(found.problem)
+            with attempt(f"{workspace.stack}: down"):
+                cloud.down()
     return problems
 
 
-def _comparable(workspace: Workspace, faults: Sequence[str], console: Console) -> list[str]:
+def _comparable(workspace: Workspace, faults: Sequence[str], console: Console) -> Iterator[Entry]:
     """The chosen faults that apply to the stack, without those whose results would enter no comparison."""
-    domain_type, names = nodes.expected(workspace), []
-    for fault in FAULTS:
-        if (faults and fault.name not in faults) or fault.why_not(workspace.topology, domain_type):
+    domain_type = nodes.expected(workspace)
+    for entry in FAULTS:
+        if (faults and entry.name not in faults) or entry.why_not(workspace.topology, domain_type):
             continue
-        if limitation := fault.limitation(domain_type):
-            console.print(f"{workspace.stack}: {fault.name} is left out: {limitation}")
+        if limitation := entry.limitation(domain_type):
+            console.print(f"{workspace.stack}: {entry.name} is left out: {limitation}")
         else:
-            names.append(fault.name)
-    return names
-
-
-def _halab(workspace: Workspace, console: Console, *arguments: str) -> bool:
-    """A command of its own, since one that has entered a stack's network does not leave it again."""
-    line = [*arguments, "--stack", workspace.stack]
-    console.print(f"./halab {' '.join(line)}", style="bold")
-    command = [str(workspace.project / "halab"), *line]
-    return children.run(command, stdout=sys.stderr).returncode == 0
+            yield entry

@@ -10,7 +10,7 @@ from typing import Any
 
 from halab.compare.figures import Cost, Figures, Series
 from halab.components.topology import Topology
-from halab.fault.faults import FAULTS
+from halab.fault.catalog import FAULTS
 from halab.fault.result import Result
 
 #: The measure that is not a probe: the time until the cloud is healthy.

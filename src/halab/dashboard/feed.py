@@ -24,7 +24,7 @@ from halab.fault import Operation, Workload, workloads
 from halab.fault.catalog import FAULTS
 from halab.fault.runner import Runner
 from halab.fault.targets import Targets
-from halab.stack import cloud as stacks
+from halab.stack.connection import running
 from halab.stack.workspace import Workspace
 from halab.status.advice import next_command
 from halab.status.document import document
@@ -62,7 +62,7 @@ def follow(workspace: Workspace, tell: Callable[[Mapping[str, Any]], None], ende
         check: Future[dict[str, Any]] | None = checking.submit(observe, cloud)
         due = 0.0
         while not ended.wait(_REQUESTS):
-            stacks.running(workspace)
+            running(workspace)
             if (now := workspace.record()) is None or record is None or now.since != record.since:
                 raise RefusedError(f"{workspace.stack}: not up; run ./halab up --stack {workspace.stack}")
             while not recorded.empty():

@@ -18,6 +18,7 @@ from halab.fault.catalog import Entry
 from halab.fault.experiment import Options
 from halab.fault.injection import Fault, Injection
 from halab.screen import text
+from halab.screen.progress import Reporter
 from halab.stack import nodes
 from halab.stack.workspace import Workspace
 
@@ -79,18 +80,17 @@ def watch(workspace: Workspace, command: Sequence[str], options: Options, *, as_
 
 
 def _run(workspace: Workspace, entries: Sequence[Entry], options: Options, as_json: bool) -> int:
-    console, documents, ok = text.console(error=as_json), [], False
-
-    def say(line: str) -> None:
-        console.print(line, markup=False)
-
+    reporter, documents, ok = Reporter(text.console(error=as_json)), [], False
     try:
-        with closing(Cloud(workspace)) as cloud, closing(experiment.run(cloud, entries, options, say)) as results:
-            for found in results:
+        with (
+            Cloud(workspace, reporter) as cloud,
+            closing(experiment.run(cloud, entries, options, reporter.say)) as runs,
+        ):
+            for found in runs:
                 documents.append(asdict(found))
                 if not as_json:
-                    console.print("", display.outcome(found), sep="\n")
-                    say(f"result: {result.path(workspace, found)}\nhistory: {found.history}")
+                    reporter.console.print("", display.outcome(found), sep="\n")
+                    reporter.say(f"result: {result.path(workspace, found)}\nhistory: {found.history}")
         ok = all(document["ok"] for document in documents)
     finally:
         if as_json and documents:

@@ -222,7 +222,8 @@ def standard_checkers(entry: Entry, load: Mapping[str, object]) -> list[Checker]
 def _verified(cloud: Cloud) -> list[Verdict]:
     """Whether the database and the queue are whole again."""
     try:
-        found = cloud.verify(only=("database", "messaging")).findings
+        with Cloud(cloud.workspace) as quiet:
+            found = quiet.verify(only=("database", "messaging")).findings
     except HalabError as error:
         return [Verdict(None, str(error), "galera and rabbitmq are verified")]
     return [Verdict(finding.ok, finding.evidence, finding.check) for finding in found]

@@ -154,7 +154,7 @@ class Scenario:
         A healthy cloud may not have noticed the fault yet. So it must be healthy after all victims have restarted, or
         else after every failure detector has had its time.
         """
-        deadline, problem = self.clock() + timeout, "no health check had ended"
+        deadline, problem = self.clock() + timeout, ""
         settled = self._injected + max(2.2 * self.cloud.topology.stack.timers.token / 1000, _MONITORS)
         while self.wait(lambda: not self.failing(), deadline - self.clock()):
             if not any(event.kind is Kind.STEADY and event.at > self._injected for event in self._events):
@@ -175,7 +175,8 @@ class Scenario:
             if self.clock() >= deadline:
                 break
             self.sleep(_EMULATED_CHECKS if self._emulated else _CHECKS)
-        self.note(Kind.TIMEOUT, f"waited {timeout:.0f} s for a healthy cloud; saw: {self._errors() or problem}")
+        saw = "; ".join(filter(None, (problem, self._errors()))) or "a cloud that may not have noticed the fault yet"
+        self.note(Kind.TIMEOUT, f"waited {timeout:.0f} s for a healthy cloud; saw: {saw}")
         return False
 
     def note(self, kind: Kind, text: str, node: str = "", *, at: float | None = None) -> Event:

@@ -13,8 +13,8 @@ from halab.embedded.engine.events import Event, Summary
 from halab.errors import HalabError, RefusedError
 from halab.screen.progress import Reporter
 from halab.snapshot import golden
-from halab.stack import consistency, cpu, engines, hypervisors, image, networks, nodes, startup
-from halab.stack.connection import network
+from halab.stack import consistency, cpu, engines, hypervisors, image, networks, nodes, startup, undo
+from halab.stack.connection import Connection, network
 from halab.stack.deployed import Deployed
 from halab.stack.engines import config
 from halab.stack.engines.embedded import Embedded
@@ -115,8 +115,10 @@ class _Up:
         if not (workspace.checkpoint.exists() or options.fresh or options.until):
             with parts.timed("golden cloud"):
                 source = golden.use(workspace, hypervisor, self.domain_type, reporter)
+        self._undo_faults()
         with parts.timed("build"), network(embedded):
             built = self._build()
+        self._undo_faults()  # Nodes that were off are running now.
         ok = built.summary.ok
         if ok and not options.until:
             workspace.note(built=now())
@@ -147,6 +149,12 @@ class _Up:
             repaired=tuple(drift.row(workspace.topology, edit) for edit in self.repaired.undone),
             not_repaired=tuple(drift.row(workspace.topology, edit) for edit in self.repaired.left.differences),
         )
+
+    def _undo_faults(self) -> None:
+        if undo.pending(self.workspace):
+            with Connection(self.before) as connection:
+                for line in undo.replay(connection):
+                    self.reporter.warn(line)
 
     def _build(self) -> Built:
         """Refresh if needed, preview, and run what the preview found to do."""

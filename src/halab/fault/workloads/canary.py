@@ -20,10 +20,9 @@ from halab.errors import HalabError
 from halab.fault.runner import Workload
 from halab.fault.targets import busiest_compute, running
 from halab.fault.workloads.api import accepted
-from halab.stack import account
 from halab.verify.checks import instances
 from halab.verify.client import Refused, User
-from halab.verify.context import Context
+from halab.verify.command import context
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,8 +37,7 @@ class Canary:
 def canary(cloud: Cloud) -> Iterator[Canary]:
     """Boot it on the busiest compute, and remove all that was created for it at the end. Raises HalabError."""
     connection, name, host = cloud.connection, f"fault-{secrets.token_hex(4)}", busiest_compute(cloud)
-    keys, login = connection.keys, account.login(connection.workspace)
-    user = User(Context(cloud.topology, run=connection.remote.run, secrets=keys.secrets, ca=keys.ca, login=login))
+    user = User(context(connection))
 
     async def boot() -> Canary:
         flavor = (await user.make(NOVA, "flavor", name=name, **SIZE))["id"]
