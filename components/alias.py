@@ -2,6 +2,8 @@
 
 pip installs this file as the top-level module `_halab_alias`, and alias.pth imports it in every Python process of the
 environment. So it imports nothing until a program asks for `components`.
+
+PYTEST_DONT_REWRITE, or every pytest run would warn that this module was imported before it.
 """
 
 import sys

@@ -2,7 +2,16 @@
 
 import pytest
 
-pytest.register_assert_rewrite("tests.lab.incidents")
+from halab import pytest_plugin
+
+pytest_plugins = ["pytester"]
+pytest.register_assert_rewrite("tests.lab.cli", "tests.lab.cloud", "tests.lab.incidents")
+
+
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    """Where halab is installed, its entry point has registered the plugin already."""
+    if not pluginmanager.has_plugin("halab"):
+        pluginmanager.register(pytest_plugin, "halab")
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 import json
-import os
-import subprocess
-import sys
-import sysconfig
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import pytest
 
 from halab.project import ROOT, VERSION
+from tests.engine import installation
 
 pytestmark = pytest.mark.thorough
 Halab = Callable[..., str]
@@ -27,21 +25,10 @@ def folder() -> Iterator[Path]:
 
 @pytest.fixture(scope="module")
 def halab(folder: Path) -> Halab:
-    """Runs the installed command in an empty folder. Its dependencies are this environment's."""
-    environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "HALAB_"))}
-    environment |= {"HALAB_STATE": f"{folder}/state", "HALAB_CACHE": f"{folder}/cache"}
+    """Runs the installed command in an empty folder."""
     (folder / "lab").mkdir()
-
-    def run(*command: str | Path) -> str:
-        done = subprocess.run(command, cwd=folder / "lab", env=environment, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
-
-    run(sys.executable, "-m", "venv", "--without-pip", folder / "venv")
-    (packages,) = folder.glob("venv/lib/*/site-packages")
-    (packages / "dependencies.pth").write_text(sysconfig.get_path("purelib"))
-    run(folder / "venv/bin/python", "-m", "pip", "install", "--quiet", "--no-deps", "--ignore-installed", ROOT)
-    return lambda *arguments: run(folder / "venv/bin/halab", *arguments)
+    homes = {"HALAB_STATE": f"{folder}/state", "HALAB_CACHE": f"{folder}/cache"}
+    return partial(installation.run, installation.install(folder) / "bin/halab", cwd=folder / "lab", **homes)
 
 
 def test_it_says_its_version(halab: Halab) -> None:
@@ -59,3 +46,14 @@ def test_a_new_stack_is_written_into_the_user_s_folder_and_the_program_runs_for_
 def test_the_five_architectures_and_the_images_come_with_it(halab: Halab) -> None:
     assert json.loads(halab("preview", "--stack", "endpoint", "--json"))["failures"] == []
     assert "controller" in halab("image", "list")
+
+
+def test_pytest_has_the_plugin_once_and_no_warning_also_with_the_checkout_s_conftest(
+    halab: Halab, folder: Path
+) -> None:
+    (folder / "lab/conftest.py").write_text((ROOT / "tests/conftest.py").read_text())
+    for options in (["--noconftest"], []):
+        said = installation.run(
+            folder / "venv/bin/python", "-m", "pytest", "--markers", "-Werror", *options, cwd=folder / "lab"
+        )
+        assert said.count("@pytest.mark.halab(") == 1
