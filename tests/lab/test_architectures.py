@@ -6,24 +6,39 @@ import os
 
 import pytest
 
-from halab.components.variant import Variant
+from halab import Cloud
+from halab.components.topology import derive
+from halab.components.variant import Variant, load
+from halab.project import ROOT
 from halab.selftest import CHOICE, variants
-from tests.lab.cloud import LIMIT, described, shipped, survives_vip_owner_off
+from tests.lab.cli import LIMIT, cli
+from tests.lab.cloud import down, own_cloud, survives_vip_owner_off, was_verified
 
 #: test_collapsed.py has the default architecture.
 OTHERS = ",".join(variant for variant in Variant if variant is not Variant.COLLAPSED)
 
 
+def keeps_golden(variant: Variant) -> bool:
+    """test_collapsed.py saves and restores a golden cloud that has Pacemaker."""
+    return not derive(load(ROOT, variant)).clusters
+
+
+def case(variant: Variant) -> object:
+    marks = [own_cloud(variant.value, fence_proof=False, golden=keeps_golden(variant))]
+    if variant is Variant.CLONED and not os.environ.get(CHOICE):
+        marks.append(pytest.mark.long)
+    return pytest.param(variant, marks=marks)
+
+
 @pytest.mark.thorough
 @pytest.mark.timeout(LIMIT)
-@pytest.mark.parametrize("variant", variants(os.environ.get(CHOICE) or OTHERS))
-def test_an_architecture_survives_the_loss_of_the_node_that_holds_its_database_s_vip(variant: Variant) -> None:
-    with described(variant, shipped(variant)) as cloud:
-        # test_collapsed.py saves and restores a golden cloud that has Pacemaker.
-        golden = not cloud.workspace.topology.clusters
-        built = cloud.json("up", "--no-fence-proof", "--overcommit", *([] if golden else ["--no-golden"]))
-        assert built["checks"]
-        assert not golden or built["golden"]["kept"]
-        survives_vip_owner_off(cloud, "--restore" if golden else "--no-restore")
-        cloud.run("status", "--drift")
-        cloud.down()
+@pytest.mark.parametrize("variant", [*map(case, variants(os.environ.get(CHOICE) or OTHERS))])
+def test_an_architecture_survives_the_loss_of_the_node_that_holds_its_database_s_vip(
+    cloud: Cloud, variant: Variant
+) -> None:
+    golden = keeps_golden(variant)
+    assert was_verified(cloud)
+    assert [snapshot.golden for snapshot in cloud.snapshots()] == [True] * golden
+    survives_vip_owner_off(cloud, "--restore" if golden else "--no-restore")
+    cli(cloud).run("status", "--drift")
+    down(cloud)

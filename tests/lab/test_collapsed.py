@@ -7,34 +7,27 @@ import os
 import signal
 import sys
 import tarfile
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from halab import Cloud
 from halab.components.secrets import NAMED
 from halab.stack.keys import Keys
-from tests.lab.cloud import LIMIT, Cloud, described, shipped, survives_vip_owner_off
+from tests.lab.cli import LIMIT, Cli, cli
+from tests.lab.cloud import down, own_cloud, sh, survives_vip_owner_off
 from tests.lab.incidents.keystone import assert_keys, rotate_keys
 from tests.lab.incidents.stock import logs_have_the_previous_boot
 
-pytestmark = pytest.mark.timeout(LIMIT)
+pytestmark = [pytest.mark.timeout(LIMIT), own_cloud("collapsed")]
 UP = ("up", "--overcommit")
 
 
-@pytest.fixture(scope="module")
-def cloud() -> Iterator[Cloud]:
-    with described("collapsed", shipped("collapsed")) as made:
-        print(made.run(*UP))
-        yield made
-        made.down()
-
-
 def test_status_tells_the_kind_of_nodes_their_limits_and_that_each_was_fenced_once(cloud: Cloud) -> None:
-    assert cloud.run("status").startswith("nodes: containers (the stack file says so)")
-    report = cloud.json("status")
+    assert cli(cloud).run("status").startswith("nodes: containers (the stack file says so)")
+    report = cli(cloud).json("status")
     assert {limit["name"] for limit in report["limits"]} == {"one kernel", "no NFS"}
-    assert {line["target"] for line in report["fencing"] if line["proof"]} == cloud.containers().keys()
+    assert {line["target"] for line in report["fencing"] if line["proof"]} == cli(cloud).containers().keys()
 
 
 def test_it_survives_the_loss_of_the_node_that_holds_its_database_s_vip(cloud: Cloud, tmp_path: Path) -> None:
@@ -43,32 +36,32 @@ def test_it_survives_the_loss_of_the_node_that_holds_its_database_s_vip(cloud: C
 
 
 def test_root_in_a_node_is_not_root_on_the_host_and_has_no_disk_of_it(cloud: Cloud) -> None:
-    assert all(Path(f"/proc/{pid}").stat().st_uid > 65535 for pid in cloud.containers().values())
-    assert cloud.ssh("controller-1", "id -u; find /dev -type b -o -name kvm -o -name mem -o -name tun") == "0"
-    assert cloud.ssh("controller-1", "test -w /proc/sys/kernel/core_pattern || echo no") == "no"
-    assert cloud.ssh("gateway-1", "ls /srv") == ""
+    assert all(Path(f"/proc/{pid}").stat().st_uid > 65535 for pid in cli(cloud).containers().values())
+    assert sh(cloud, "controller-1", "id -u; find /dev -type b -o -name kvm -o -name mem -o -name tun") == "0"
+    assert sh(cloud, "controller-1", "test -w /proc/sys/kernel/core_pattern || echo no") == "no"
+    assert sh(cloud, "gateway-1", "ls /srv") == ""
 
 
 @pytest.mark.thorough
 def test_units_take_none_of_the_kernel_s_keys_which_all_containers_share(cloud: Cloud) -> None:
-    shown = cloud.ssh("controller-1", "systemctl show --value -p KeyringMode keystone var-lib-glance-images.mount")
+    shown = sh(cloud, "controller-1", "systemctl show --value -p KeyringMode keystone var-lib-glance-images.mount")
     assert shown.split() == ["inherit", "inherit"]
 
 
 @pytest.mark.thorough
 def test_systemd_goes_on_when_nobody_reads_the_console(cloud: Cloud) -> None:
-    assert cloud.ssh("gateway-1", "systemctl show --value -p ShowStatus") == "no"
+    assert sh(cloud, "gateway-1", "systemctl show --value -p ShowStatus") == "no"
 
 
 @pytest.mark.thorough
 def test_openstack_s_own_client_talks_to_the_cloud_from_this_host(cloud: Cloud) -> None:
-    assert "glance" in cloud.run("env", "--", "openstack", "catalog", "list")
-    cloud.run("env", "--", "openstack", "image", "list")
+    assert "glance" in cli(cloud).run("env", "--", "openstack", "catalog", "list")
+    cli(cloud).run("env", "--", "openstack", "image", "list")
 
 
 @pytest.mark.thorough
 def test_a_client_that_pauses_gets_its_whole_image_and_could_tell_a_cut(cloud: Cloud) -> None:
-    said = cloud.run("env", "--", sys.executable, "-I", str(Path(__file__).with_name("slow_client.py")))
+    said = cli(cloud).run("env", "--", sys.executable, "-I", str(Path(__file__).with_name("slow_client.py")))
     assert json.loads(said) == {"upload": 204, "whole": True, "length announced": True}
 
 
@@ -77,33 +70,33 @@ def test_a_transaction_changes_a_row_that_another_has_changed_since_it_began(clo
     add = "UPDATE twice.t SET n = n + 1"
     made = "CREATE DATABASE twice; CREATE TABLE twice.t (id INT PRIMARY KEY, n INT); INSERT INTO twice.t VALUES (1, 0);"
     both = f'BEGIN; SELECT n FROM twice.t;\nsystem mysql -e "{add}"\n{add}; COMMIT; SELECT n FROM twice.t;'
-    assert cloud.ssh("controller-1", f"mysql -N <<<'{made}{both}'").split() == ["0", "2"]
+    assert sh(cloud, "controller-1", f"mysql -N <<<'{made}{both}'").split() == ["0", "2"]
 
 
 @pytest.mark.thorough
 def test_a_second_up_changes_nothing_also_after_a_refresh(cloud: Cloud) -> None:
-    assert cloud.json(*UP)["changed"] is False
-    assert cloud.json(*UP, "--refresh")["changed"] is False
-    assert cloud.json("preview")["changes"].keys() <= {"same"}
+    assert cli(cloud).json(*UP)["changed"] is False
+    assert cli(cloud).json(*UP, "--refresh")["changed"] is False
+    assert cli(cloud).json("preview")["changes"].keys() <= {"same"}
 
 
 @pytest.mark.thorough
 def test_list_counts_the_containers_and_their_memory(cloud: Cloud) -> None:
-    (row,) = (row for row in cloud.json("list")["stacks"] if row["state"] == str(cloud.workspace.state))
+    (row,) = (row for row in cli(cloud).json("list")["stacks"] if row["state"] == str(cli(cloud).workspace.state))
     assert (row["running"], row["defined"]) == (6, 6)
     assert 2**30 < row["memory"] < row["promised"] * 2**20
 
 
 @pytest.mark.thorough
 def test_the_console_s_log_has_the_boot(cloud: Cloud) -> None:
-    assert "Started ssh.service" in cloud.run("console", "gateway-1", "--log")
+    assert "Started ssh.service" in cli(cloud).run("console", "gateway-1", "--log")
 
 
 @pytest.mark.thorough
 def test_a_bundle_of_logs_holds_no_secret(cloud: Cloud, tmp_path: Path) -> None:
-    cloud.run("logs", "--bundle", str(tmp_path / "b.tgz"))
-    workspace = cloud.workspace
-    keys = Keys.load(cloud.stack, workspace.state)
+    cli(cloud).run("logs", "--bundle", str(tmp_path / "b.tgz"))
+    workspace = cli(cloud).workspace
+    keys = Keys.load(cloud.name, workspace.state)
     assert keys is not None
     names = set().union(*(step.secrets for step in workspace.plan.steps)) - NAMED
     sought = {name: keys.secrets.value(name)[:40].encode() for name in names}
@@ -122,66 +115,70 @@ def test_a_bundle_of_logs_holds_no_secret(cloud: Cloud, tmp_path: Path) -> None:
 @pytest.mark.thorough
 def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Cloud) -> None:
     row = "mysql -N -e 'SELECT n FROM kept.t'; cat /srv/halab-shared/glance/kept; test ! -e /etc/issue"
-    cloud.ssh("controller-1", "mysql -e 'CREATE DATABASE kept; CREATE TABLE kept.t (n INT PRIMARY KEY) SELECT 7 AS n'")
-    cloud.ssh("controller-1", "echo saved >/srv/halab-shared/glance/kept; rm /etc/issue")
-    cloud.json("snapshot", "save", "lab")
-    assert "all files ok" in cloud.run("snapshot", "show", "lab")
-    cloud.ssh("controller-1", "mysql -e 'UPDATE kept.t SET n = 8'; echo later >/srv/halab-shared/glance/kept")
-    original, fork = cloud.containers(), Cloud("mine", cloud.folder)
-    cloud.json("fork", cloud.stack, fork.stack, "--snapshot", "lab", "--overcommit")
-    fork.token()
+    sh(cloud, "controller-1", "mysql -e 'CREATE DATABASE kept; CREATE TABLE kept.t (n INT PRIMARY KEY) SELECT 7 AS n'")
+    sh(cloud, "controller-1", "echo saved >/srv/halab-shared/glance/kept; rm /etc/issue")
+    cli(cloud).json("snapshot", "save", "lab")
+    assert "all files ok" in cli(cloud).run("snapshot", "show", "lab")
+    sh(cloud, "controller-1", "mysql -e 'UPDATE kept.t SET n = 8'; echo later >/srv/halab-shared/glance/kept")
+    original, fork = cli(cloud).containers(), Cli("mine", cli(cloud).folder)
+    cli(cloud).json("fork", cloud.name, fork.stack, "--snapshot", "lab", "--overcommit")
+    with Cloud.attach(fork.stack, project=fork.folder / "p", state=fork.folder / "s") as attached:
+        attached.wait_healthy(120)
+        assert attached.openstack().authorize()
     assert fork.ssh("controller-1", row).split() == ["7", "saved"]
     assert fork.json("preview")["changes"].keys() <= {"same"}
     result = fork.json("fault", "run", "network-cut", "--no-restore", "--limit", "400")
     assert list(result["fenced"]) == result["victims"]
     fork.down()
-    assert cloud.containers() == original
-    assert cloud.ssh("controller-1", row).split() == ["8", "later"]
-    cloud.run("status")
+    assert cli(cloud).containers() == original
+    assert sh(cloud, "controller-1", row).split() == ["8", "later"]
+    cli(cloud).run("status")
 
 
 @pytest.mark.thorough
 def test_a_controller_is_rebuilt_with_its_peers_keys_while_the_other_nodes_run_on(cloud: Cloud) -> None:
-    before = cloud.containers()
-    cloud.ssh("controller-2", "touch /root/old")
+    before = cli(cloud).containers()
+    sh(cloud, "controller-2", "touch /root/old")
     rotated = rotate_keys(cloud)
-    cloud.watch("replace", "controller-2", "--yes")
+    cli(cloud).watch("replace", "controller-2", "--yes")
     assert_keys(cloud, rotated)
-    assert {node for node, pid in cloud.containers().items() if before[node] != pid} == {"controller-2"}
-    assert cloud.ssh("controller-2", "ls /root") == ""
+    assert {node for node, pid in cli(cloud).containers().items() if before[node] != pid} == {"controller-2"}
+    assert sh(cloud, "controller-2", "ls /root") == ""
 
 
 @pytest.mark.thorough
 def test_a_killed_libvirtd_costs_no_node_and_a_container_it_left_behind_does_not_run_twice(cloud: Cloud) -> None:
-    before = cloud.containers()
+    before = cli(cloud).containers()
     for role in ("libvirtd", "lxc:halab-collapsed-gateway-1"):
-        os.kill(next(process.pid for process in cloud.hypervisor.processes() if process.role == role), signal.SIGKILL)
-    cloud.run(*UP)
-    assert {node for node, pid in cloud.containers().items() if before[node] != pid} == {"gateway-1"}
-    cloud.becomes_healthy()
+        pid = next(process.pid for process in cli(cloud).hypervisor.processes() if process.role == role)
+        os.kill(pid, signal.SIGKILL)
+    cli(cloud).run(*UP)
+    assert {node for node, pid in cli(cloud).containers().items() if before[node] != pid} == {"gateway-1"}
+    cloud.wait_healthy(300)
 
 
 @pytest.mark.long
 def test_after_a_reboot_of_the_host_up_brings_the_cloud_back_with_its_data(cloud: Cloud) -> None:
-    cloud.ssh("controller-3", "mysql -e 'CREATE DATABASE before_reboot'")
-    assert cloud.hypervisor.stop() == []
-    cloud.run(*UP)
-    cloud.becomes_healthy()
-    assert "before_reboot" in cloud.ssh("controller-1", "mysql -e 'SHOW DATABASES'")
+    sh(cloud, "controller-3", "mysql -e 'CREATE DATABASE before_reboot'")
+    cloud.close()
+    assert cli(cloud).hypervisor.stop() == []
+    cli(cloud).run(*UP)
+    cloud.wait_healthy(300)
+    assert "before_reboot" in sh(cloud, "controller-1", "mysql -e 'SHOW DATABASES'")
 
 
 @pytest.mark.thorough
 def test_after_a_down_an_up_brings_the_golden_cloud_back(cloud: Cloud) -> None:
-    cloud.down()
-    document = cloud.json(*UP)
+    down(cloud)
+    document = cli(cloud).json(*UP)
     assert document["golden"]["from"]
     assert document["changed"] is False
-    cloud.run("verify")
+    cli(cloud).run("verify")
 
 
 @pytest.mark.thorough
 def test_all_off_runs_in_containers_and_says_what_they_cannot_show(cloud: Cloud) -> None:
-    said = cloud.run("fault", "run", "all-off", "--no-restore", "--limit", "400")
+    said = cli(cloud).run("fault", "run", "all-off", "--no-restore", "--limit", "400")
     assert "0 lost" in said
     assert "all-off: inconclusive: nothing failed, but containers lose no unsynced write" in said
     assert "survived" not in said

@@ -2,7 +2,9 @@
 
 import pytest
 
-from tests.lab.cloud import LIMIT, described
+from halab import Cloud
+from tests.lab.cli import LIMIT, cli
+from tests.lab.cloud import down, own_cloud, sh, was_verified
 
 STACK = """
 config:
@@ -24,13 +26,14 @@ config:
 
 @pytest.mark.long
 @pytest.mark.timeout(2 * LIMIT)
-def test_a_cloud_of_vms_comes_up_verified_and_after_a_down_comes_back_with_its_memory() -> None:
-    with described("small", STACK, "qemu") as cloud:
-        assert cloud.json("up", "--no-fence-proof", "--overcommit")["checks"]
-        assert "storage-1:" in cloud.ssh("controller-1", "findmnt --types nfs4")
-        boot = cloud.ssh("controller-1", "cat /proc/sys/kernel/random/boot_id")
-        cloud.down()
-        assert cloud.json("up", "--no-fence-proof", "--overcommit")["golden"]["from"]
-        cloud.token()
-        assert cloud.ssh("controller-1", "cat /proc/sys/kernel/random/boot_id") == boot
-        cloud.down()
+@own_cloud("small", STACK, "qemu", fence_proof=False)
+def test_a_cloud_of_vms_comes_up_verified_and_after_a_down_comes_back_with_its_memory(cloud: Cloud) -> None:
+    assert was_verified(cloud)
+    assert "storage-1:" in sh(cloud, "controller-1", "findmnt --types nfs4")
+    boot = sh(cloud, "controller-1", "cat /proc/sys/kernel/random/boot_id")
+    down(cloud)
+    assert cli(cloud).json("up", "--no-fence-proof", "--overcommit")["golden"]["from"]
+    cloud.wait_healthy(300)
+    assert cloud.openstack().authorize()
+    assert sh(cloud, "controller-1", "cat /proc/sys/kernel/random/boot_id") == boot
+    down(cloud)

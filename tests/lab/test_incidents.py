@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import pytest
 
-from tests.lab.cloud import LIMIT, Cloud, described, shipped
+from halab import Cloud
+from tests.lab.cli import LIMIT, cli
+from tests.lab.cloud import own_cloud
+from tests.lab.incidents.api import TestApi
 from tests.lab.incidents.data import TestNoFalseSuccessAndNoLoss
 from tests.lab.incidents.drift import TestDrift
 from tests.lab.incidents.health import TestHealth
@@ -16,6 +17,7 @@ from tests.lab.incidents.stock import TestStock
 from tests.lab.incidents.verify import TestVerify
 
 __all__ = [
+    "TestApi",
     "TestDrift",
     "TestHealth",
     "TestKeystone",
@@ -24,18 +26,10 @@ __all__ = [
     "TestStock",
     "TestVerify",
 ]
-pytestmark = pytest.mark.timeout(LIMIT)
-
-
-@pytest.fixture(scope="module")
-def cloud() -> Iterator[Cloud]:
-    with described("collapsed", shipped("collapsed")) as made:
-        made.run("up", "--overcommit", "--no-fence-proof", "--no-golden")
-        yield made
-        made.down()
+pytestmark = [pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
 
 
 @pytest.mark.thorough
 def test_after_all_incidents_the_cloud_is_verified_and_has_no_drift(cloud: Cloud) -> None:
-    cloud.run("verify")
-    cloud.run("status", "--drift")
+    cli(cloud).run("verify")
+    cli(cloud).run("status", "--drift")

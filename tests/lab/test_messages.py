@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 import re
-import subprocess
-from collections.abc import Iterator
+import shlex
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from halab import Cloud
 from halab.components.services import messaging, openstack, rabbitmq
-from halab.fault.messages import CHECK
-from halab.stack.cloud import keys
-from tests.lab.cloud import LIMIT, ROOT, Cloud, described
+from halab.fault.experiment import MESSAGES
+from tests.lab.cli import LIMIT, cli
+from tests.lab.cloud import own_cloud, sh
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT)]
 STACK = """
 config:
   halab:stack:
@@ -24,41 +23,32 @@ config:
       controller: {count: 3, services: [galera, rabbitmq, memcached, haproxy, keepalived, keystone]}
     vips: {manager: keepalived, layout: shared}
 """
+pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("queues", STACK, golden=False)]
 UP = ("up", "--no-golden", "--overcommit")
 
 
-@pytest.fixture(scope="module")
-def cloud() -> Iterator[Cloud]:
-    with described("queues", STACK) as made:
-        made.run(*UP)
-        yield made
-        made.down()
-
-
 def assert_counted(result: dict[str, Any]) -> None:
-    (count,) = (check["evidence"] for check in result["checks"] if check["check"] == CHECK)
+    (count,) = (check["evidence"] for check in result["checks"] if check["check"] == MESSAGES)
     assert re.fullmatch(r"[1-9]\d+ messages confirmed, 0 lost, 0 repeated", count)
 
 
 def executions(cloud: Cloud, member: str) -> set[str]:
     """How often a service with halab's options executes each message that it reads through that member."""
-    workspace = cloud.workspace
-    login = f"{rabbitmq.USER}:{keys(workspace).secrets.value(rabbitmq.PASSWORD)}"
+    login = f"{rabbitmq.USER}:{cloud.connection.keys.secrets.value(rabbitmq.PASSWORD)}"
     sections = {
-        "DEFAULT": {"transport_url": f"rabbit://{login}@{workspace.topology.node(member).ip}/"},
+        "DEFAULT": {"transport_url": f"rabbit://{login}@{cloud.topology.node(member).ip}/"},
         "oslo_concurrency": {"lock_path": "/run"},
         "oslo_messaging_rabbit": messaging.options(),
     }
     program = (Path(__file__).parent / "inside/casts.py").read_text()
     for name, text in (("conf", openstack.ini(sections)), ("py", program)):
-        put = [str(ROOT / "halab"), "ssh", "controller-1", "--", f"cat >/run/casts.{name}"]
-        subprocess.run(put, input=text, text=True, env=cloud.environment, check=True)
-    return set(cloud.ssh("controller-1", "timeout 120 python3 /run/casts.py; rm /run/casts.*").split())
+        cloud.node("controller-1").run(f"printf %s {shlex.quote(text)} >/run/casts.{name}")
+    return set(sh(cloud, "controller-1", "timeout 120 python3 /run/casts.py; rm /run/casts.*").split())
 
 
 def test_gray_faults_in_a_row_are_noticed_lose_nothing_and_are_one_document(cloud: Cloud) -> None:
     faults = ("queue-restart", "api-deaf", "network-lossy")
-    restart, deaf, lossy = cloud.json("fault", "run", *faults, "--no-restore", "--limit", "400")["results"]
+    restart, deaf, lossy = cli(cloud).json("fault", "run", *faults, "--no-restore", "--limit", "400")["results"]
     for result in (restart, deaf, lossy):
         assert_counted(result)
     assert restart["probes"]["message"]["failures"] > 0
@@ -68,13 +58,13 @@ def test_gray_faults_in_a_row_are_noticed_lose_nothing_and_are_one_document(clou
 
 def test_members_that_are_added_get_every_queue_and_repeat_no_message(cloud: Cloud) -> None:
     assert executions(cloud, "controller-2") == {"1"}
-    file = cloud.workspace.file
+    file = cli(cloud).workspace.file
     file.write_text(file.read_text().replace("count: 3", "count: 5"))
-    assert_counted(cloud.watch(*UP))
-    assert re.search(r"ok +rabbitmq: every queue has a replica on every member: [1-9]", cloud.run("verify"))
+    assert_counted(cli(cloud).watch(*UP))
+    assert re.search(r"ok +rabbitmq: every queue has a replica on every member: [1-9]", cli(cloud).run("verify"))
     assert executions(cloud, "controller-5") == {"1"}
 
 
 def test_a_member_that_is_rebuilt_repeats_no_message(cloud: Cloud) -> None:
-    assert_counted(cloud.watch("replace", "controller-2", "--yes"))
+    assert_counted(cli(cloud).watch("replace", "controller-2", "--yes"))
     assert executions(cloud, "controller-2") == {"1"}

@@ -16,7 +16,7 @@ from halab import children
 from halab.image import build, spec
 from halab.project import ROOT
 from halab.selftest.checkout import copy_checkout
-from tests.lab.cloud import LIMIT
+from tests.lab.cli import LIMIT
 
 pytestmark = [
     pytest.mark.long,

@@ -20,9 +20,11 @@ from halab.host.probe import virt_type
 from halab.host.waiting import wait_for
 from halab.image import build as build_images
 from halab.image import cache_root, spec
+from halab.project import ROOT
 from tests.engine.cli import build, home
 from tests.engine.example_project import changes
-from tests.lab.cloud import LIMIT, ROOT, Cloud, described, shipped
+from tests.lab.cli import LIMIT, Cli
+from tests.lab.cloud import described, shipped
 
 pytestmark = [*build.needed(), pytest.mark.timeout(LIMIT)]
 UP = "up --yes --parallel 64"
@@ -41,7 +43,7 @@ def own_cache(folder: Path) -> None:
 
 
 @pytest.fixture(scope="module")
-def cloud() -> Iterator[Cloud]:
+def cloud() -> Iterator[Cli]:
     with (
         tempfile.TemporaryDirectory(prefix="hl", dir=cache_root()) as cache,
         described("collapsed", shipped("collapsed"), None) as made,
@@ -63,7 +65,7 @@ def cloud() -> Iterator[Cloud]:
         yield made
 
 
-def pulumi(cloud: Cloud, line: str, code: int = 0, **settings: str) -> str:
+def pulumi(cloud: Cli, line: str, code: int = 0, **settings: str) -> str:
     environment = {name: value for name, value in cloud.environment.items() if not name.startswith("PYTHON")}
     command = [f"{cloud.settings['PULUMI_HOME']}/bin/pulumi", *line.split(), "--non-interactive", "--color=never"]
     began = time.monotonic()
@@ -73,11 +75,11 @@ def pulumi(cloud: Cloud, line: str, code: int = 0, **settings: str) -> str:
     return done.stdout + done.stderr
 
 
-def has_its_data(cloud: Cloud) -> bool:
+def has_its_data(cloud: Cli) -> bool:
     return cloud.ssh("controller-1", DATA).split() == ["kept", "kept"]
 
 
-def test_up_makes_containers_that_pass_verify_and_a_second_up_changes_nothing(cloud: Cloud) -> None:
+def test_up_makes_containers_that_pass_verify_and_a_second_up_changes_nothing(cloud: Cli) -> None:
     assert changes(pulumi(cloud, UP)) == {"created"}
     assert len(cloud.containers()) == 6
     cloud.run("verify")
@@ -85,7 +87,7 @@ def test_up_makes_containers_that_pass_verify_and_a_second_up_changes_nothing(cl
     assert changes(pulumi(cloud, UP)) == set()
 
 
-def test_a_compute_is_added_beside_the_other_nodes_and_a_refresh_finds_no_drift(cloud: Cloud) -> None:
+def test_a_compute_is_added_beside_the_other_nodes_and_a_refresh_finds_no_drift(cloud: Cli) -> None:
     before = cloud.containers()
     pulumi(cloud, "config set --path stack.roles.compute.count 2")
     pulumi(cloud, UP)
@@ -94,7 +96,7 @@ def test_a_compute_is_added_beside_the_other_nodes_and_a_refresh_finds_no_drift(
     cloud.run("verify")
 
 
-def test_other_memory_for_the_controllers_is_refused_and_nothing_is_lost(cloud: Cloud) -> None:
+def test_other_memory_for_the_controllers_is_refused_and_nothing_is_lost(cloud: Cli) -> None:
     before, file = cloud.containers(), cloud.workspace.file
     text = file.read_text()
     pulumi(cloud, "config set --path stack.roles.controller.memory 2560")
@@ -112,13 +114,13 @@ def test_other_memory_for_the_controllers_is_refused_and_nothing_is_lost(cloud: 
     assert has_its_data(cloud)
 
 
-def test_a_state_is_refused_with_another_state_folder_than_its_cloud_has(cloud: Cloud) -> None:
+def test_a_state_is_refused_with_another_state_folder_than_its_cloud_has(cloud: Cli) -> None:
     elsewhere = cloud.folder / "e"
     assert "with the HALAB_STATE, of the first up" in pulumi(cloud, UP, 1, HALAB_STATE=str(elsewhere))
     assert not (elsewhere / "stacks").exists()
 
 
-def test_neither_fifteen_days_nor_a_rebuilt_image_cost_a_node_and_taking_the_image_is_refused(cloud: Cloud) -> None:
+def test_neither_fifteen_days_nor_a_rebuilt_image_cost_a_node_and_taking_the_image_is_refused(cloud: Cli) -> None:
     before, layers = cloud.containers(), Path(cloud.settings["HALAB_CACHE"], "layers")
     for layer in layers.iterdir():
         os.utime(layer, (time.time() - 15 * 86400,) * 2)
@@ -137,7 +139,7 @@ def test_neither_fifteen_days_nor_a_rebuilt_image_cost_a_node_and_taking_the_ima
     assert has_its_data(cloud)
 
 
-def test_after_a_reboot_of_the_host_up_brings_back_the_nodes_and_fencing(cloud: Cloud) -> None:
+def test_after_a_reboot_of_the_host_up_brings_back_the_nodes_and_fencing(cloud: Cli) -> None:
     assert cloud.hypervisor.stop() == []
     said = pulumi(cloud, UP)
     assert "the update starts it, the nodes and fencing" in said
@@ -147,7 +149,7 @@ def test_after_a_reboot_of_the_host_up_brings_back_the_nodes_and_fencing(cloud: 
     assert has_its_data(cloud)
 
 
-def test_destroy_leaves_no_process_and_down_removes_the_keys(cloud: Cloud) -> None:
+def test_destroy_leaves_no_process_and_down_removes_the_keys(cloud: Cli) -> None:
     pulumi(cloud, "destroy --yes --parallel 64")
     assert cloud.hypervisor.processes() == []
     assert list(cloud.hypervisor.paths.pool.iterdir()) == []

@@ -7,11 +7,13 @@ from typing import Any
 
 import pytest
 
+from halab import Cloud
 from halab.components.topology import Node
 from halab.components.variant import Service, Variant
-from halab.fault.faults import core
+from halab.fault.catalog import core
 from halab.selftest import CHOICE, variants
-from tests.lab.cloud import LIMIT, Cloud, described, shipped
+from tests.lab.cli import LIMIT, cli
+from tests.lab.cloud import down, own_cloud, sh
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
 #: Seconds that any probe may be out.
@@ -24,7 +26,7 @@ LEFT_BEHIND = "{ systemctl list-units --all; cibadmin --query --scope constraint
 def report(cloud: Cloud, what: str, result: Any) -> None:
     outages = ", ".join(f"{name} {probe['outage']:.1f}" for name, probe in result["probes"].items())
     print(
-        f"[lab] {cloud.stack}: {what}: seconds out: {outages}; healthy after {result['well']} s; "
+        f"[lab] {cloud.name}: {what}: seconds out: {outages}; healthy after {result['well']} s; "
         f"{result['acknowledged']} writes, {result['lost']} lost; fenced: {', '.join(result['fenced']) or 'nobody'}",
         flush=True,
     )
@@ -46,14 +48,16 @@ def misses(result: Any, goals: dict[str, float]) -> list[str]:
 
 def serving(cloud: Cloud) -> list[Node]:
     """The nodes with a clustered service or an API, and those that Pacemaker drives as remote nodes."""
-    topology = cloud.workspace.topology
+    topology = cloud.topology
     return [
-        node for node in topology.nodes if node in core(topology) or node.cluster or Service.KEYSTONE in node.services
+        node
+        for node in topology.nodes
+        if node.name in core(topology) or node.cluster or Service.KEYSTONE in node.services
     ]
 
 
 def reboot(cloud: Cloud, node: Node) -> list[str]:
-    result = cloud.watch("ssh", node.name, "--", "systemctl", "reboot")
+    result = cli(cloud).watch("ssh", node.name, "--", "systemctl", "reboot")
     report(cloud, f"reboot of {node.name}", result)
     found = misses(result, dict.fromkeys(PROBES, OUTAGE))
     if result["rebooted"] != [node.name]:
@@ -62,24 +66,30 @@ def reboot(cloud: Cloud, node: Node) -> list[str]:
 
 
 def inject(cloud: Cloud, fault: str) -> list[str]:
-    topology = cloud.workspace.topology
-    result = cloud.json("fault", "run", fault, "--no-restore", "--limit", "400")
+    topology = cloud.topology
+    result = cli(cloud).json("fault", "run", fault, "--no-restore", "--limit", "400")
     report(cloud, fault, result)
     assert result["rebooted"] == (result["victims"] if fault == "reboot" else [])
     if fault == "vip-move":
-        assert cloud.ssh(result["victims"][0], f"ip -o address show to {topology.vip(Service.GALERA).ip}") == ""
+        assert sh(cloud, result["victims"][0], f"ip -o address show to {topology.vip(Service.GALERA).ip}") == ""
     if fault == "proxy-hang":
         assert result["probes"]["database"]["failures"] > 0, "the proxy never hung"
-    assert [left for node in core(topology) if (left := cloud.ssh(node.name, LEFT_BEHIND))] == []
+    assert [left for node in core(topology) if (left := sh(cloud, node, LEFT_BEHIND))] == []
     return misses(result, result["goals"])
 
 
-@pytest.mark.parametrize("variant", variants(os.environ.get(CHOICE) or ",".join(Variant)))
-def test_every_node_reboots_in_turn_unfenced_and_no_probe_is_out_for_more_than_five_seconds(variant: Variant) -> None:
-    with described(variant, shipped(variant)) as cloud:
-        cloud.run("up", "--no-fence-proof", "--no-golden", "--overcommit")
-        missed = [f"{node.name}: {miss}" for node in serving(cloud) for miss in reboot(cloud, node)]
-        if variant in (Variant.COLLAPSED, Variant.KEEPALIVED):
-            missed += [f"{fault}: {miss}" for fault in FAULTS for miss in inject(cloud, fault)]
-        assert missed == []
-        cloud.down()
+@pytest.mark.parametrize(
+    "variant",
+    [
+        pytest.param(variant, marks=own_cloud(variant.value, fence_proof=False, golden=False))
+        for variant in variants(os.environ.get(CHOICE, ""))
+    ],
+)
+def test_every_node_reboots_in_turn_unfenced_and_no_probe_is_out_for_more_than_five_seconds(
+    cloud: Cloud, variant: Variant
+) -> None:
+    missed = [f"{node.name}: {miss}" for node in serving(cloud) for miss in reboot(cloud, node)]
+    if variant in (Variant.COLLAPSED, Variant.KEEPALIVED):
+        missed += [f"{fault}: {miss}" for fault in FAULTS for miss in inject(cloud, fault)]
+    assert missed == []
+    down(cloud)

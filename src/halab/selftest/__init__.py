@@ -50,7 +50,7 @@ class Asked:
 
 @dataclass(frozen=True, slots=True)
 class Tier:
-    """What one tier came to; `failed` counts errors too."""
+    """The result of one tier; `failed` counts errors too."""
 
     name: str
     passed: int
@@ -69,7 +69,7 @@ def run(workspace: Workspace, asked: Asked) -> int:
         os.environ[CHOICE] = "all"
     if asked.match:
         chosen = [tier for tier in chosen if tier != "lint"]
-    variants(os.environ.get(CHOICE, ""))  # a name that is none is refused before anything runs
+    variants(os.environ.get(CHOICE, ""))  # refuses an unknown name before anything runs
     _prepare(workspace, level, asked)
     began, done = time.monotonic(), _tiers(workspace.project, chosen, level, asked.match)
     lines, ok = report(done, time.monotonic() - began, strict=level.complete)
@@ -96,24 +96,19 @@ def _level(asked: Asked) -> Level:
 def report(done: Sequence[Tier], seconds: float, *, strict: bool) -> tuple[list[str], bool]:
     """The closing lines, and whether the run passed. With `strict` a skipped test fails it."""
     lines = [f"{tier.name:<8} {_counts([tier]):>32}  {duration(tier.seconds)}" for tier in done]
-    passed, failed, skipped = _totals(done)
-    if strict and skipped:
+    if skipped := strict and any(tier.skipped for tier in done):
         lines.append("this level allows no skipped test: the lines above that begin with SKIPPED say what is missing")
     lines += [f"took {duration(seconds)}", _counts(done)]
-    return lines, bool(passed) and not failed and not (strict and skipped)
-
-
-def _totals(done: Sequence[Tier]) -> tuple[int, int, int]:
-    return sum(tier.passed for tier in done), sum(tier.failed for tier in done), sum(tier.skipped for tier in done)
+    return lines, any(tier.passed for tier in done) and not any(tier.failed for tier in done) and not skipped
 
 
 def _counts(done: Sequence[Tier]) -> str:
-    passed, failed, skipped = _totals(done)
+    passed, failed, skipped = (sum(getattr(tier, count) for tier in done) for count in ("passed", "failed", "skipped"))
     return f"{passed} passed, {failed} failed" + (f", {skipped} skipped" if skipped else "")
 
 
 def variants(asked: str) -> tuple[Variant, ...]:
-    """The architectures of a value of CHOICE. Raises RefusedError for a name that is none."""
+    """The architectures of a value of CHOICE. Raises RefusedError for an unknown name."""
     names = [name.strip() for name in asked.split(",")] if asked not in ("", "all") else list(Variant)
     for name in names:
         if name not in set(Variant):
@@ -122,14 +117,14 @@ def variants(asked: str) -> tuple[Variant, ...]:
 
 
 def _tiers(project: Path, chosen: Sequence[str], level: Level, match: str = "") -> list[Tier]:
-    """The tiers one after the other; while they run the images are built that the lab, which comes last, needs.
+    """Run the tiers in turn, and meanwhile build the images for the lab, which comes last.
 
-    The lab has the host to itself, and is not begun once another tier has failed.
+    The lab has the host to itself, and does not start after another tier has failed.
     """
-    # In a shell's background it is ignored, by what is begun there too: a tier could not be ended (_pytest).
+    # A shell's background jobs and their children ignore SIGINT, so a tier could not be interrupted.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     done: list[Tier] = []
-    # What goes wrong there the test says that needs it, since it builds what is missing.
+    # A failed build is repeated, and so reported, by the test that needs it.
     builds = {tier: _in_background(project, module) for tier, module in level.builds if tier in chosen}
     selection = ["-m", level.markers, "-k", match]
     try:
@@ -153,7 +148,7 @@ def _tiers(project: Path, chosen: Sequence[str], level: Level, match: str = "") 
 
 
 def _in_background(project: Path, module: Sequence[str]) -> subprocess.Popen[bytes]:
-    """The build of what a tier needs: minutes the first time, nothing after that."""
+    """Start the build that a tier needs. It takes minutes the first time."""
     command = ["nice", sys.executable, "-m", *module]
     quiet = subprocess.DEVNULL
     environment = children.environment(**children.modules())
@@ -202,15 +197,14 @@ def linters(project: Path) -> Iterator[tuple[str, list[str]]]:
     yaml = [name for name in files if name.endswith((".yaml", ".yml"))]
     yield "ruff check", [str(tools / "ruff"), "check", "."]
     yield "ruff format", [str(tools / "ruff"), "format", "--check", "."]
-    yield "mypy", [str(tools / "mypy"), "src/halab", "__main__.py"]
-    yield "mypy, Pulumi example", [str(tools / "mypy"), "examples/pulumi/__main__.py"]
+    yield "mypy", [str(tools / "mypy"), "src/halab", "__main__.py", "examples"]
     yield "import contracts", [str(tools / "lint-imports")]
     yield "shellcheck", [str(tools / "shellcheck"), "--external-sources", *shell]
     yield "yamllint", [str(tools / "yamllint"), "--strict", *yaml]
 
 
 def _pytest(project: Path, name: str, selection: Sequence[str]) -> Tier:
-    """The tier's folder under pytest, its output passed on as it comes."""
+    """Run pytest on the tier's folder."""
     with tempfile.TemporaryDirectory(prefix="hl-") as folder:
         # A test's own folder has to be short enough for a socket's path.
         spread = ["--dist=loadfile", f"--basetemp={folder}/t", *selection]
@@ -224,7 +218,7 @@ def _pytest(project: Path, name: str, selection: Sequence[str]) -> Tier:
 def _under_pytest(project: Path, name: str, options: Sequence[str]) -> Tier:
     began = time.monotonic()
     path = "tests/lab/test_architectures.py" if name == VARIANTS else f"tests/{name}"
-    # A test that hangs ends, and on a host so busy that a second of work takes a minute no other does.
+    # The timeout ends a test that hangs, but not a slow test on a busy host.
     command = [sys.executable, "-m", "pytest", path, "-q", "--timeout=600", "--durations=12", *options]
     programs = f"{Path(sys.executable).parent}{os.pathsep}{children.search()}"
     process = children.start(
@@ -239,7 +233,7 @@ def _under_pytest(project: Path, name: str, options: Sequence[str]) -> Tier:
     try:
         last = _pass_on(process)
     except KeyboardInterrupt:
-        print(f"=== {name}: taking down what it has brought up", flush=True)
+        print(f"=== {name}: taking down its clouds", flush=True)
         os.killpg(process.pid, signal.SIGINT)
         _pass_on(process)
         raise
@@ -252,7 +246,7 @@ def _under_pytest(project: Path, name: str, options: Sequence[str]) -> Tier:
 
 
 def _pass_on(process: subprocess.Popen[str]) -> str:
-    """Print what pytest says until its end; its line with the counts."""
+    """Print pytest's output until it ends. Returns the line with the counts."""
     assert process.stdout is not None
     last = ""
     for line in process.stdout:

@@ -47,7 +47,7 @@ DEFAULT = Level(
 )
 ALL = Level(
     "test --all",
-    "all that CI runs: five architectures, the official Pulumi CLI, a stock host; a skipped test fails the run",
+    "all that CI runs: four architectures, the examples, the Pulumi CLI, a stock host; a skipped test fails the run",
     "not long",
     (50, 75),
     builds=_BUILDS,

@@ -6,15 +6,16 @@ import re
 import shlex
 import signal
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
-from halab import children
+from halab import Cloud
 from halab.components.variant import Service
 from halab.host.waiting import wait_for
-from tests.lab.cloud import ROOT, Cloud
+from halab.project import ROOT
+from tests.lab.cli import cli
+from tests.lab.cloud import sh, undone
 
 UP = ("up", "--overcommit", "--no-golden", "--no-fence-proof")
 DECLARE = """rabbitmqctl --quiet eval '
@@ -30,12 +31,7 @@ def follow(cloud: Cloud, said: str) -> None:
     named = re.search(r"^next: \./halab (.*?)(?: \([^()]*\))?$", said, re.MULTILINE)
     assert named, said
     arguments = shlex.split(named[1])
-    cloud.run(*arguments, *(UP[1:] if arguments[0] == "up" else ()))
-
-
-def switch_off(cloud: Cloud, *nodes: str) -> None:
-    command = [sys.executable, "-P", Path(__file__).with_name("power_off.py"), cloud.stack, cloud.folder, *nodes]
-    subprocess.run(command, env=cloud.environment | children.modules(), check=True, timeout=300)
+    cli(cloud).run(*arguments, *(UP[1:] if arguments[0] == "up" else ()))
 
 
 class TestNoFalseSuccessAndNoLoss:
@@ -48,35 +44,35 @@ class TestNoFalseSuccessAndNoLoss:
             " CREATE TABLE shop.unused (n INT) ENGINE=Aria; INSERT INTO shop.cart VALUES (1)'"
         )
         remove = f"{DELETE % 'orders'} & {DELETE % 'safe'}; wait; mysql -e 'DROP DATABASE IF EXISTS shop'"
-        before = cloud.containers()
-        with cloud.undone("controller-3", make, remove):
-            said = cloud.run("replace", "controller-3", "--yes", code=2)
+        before = cli(cloud).containers()
+        with undone(cloud, "controller-3", make, remove):
+            said = cli(cloud).run("replace", "controller-3", "--yes", code=2)
         assert re.findall(r"alone holds (.*)", said) == [
             "the classic queue orders in vhost / (0 messages)",
             "the rows of the non-replicated table shop.cart",
         ]
         assert "./halab replace controller-3 --discard-data" in said
         assert "could not be asked" not in said
-        assert cloud.containers() == before
+        assert cli(cloud).containers() == before
 
     @pytest.mark.thorough
     def test_up_fails_on_a_dead_vip_and_the_command_that_it_names_helps(self, cloud: Cloud) -> None:
-        vip = next(one.resource for one in cloud.workspace.topology.vips if Service.KEYSTONE in one.services)
-        with cloud.undone("controller-1", f"pcs resource disable {vip} --wait", f"pcs resource enable {vip}"):
-            said = cloud.run(*UP, code=1)
+        vip = next(one.resource for one in cloud.topology.vips if Service.KEYSTONE in one.services)
+        with undone(cloud, "controller-1", f"pcs resource disable {vip} --wait", f"pcs resource enable {vip}"):
+            said = cli(cloud).run(*UP, code=1)
             assert "does not serve" in said
             follow(cloud, said)
-            cloud.becomes_healthy()
+            cloud.wait_healthy(300)
 
     @pytest.mark.thorough
     def test_up_and_recover_fail_without_a_database_and_the_command_that_they_name_helps(self, cloud: Cloud) -> None:
         stop = "pcs resource disable galera-clone --wait"
-        with cloud.undone("controller-1", stop, "pcs resource enable galera-clone"):
-            said = cloud.run(*UP, code=1)
-            assert "galera: no member serves" in cloud.run("recover", "--dry-run", code=1)
+        with undone(cloud, "controller-1", stop, "pcs resource enable galera-clone"):
+            said = cli(cloud).run(*UP, code=1)
+            assert "galera: no member serves" in cli(cloud).run("recover", "--dry-run", code=1)
             follow(cloud, said)
-            cloud.run("recover")
-        cloud.becomes_healthy()
+            cli(cloud).run("recover")
+        cloud.wait_healthy(300)
 
     @pytest.mark.thorough
     def test_recover_names_the_member_in_standby_that_galera_waits_for(self, cloud: Cloud) -> None:
@@ -86,44 +82,45 @@ class TestNoFalseSuccessAndNoLoss:
             f"{ban.format(1)} && {ban.format(2)} && pcs node standby controller-3 --wait;"
             " pcs resource clear galera-clone"
         )
-        with cloud.undone("controller-1", damage, "pcs resource clear galera-clone; pcs node unstandby controller-3"):
-            said = cloud.run("recover", code=1)
+        with undone(cloud, "controller-1", damage, "pcs resource clear galera-clone; pcs node unstandby controller-3"):
+            said = cli(cloud).run("recover", code=1)
             assert "galera: no member serves; Pacemaker waits for controller-3 (" in said
-            assert "Pacemaker's agents choose" in cloud.run("recover", "--trust", "controller-1", code=2)
+            assert "Pacemaker's agents choose" in cli(cloud).run("recover", "--trust", "controller-1", code=2)
             follow(cloud, said)
-            cloud.run("recover")
-        cloud.becomes_healthy()
+            cli(cloud).run("recover")
+        cloud.wait_healthy(300)
 
     @pytest.mark.thorough
     def test_after_two_controllers_were_off_up_brings_the_cloud_back_without_failure_records(
         self, cloud: Cloud
     ) -> None:
         try:
-            switch_off(cloud, "controller-2", "controller-3")
-            said = cloud.run("recover", code=1)
+            for name in ("controller-2", "controller-3"):
+                cloud.node(name).power_off()
+            said = cli(cloud).run("recover", code=1)
             assert "Pacemaker waits for controller-2" in said
             assert "next: ./halab up" in said
         finally:
-            document = cloud.json(*UP)
+            document = cli(cloud).json(*UP)
         assert document["health"] == "healthy"
-        assert "<failure " not in cloud.ssh("controller-1", "crm_mon -1 --output-as=xml")
-        cloud.run("status")
+        assert "<failure " not in sh(cloud, "controller-1", "crm_mon -1 --output-as=xml")
+        cli(cloud).run("status")
 
     @pytest.mark.long
     def test_a_replace_that_is_interrupted_leaves_fencing_on_and_up_finishes_it(self, cloud: Cloud) -> None:
         query = "crm_attribute --name stonith-enabled --query --quiet"
         command = [str(ROOT / "halab"), "replace", "controller-3", "--yes", "--discard-data"]
-        cloud.ssh("controller-3", DECLARE % ("orders", CLASSIC))
-        old = cloud.containers()["controller-3"]
-        process = subprocess.Popen(command, env=cloud.environment, stdout=subprocess.PIPE, text=True)
+        sh(cloud, "controller-3", DECLARE % ("orders", CLASSIC))
+        old = cli(cloud).containers()["controller-3"]
+        process = subprocess.Popen(command, env=cli(cloud).environment, stdout=subprocess.PIPE, text=True)
         try:
             assert wait_for(lambda: not Path(f"/proc/{old}").exists() or process.poll() is not None, 180)
             process.send_signal(signal.SIGINT)
             said, _ = process.communicate(timeout=300)
             assert "the classic queue orders in vhost / (0 messages): discarded" in said
             assert "was paused for controller-3, and is on again" in said
-            assert cloud.ssh("controller-1", query) == "true"
+            assert sh(cloud, "controller-1", query) == "true"
         finally:
             process.kill()
-            cloud.run(*UP)
-        cloud.becomes_healthy()
+            cli(cloud).run(*UP)
+        cloud.wait_healthy(300)

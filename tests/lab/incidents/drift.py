@@ -10,8 +10,10 @@ from typing import Any
 import pytest
 import yaml
 
+from halab import Cloud
 from halab.components.services import keystone
-from tests.lab.cloud import Cloud
+from tests.lab.cli import cli
+from tests.lab.cloud import sh
 
 UP = ("up", "--overcommit", "--no-golden", "--no-fence-proof", "--no-verify")
 MINE = '<primitive id="mine" class="ocf" provider="pacemaker" type="Dummy"/>'
@@ -19,23 +21,23 @@ DROP_IN = "/etc/systemd/system/dnsmasq.service.d/mine.conf"
 
 
 def drift(cloud: Cloud, code: int = 1) -> Any:
-    found = json.JSONDecoder().raw_decode(cloud.run("status", "--drift", "--json", code=code))[0]
+    found = json.JSONDecoder().raw_decode(cli(cloud).run("status", "--drift", "--json", code=code))[0]
     assert found["unknown"] == []
     return found["drift"]
 
 
 @contextmanager
 def own_resource(cloud: Cloud) -> Iterator[None]:
-    cloud.ssh("controller-1", f"cibadmin --create --scope resources --xml-text '{MINE}'")
+    sh(cloud, "controller-1", f"cibadmin --create --scope resources --xml-text '{MINE}'")
     try:
         yield
     finally:
-        cloud.ssh("controller-1", "crm_resource --resource mine --delete --resource-type primitive")
+        sh(cloud, "controller-1", "crm_resource --resource mine --delete --resource-type primitive")
 
 
 @contextmanager
 def changed_timer(cloud: Cloud) -> Iterator[None]:
-    file = cloud.folder / "p" / "stacks" / f"Pulumi.{cloud.stack}.yaml"
+    file = cli(cloud).workspace.file
     text = file.read_text()
     tree = yaml.safe_load(text)
     tree["config"]["halab:stack"].setdefault("timers", {})["recheck"] = 77
@@ -44,67 +46,69 @@ def changed_timer(cloud: Cloud) -> Iterator[None]:
         yield
     finally:
         file.write_text(text)
-        cloud.run(*UP)
+        cli(cloud).run(*UP)
 
 
 def cluster_property(cloud: Cloud, name: str) -> str:
-    return cloud.ssh("controller-2", f"crm_attribute --type crm_config --name {name} --query --quiet")
+    return sh(cloud, "controller-2", f"crm_attribute --type crm_config --name {name} --query --quiet")
 
 
 class TestDrift:
     @pytest.mark.thorough
     def test_an_untouched_cloud_has_no_drift(self, cloud: Cloud) -> None:
-        assert cloud.run("status", "--drift") == f"{cloud.stack} has no drift\n"
+        assert cli(cloud).run("status", "--drift") == f"{cloud.name} has no drift\n"
 
     @pytest.mark.thorough
     def test_five_edits_are_named_exactly_and_a_repair_undoes_them_and_nothing_else(self, cloud: Cloud) -> None:
         key = "/etc/keystone/fernet-keys/0"
         started = "systemctl show --value --property ExecMainStartTimestampMonotonic placement-api"
-        before = cloud.ssh("controller-2", started)
+        before = sh(cloud, "controller-2", started)
         with own_resource(cloud):
             try:
                 # The same key with a newline: the file differs as after a rotation, and no token suffers.
-                cloud.ssh("controller-3", f"cp -p {key} /run/key && echo >>{key} && chmod 666 /etc/hosts")
-                cloud.ssh("controller-2", "echo '# mine' >>/etc/placement/placement.conf")
-                cloud.ssh(
-                    "gateway-1", f"mkdir -p {DROP_IN.rpartition('/')[0]} && printf '[Service]\\nNice=5\\n' >{DROP_IN}"
+                sh(cloud, "controller-3", f"cp -p {key} /run/key && echo >>{key} && chmod 666 /etc/hosts")
+                sh(cloud, "controller-2", "echo '# mine' >>/etc/placement/placement.conf")
+                sh(
+                    cloud,
+                    "gateway-1",
+                    f"mkdir -p {DROP_IN.rpartition('/')[0]} && printf '[Service]\\nNice=5\\n' >{DROP_IN}",
                 )
-                cloud.ssh("controller-1", "systemctl stop galera-check && crm_attribute -n stonith-enabled -v false")
+                sh(cloud, "controller-1", "systemctl stop galera-check && crm_attribute -n stonith-enabled -v false")
                 named = drift(cloud)
             finally:
-                repaired = cloud.json(*UP, "--repair")
-                spared = cloud.ssh(
-                    "controller-3", f"cmp -s /run/key {key} || echo spared; cat /run/key >{key}; rm /run/key"
+                repaired = cli(cloud).json(*UP, "--repair")
+                spared = sh(
+                    cloud, "controller-3", f"cmp -s /run/key {key} || echo spared; cat /run/key >{key}; rm /run/key"
                 )
-            assert cloud.ssh("controller-1", "crm_resource --list-raw | grep -x mine") == "mine"
+            assert sh(cloud, "controller-1", "crm_resource --list-raw | grep -x mine") == "mine"
         assert sorted((one["where"], one["subject"], one["problem"]) for one in named) == sorted(
             [
                 ("controller-1", "galera-check.service", "is stopped"),
                 ("controller-2", "/etc/placement/placement.conf", "has other content"),
                 ("controller-3", "/etc/hosts", "has mode 0666, should be 0644"),
                 ("gateway-1", "dnsmasq.service", f"is overridden by {DROP_IN}"),
-                (cloud.workspace.topology.clusters[0].name, "property stonith-enabled", "is false, should be true"),
+                (cloud.topology.clusters[0].name, "property stonith-enabled", "is false, should be true"),
             ]
         )
         assert (repaired["repaired"], repaired["not_repaired"], spared) == (named, [], "spared")
         assert drift(cloud, code=0) == []
-        assert cloud.ssh("controller-2", started) != before, "placement runs with the repaired file"
-        cloud.run("status")
+        assert sh(cloud, "controller-2", started) != before, "placement runs with the repaired file"
+        cli(cloud).run("status")
 
     @pytest.mark.thorough
     def test_a_changed_package_is_named_with_the_command_that_replaces_its_node(self, cloud: Cloud) -> None:
-        version = cloud.ssh("compute-1", "dpkg-query --show nano").split()[1]
+        version = sh(cloud, "compute-1", "dpkg-query --show nano").split()[1]
         # The nodes reach no archive: this is what an upgrade leaves in dpkg's database.
         upgrade = "sed -i.before '/^Package: nano$/,/^$/ s/^Version: .*/Version: 99-1/' /var/lib/dpkg/status"
-        cloud.ssh("compute-1", upgrade)
+        sh(cloud, "compute-1", upgrade)
         try:
-            said = cloud.run("status", "--drift", code=1).splitlines()
+            said = cli(cloud).run("status", "--drift", code=1).splitlines()
         finally:
-            cloud.ssh("compute-1", "mv /var/lib/dpkg/status.before /var/lib/dpkg/status")
+            sh(cloud, "compute-1", "mv /var/lib/dpkg/status.before /var/lib/dpkg/status")
         assert said == [
             f"compute-1: package nano is 99-1, the image has {version}",
-            f"{cloud.stack} has drifted: 1 difference",
-            f"next: ./halab replace compute-1 --stack {cloud.stack}",
+            f"{cloud.name} has drifted: 1 difference",
+            f"next: ./halab replace compute-1 --stack {cloud.name}",
         ]
 
     @pytest.mark.thorough
@@ -112,58 +116,58 @@ class TestDrift:
         self, cloud: Cloud
     ) -> None:
         reset = "property no-quorum-policy is freeze, should be stop"
-        cloud.ssh("controller-1", "pcs resource create mine ocf:pacemaker:Dummy")
+        sh(cloud, "controller-1", "pcs resource create mine ocf:pacemaker:Dummy")
         try:
             with changed_timer(cloud):
                 try:
-                    cloud.ssh("controller-1", "pcs property set no-quorum-policy=freeze maintenance-mode=true")
-                    foreseen = cloud.json("preview")
-                    refused = cloud.run(*UP, code=2)
+                    sh(cloud, "controller-1", "pcs property set no-quorum-policy=freeze maintenance-mode=true")
+                    foreseen = cli(cloud).json("preview")
+                    refused = cli(cloud).run(*UP, code=2)
                     assert cluster_property(cloud, "cluster-recheck-interval") != "77s"
-                    assert "77s" not in cloud.ssh("controller-2", "cat /etc/halab/cib-initial.xml")
+                    assert "77s" not in sh(cloud, "controller-2", "cat /etc/halab/cib-initial.xml")
                 finally:
-                    cloud.ssh("controller-1", "pcs property set maintenance-mode=false")
+                    sh(cloud, "controller-1", "pcs property set maintenance-mode=false")
                 assert [line.partition(": ")[2] for line in foreseen["resets"]] == [reset]
                 assert foreseen["refusals"][0] in refused
                 assert "pcs property set maintenance-mode=false" in refused
-                assert reset in cloud.run(*UP)
+                assert reset in cli(cloud).run(*UP)
                 assert cluster_property(cloud, "no-quorum-policy") == "stop"
                 assert cluster_property(cloud, "cluster-recheck-interval") == "77s"
-                assert "is running on" in cloud.ssh("controller-1", "crm_resource --locate --resource mine")
+                assert "is running on" in sh(cloud, "controller-1", "crm_resource --locate --resource mine")
                 assert drift(cloud, code=0) == []
         finally:
-            cloud.ssh("controller-1", "pcs resource delete mine")
+            sh(cloud, "controller-1", "pcs resource delete mine")
 
     @pytest.mark.long
     def test_a_repair_restores_halabs_account(self, cloud: Cloud) -> None:
-        cloud.openstack(f"user set --disable {keystone.HALAB.name}")
+        cli(cloud).openstack(f"user set --disable {keystone.HALAB.name}")
         try:
-            cloud.run("status", code=1)
+            cli(cloud).run("status", code=1)
         finally:
-            cloud.run(*UP, "--repair")
-        cloud.run("status")
+            cli(cloud).run(*UP, "--repair")
+        cli(cloud).run("status")
 
     @pytest.mark.long
     def test_a_repair_restarts_database_and_broker_through_pacemaker(self, cloud: Cloud) -> None:
         files = "/etc/mysql/mariadb.conf.d/99-halab.cnf /etc/rabbitmq/rabbitmq.conf"
         try:
-            cloud.ssh("controller-2", f"echo '# mine' | tee -a {files}")
+            sh(cloud, "controller-2", f"echo '# mine' | tee -a {files}")
             named = drift(cloud)
         finally:
-            said = cloud.run(*UP, "--repair")
+            said = cli(cloud).run(*UP, "--repair")
         assert [one["subject"] for one in named] == files.split()
         assert "controller-2: restarted galera-clone" in said
         assert "controller-2: restarted rabbitmq-clone" in said
         assert drift(cloud, code=0) == []
-        cloud.run("status")
+        cli(cloud).run("status")
 
     @pytest.mark.long
     def test_a_repair_brings_back_a_member_whose_cluster_was_stopped(self, cloud: Cloud) -> None:
         try:
-            cloud.ssh("controller-3", "timeout 60 systemctl stop corosync")
+            sh(cloud, "controller-3", "timeout 60 systemctl stop corosync")
             named = drift(cloud)
         finally:
-            cloud.run(*UP, "--repair")
+            cli(cloud).run(*UP, "--repair")
         assert [(one["subject"], one["problem"]) for one in named] == [("corosync.service", "is stopped")]
         assert drift(cloud, code=0) == []
-        cloud.run("status")
+        cli(cloud).run("status")

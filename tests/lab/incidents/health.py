@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import json
 import shlex
-import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -13,25 +11,19 @@ from typing import Any
 
 import pytest
 
-from halab import children
+from halab import Cloud, children
 from halab.components.services.openstack import KEYSTONE
 from halab.host.waiting import wait_for
-from tests.lab.cloud import LIMIT, ROOT, Cloud
-
-_CLEAR_HISTORY = """import asyncio, sys
-from pathlib import Path
-from halab.stack import cloud, workspace
+from halab.project import ROOT
 from halab.status import failures
-found = workspace.Workspace.standing(Path(sys.argv[1]) / "p", sys.argv[2], Path(sys.argv[1]) / "s")
-cloud.enter(found)
-asyncio.run(failures.clear_history(found))
-"""
+from tests.lab.cli import LIMIT, cli
+from tests.lab.cloud import sh, undone
 
 
 def status(cloud: Cloud) -> Any:
     """The report; its exit code has to agree with it."""
     began = time.monotonic()
-    done = children.ask([ROOT / "halab", "status", "--json"], env=cloud.environment, timeout=LIMIT)
+    done = children.ask([ROOT / "halab", "status", "--json"], env=cli(cloud).environment, timeout=LIMIT)
     assert done.stdout, done.stderr
     report = json.loads(done.stdout)
     print(f"[lab] status: {time.monotonic() - began:.1f} s: {report['health']} {report['troubles']} {report['next']}")
@@ -47,14 +39,14 @@ def members(report: Any, service: str) -> dict[str, Any]:
 
 def follow(cloud: Cloud, report: Any) -> str:
     """Runs the command that the report advises."""
-    return cloud.run(*shlex.split(report["next"].rpartition(" (")[0])[1:])
+    return cli(cloud).run(*shlex.split(report["next"].rpartition(" (")[0])[1:])
 
 
 @contextmanager
 def changed(cloud: Cloud, node: str, do: str, undo: str) -> Iterator[None]:
-    with cloud.undone(node, do, undo):
+    with undone(cloud, node, do, undo):
         yield
-    cloud.becomes_healthy()
+    cloud.wait_healthy(300)
 
 
 def hung(resource: str, *units: str) -> tuple[str, str]:
@@ -106,7 +98,7 @@ class TestHealth:
 
     @pytest.mark.thorough
     def test_status_blames_a_hung_haproxy_and_no_api(self, cloud: Cloud) -> None:
-        holder = cloud.ssh("controller-1", "crm_resource --locate --quiet --resource vip-glance")
+        holder = sh(cloud, "controller-1", "crm_resource --locate --quiet --resource vip-glance")
         with changed(cloud, holder, *hung("haproxy-clone", "haproxy")):
             report = status(cloud)
         assert report["troubles"][0].startswith(f"haproxy on {holder}: ")
@@ -115,15 +107,15 @@ class TestHealth:
 
     @pytest.mark.thorough
     def test_a_node_that_does_not_answer_is_unknown_and_so_is_the_holder_of_its_vip(self, cloud: Cloud) -> None:
-        holder = cloud.ssh("controller-1", "crm_resource --locate --quiet --resource vip-galera")
+        holder = sh(cloud, "controller-1", "crm_resource --locate --quiet --resource vip-galera")
         flag, signal = "/srv/halab-shared/glance/continue-sshd", "systemctl kill --kill-whom=main ssh -s"
         waiter = f"until rm {flag} 2>/dev/null; do sleep 0.2; done; {signal} CONT"
-        cloud.ssh(holder, f"systemd-run --collect sh -c '{waiter}' && {signal} STOP")
+        sh(cloud, holder, f"systemd-run --collect sh -c '{waiter}' && {signal} STOP")
         try:
             report = status(cloud)
         finally:
-            cloud.ssh("storage-1", f"touch {flag}")
-        cloud.becomes_healthy()
+            sh(cloud, "storage-1", f"touch {flag}")
+        cloud.wait_healthy(300)
         assert (report["health"], report["reason"]) == ("degraded", "node_unreachable")
         assert [node["name"] for node in report["nodes"] if node["health"] == "unknown"] == [holder]
         assert next(vip for vip in report["vips"] if vip["name"] == "galera")["owner"] == "unknown"
@@ -135,12 +127,11 @@ class TestHealth:
             return any(line.startswith("memcached_") for line in report["history"])
 
         try:
-            cloud.ssh("controller-1", "crm_resource --fail --resource memcached --node controller-1")
+            sh(cloud, "controller-1", "crm_resource --fail --resource memcached --node controller-1")
             assert wait_for(lambda: (report := status(cloud))["well"] and remembered(report), 90)
-            cloud.ssh("controller-1", "crm_resource --wait")
+            sh(cloud, "controller-1", "crm_resource --wait")
         finally:
-            command = [sys.executable, "-c", _CLEAR_HISTORY, str(cloud.folder), cloud.stack]
-            subprocess.run(command, env=cloud.environment | children.modules(), check=True, timeout=LIMIT)
+            cloud.connection.wait(failures.clear_history(cloud.connection.workspace))
         report = status(cloud)
         assert (report["health"], remembered(report)) == ("healthy", False)
 
@@ -156,7 +147,7 @@ class TestHealth:
 
     @pytest.mark.thorough
     def test_status_shows_slow_requests_that_wait_in_haproxy_s_queue(self, cloud: Cloud) -> None:
-        topology = cloud.workspace.topology
+        topology = cloud.topology
         count = KEYSTONE.transfers * len(topology.running(KEYSTONE.service)) + 2
         head = r"POST /v3/auth/tokens HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: 20000"
         vip = f"{topology.vip(KEYSTONE.service).ip}:{KEYSTONE.port}"
@@ -166,9 +157,9 @@ class TestHealth:
         start += f"systemd-run --collect -u slow sh -c '{post * count}wait'"
         with changed(cloud, "controller-1", start, "systemctl stop slow; rm /run/slow-request"):
             expected = ["keystone: 2 requests wait in HAProxy's queue"]
-            holder = cloud.ssh("controller-1", "crm_resource --locate --quiet --resource vip-keystone")
+            holder = sh(cloud, "controller-1", "crm_resource --locate --quiet --resource vip-keystone")
             statistics = "echo 'show stat' | socat stdio /run/haproxy/admin.sock | grep ^keystone | cut -d, -f1-8"
-            assert wait_for(lambda: status(cloud)["troubles"] == expected, 15), cloud.ssh(holder, statistics)
+            assert wait_for(lambda: status(cloud)["troubles"] == expected, 15), sh(cloud, holder, statistics)
 
     @pytest.mark.long
     def test_the_advice_ends_a_maintenance_and_a_standby(self, cloud: Cloud) -> None:

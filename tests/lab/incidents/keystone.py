@@ -2,42 +2,38 @@
 
 from __future__ import annotations
 
-import asyncio
 import http.client
 import itertools
 import json
 import time
 import uuid
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
-from halab import children
+from halab import Cloud
 from halab.components.services import keystone, memcached
 from halab.components.services.openstack import GLANCE, KEYSTONE
 from halab.components.variant import Service
-from halab.host.waiting import wait_for
 from halab.labels import name_of
 from halab.stack import account
-from halab.stack import cloud as stack
 from halab.up import catalog
-from tests.lab.cloud import ROOT, Cloud
+from tests.lab.cli import cli
+from tests.lab.cloud import sh
 
 UP = ("up", "--overcommit", "--no-golden", "--no-fence-proof", "--no-verify")
 FOLDERS = "fernet-keys credential-keys"
-T = TypeVar("T")
 
 
 def nodes(cloud: Cloud) -> list[str]:
-    return [node.name for node in cloud.workspace.topology.running(Service.KEYSTONE)]
+    return [node.name for node in cloud.topology.running(Service.KEYSTONE)]
 
 
 def digests(cloud: Cloud, node: str) -> str:
-    return cloud.ssh(node, f"cd /etc/keystone && find {FOLDERS} -type f | sort | xargs -r sha256sum")
+    return sh(cloud, node, f"cd /etc/keystone && find {FOLDERS} -type f | sort | xargs -r sha256sum")
 
 
 def rotate_keys(cloud: Cloud) -> str:
@@ -45,15 +41,12 @@ def rotate_keys(cloud: Cloud) -> str:
     first, *others = nodes(cloud)
     before, owner = digests(cloud, first), "--keystone-user keystone --keystone-group keystone"
     rotations = " && ".join(f"keystone-manage {name}_rotate {owner} >&2" for name in ("fernet", "credential"))
-    archive = cloud.ssh(first, f"{rotations} && tar -C /etc/keystone -c {FOLDERS} | base64")
+    archive = sh(cloud, first, f"{rotations} && tar -C /etc/keystone -c {FOLDERS} | base64")
     rotated = digests(cloud, first)
     kept = " ".join(f"! -path {line.split()[1]}" for line in rotated.splitlines())
     unpack = f"cd /etc/keystone && base64 -d | tar -x && find {FOLDERS} -type f {kept} -delete"
     for node in others:
-        done = children.ask(
-            [ROOT / "halab", "ssh", node, "--", unpack], env=cloud.environment, stdin=None, input=archive
-        )
-        assert done.returncode == 0, done.stderr
+        cloud.node(node).run(f"echo '{archive}' | {{ {unpack}; }}")
     assert rotated != before
     return rotated
 
@@ -64,7 +57,7 @@ def assert_keys(cloud: Cloud, rotated: str) -> None:
 
 def outdate_steps(cloud: Cloud) -> None:
     """Makes the state say that another release ran keystone's steps, so that the next up runs them again."""
-    file = cloud.workspace.checkpoint
+    file = cli(cloud).workspace.checkpoint
     state = json.loads(file.read_text())
     for resource in state["checkpoint"]["latest"]["resources"]:
         if name_of(resource["urn"]).startswith("keystone."):
@@ -75,35 +68,25 @@ def outdate_steps(cloud: Cloud) -> None:
 
 @dataclass
 class Client:
-    """Requests to the backends, from a thread in the cloud's network."""
+    """Requests to the backends, past the proxy."""
 
     cloud: Cloud
-    thread: ThreadPoolExecutor
-    addresses: list[str]
     token: str = ""
-
-    def inside(self, work: Callable[[], T]) -> T:
-        return self.thread.submit(work).result()
 
     def ask(
         self, method: str, path: str, body: Any = None, *, at: int = 0, port: int = KEYSTONE.port, **tokens: str
     ) -> tuple[int, Any]:
         """The status, and the new token or else the body. `tokens`: `auth`, if not the client's own, and `subject`."""
         headers = {f"X-{name.title()}-Token": token for name, token in {"auth": self.token, **tokens}.items() if token}
-
-        def request() -> tuple[int, Any]:
-            connection = http.client.HTTPConnection(self.addresses[at % len(self.addresses)], port, timeout=60)
-            try:
-                text = json.dumps(body) if body else None
-                connection.request(method, path, text, {**headers, "Content-Type": "application/json"})
-                response = connection.getresponse()
-                answer = response.read()
-                parsed = json.loads(answer) if answer.startswith(b"{") else answer
-                return response.status, response.getheader("X-Subject-Token") or parsed
-            finally:
-                connection.close()
-
-        return self.inside(request)
+        backends = self.cloud.topology.running(Service.KEYSTONE)
+        address = str(backends[at % len(backends)].ip)
+        with self.cloud.network(), closing(http.client.HTTPConnection(address, port, timeout=60)) as connection:
+            text = json.dumps(body) if body else None
+            connection.request(method, path, text, {**headers, "Content-Type": "application/json"})
+            response = connection.getresponse()
+            answer = response.read()
+        parsed = json.loads(answer) if answer.startswith(b"{") else answer
+        return response.status, response.getheader("X-Subject-Token") or parsed
 
     def log_in(self, name: str, password: str, at: int = 0) -> tuple[int, Any]:
         domain = {"domain": {"id": "default"}}
@@ -112,7 +95,7 @@ class Client:
         return self.ask("POST", "/v3/auth/tokens", body, at=at, auth="")
 
     def new_token(self, at: int = 0) -> str:
-        own = account.login(self.cloud.workspace)
+        own = account.login(self.cloud.connection.workspace)
         status, token = self.log_in(own.user, own.password, at)
         assert status == 201, token
         return str(token)
@@ -132,19 +115,14 @@ class Client:
 
 @contextmanager
 def connected(cloud: Cloud) -> Iterator[tuple[Client, ExitStack]]:
-    addresses = [str(node.ip) for node in cloud.workspace.topology.running(Service.KEYSTONE)]
-    with ThreadPoolExecutor(1, initializer=cloud.hypervisor.enter_thread) as thread, ExitStack() as undo:
-        client = Client(cloud, thread, addresses)
+    with ExitStack() as undo:
+        client = Client(cloud)
         client.token = client.new_token()
         yield client, undo
 
 
-def foreseen(client: Client) -> list[str] | None:
-    async def ask() -> list[str] | None:
-        async with stack.remote(client.cloud.workspace) as remote:
-            return await catalog.resets(client.cloud.workspace.topology, remote)
-
-    return client.inside(lambda: asyncio.run(ask()))
+def foreseen(cloud: Cloud) -> list[str] | None:
+    return cloud.connection.wait(catalog.resets(cloud.topology, cloud.connection.remote))
 
 
 class TestKeystone:
@@ -160,7 +138,7 @@ class TestKeystone:
 
     @pytest.mark.thorough
     def test_up_keeps_a_changed_password_own_catalog_entries_and_rotated_keys(self, cloud: Cloud) -> None:
-        first, changed = stack.keys(cloud.workspace).secrets.value(keystone.ADMIN), uuid.uuid4().hex
+        first, changed = cloud.connection.keys.secrets.value(keystone.ADMIN), uuid.uuid4().hex
         rotated, emptied = rotate_keys(cloud), nodes(cloud)[-1]
         with connected(cloud) as (client, undo):
             assert client.log_in("admin", first)[0] == 201
@@ -179,12 +157,12 @@ class TestKeystone:
             undo.callback(client.patch, "endpoint", edited["id"], url=edited["url"])
             client.patch("endpoint", edited["id"], url="https://edited.example")
             reset = f"reset the internal image endpoint: url from https://edited.example to {edited['url']}"
-            assert foreseen(client) == [f"keystone's catalog: {reset}"]
+            assert foreseen(cloud) == [f"keystone's catalog: {reset}"]
 
             outdate_steps(cloud)
-            cloud.ssh(emptied, f"cd /etc/keystone && mkdir /run/keys && mv {FOLDERS} /run/keys")
-            undo.callback(cloud.ssh, emptied, "cp -an /run/keys/* /etc/keystone/; rm -r /run/keys")
-            cloud.run(*UP)
+            sh(cloud, emptied, f"cd /etc/keystone && mkdir /run/keys && mv {FOLDERS} /run/keys")
+            undo.callback(sh, cloud, emptied, "cp -an /run/keys/* /etc/keystone/; rm -r /run/keys")
+            cli(cloud).run(*UP)
 
             assert_keys(cloud, rotated)
             assert (client.listed("service"), client.listed("endpoint")) == before
@@ -213,8 +191,8 @@ class TestKeystone:
                 }
 
             assert [statuses(at) for at in range(3)] == [{200}] * 3
-            undo.callback(cloud.ssh, victim, "systemctl kill --signal CONT memcached || true")
-            cloud.ssh(victim, "systemctl kill --signal STOP memcached")
+            undo.callback(sh, cloud, victim, "systemctl kill --signal CONT memcached || true")
+            sh(cloud, victim, "systemctl kill --signal STOP memcached")
             began, waits = time.monotonic(), []
 
             def log_in(at: int) -> None:
@@ -231,7 +209,7 @@ class TestKeystone:
             turns = itertools.count()
             while time.monotonic() < began + hang:
                 log_in(next(turns))
-            cloud.ssh(victim, "systemctl kill --signal CONT memcached || true")
+            sh(cloud, victim, "systemctl kill --signal CONT memcached || true")
             print(f"[lab] {len(waits)} logins beside a hung memcached, the slowest {max(waits):.1f} s")
             assert max(waits) < 5
 
@@ -239,5 +217,4 @@ class TestKeystone:
             end = time.monotonic() + memcached.NATIVE.dead_retry
             while time.monotonic() < end:
                 assert statuses(next(turns)) == {401, 404}
-        status = [str(ROOT / "halab"), "status"]
-        assert wait_for(lambda: children.ask(status, env=cloud.environment).returncode == 0, 120, interval=1)
+        cloud.wait_healthy(120)

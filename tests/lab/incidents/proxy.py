@@ -10,9 +10,11 @@ from typing import Any
 
 import pytest
 
+from halab import Cloud
 from halab.components.variant import Service
 from halab.host.waiting import wait_for
-from tests.lab.cloud import Cloud
+from tests.lab.cli import cli
+from tests.lab.cloud import sh
 
 CONTROLLERS = ("controller-1", "controller-2", "controller-3")
 CLIENTS = Path(__file__).with_name("http_clients.py")
@@ -20,28 +22,28 @@ STATISTICS = "echo 'show stat' | socat stdio /run/haproxy/admin.sock"
 
 
 def client(cloud: Cloud, name: str) -> Any:
-    seen = json.loads(cloud.run("env", "--", sys.executable, "-I", str(CLIENTS), name))
+    seen = json.loads(cli(cloud).run("env", "--", sys.executable, "-I", str(CLIENTS), name))
     print(f"[lab] {name}: {seen}")
     return seen
 
 
 def holder(cloud: Cloud, service: Service) -> str:
-    resource = cloud.workspace.topology.vip(service).resource
-    return cloud.ssh("controller-1", f"crm_resource --locate --quiet --resource {resource}")
+    resource = cloud.topology.vip(service).resource
+    return sh(cloud, "controller-1", f"crm_resource --locate --quiet --resource {resource}")
 
 
 def writer(cloud: Cloud) -> str:
     """The member to which the database's VIP sends its clients."""
     table = "echo 'show table galera' | socat stdio /run/haproxy/admin.sock"
-    return cloud.ssh(holder(cloud, Service.GALERA), table).partition("server_key=")[2].split()[0]
+    return sh(cloud, holder(cloud, Service.GALERA), table).partition("server_key=")[2].split()[0]
 
 
 class TestProxy:
     @pytest.mark.thorough
     def test_pacemaker_runs_debian_s_agent_for_vips_and_nothing_watches_over_it(self, cloud: Cloud) -> None:
         agent = "/usr/lib/ocf/resource.d/heartbeat/IPaddr2"
-        assert "ocf:heartbeat:IPaddr2" in cloud.ssh("controller-1", f"test ! -L {agent} && crm_mon -1")
-        assert cloud.ssh("controller-1", "systemctl show -P ActiveState pacemaker-patience") == "inactive"
+        assert "ocf:heartbeat:IPaddr2" in sh(cloud, "controller-1", f"test ! -L {agent} && crm_mon -1")
+        assert sh(cloud, "controller-1", "systemctl show -P ActiveState pacemaker-patience") == "inactive"
 
     @pytest.mark.thorough
     def test_listings_answer_beside_nine_slow_uploads(self, cloud: Cloud) -> None:
@@ -51,95 +53,95 @@ class TestProxy:
     @pytest.mark.thorough
     def test_a_member_under_a_backup_s_lock_gives_up_the_writer_s_role(self, cloud: Cloud) -> None:
         locked = writer(cloud)
-        cloud.ssh(locked, "systemd-run --collect -u backup mysql -e 'FLUSH TABLES WITH READ LOCK; SELECT SLEEP(120)'")
+        sh(cloud, locked, "systemd-run --collect -u backup mysql -e 'FLUSH TABLES WITH READ LOCK; SELECT SLEEP(120)'")
         try:
             state = "mysql -N -e \"SHOW STATUS LIKE 'wsrep_local_state_comment'\" | cut -f2"
-            assert wait_for(lambda: cloud.ssh(locked, state) == "Donor/Desynced", 30)
+            assert wait_for(lambda: sh(cloud, locked, state) == "Donor/Desynced", 30)
             client(cloud, "project")
             assert writer(cloud) != locked
-            assert cloud.ssh(locked, state) == "Donor/Desynced", "the project was created while the lock was held"
+            assert sh(cloud, locked, state) == "Donor/Desynced", "the project was created while the lock was held"
         finally:
             sleeper = "SELECT id FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'"
-            cloud.ssh(locked, f'mysql -N -e "{sleeper}" | xargs -r mysqladmin kill')
-        cloud.becomes_healthy()
+            sh(cloud, locked, f'mysql -N -e "{sleeper}" | xargs -r mysqladmin kill')
+        cloud.wait_healthy(300)
 
     @pytest.mark.thorough
     def test_no_connection_reaches_another_member_while_haproxy_reloads(self, cloud: Cloud) -> None:
-        proxy, vip = holder(cloud, Service.GALERA), cloud.workspace.topology.vip(Service.GALERA).ip
+        proxy, vip = holder(cloud, Service.GALERA), cloud.topology.vip(Service.GALERA).ip
         # A process without the table would choose the first member.
         state = "echo 'set server galera-controller-1/controller-1 state {}' | socat stdio /run/haproxy/admin.sock"
         connect = f"(exec 5<>/dev/tcp/{vip}/3306; head -c 1 <&5) >/dev/null"
-        cloud.ssh(proxy, f"{state.format('maint')}; {connect}; {state.format('ready')}")
+        sh(cloud, proxy, f"{state.format('maint')}; {connect}; {state.format('ready')}")
         member = writer(cloud)
         assert member != CONTROLLERS[0]
         # Each new process counts its sessions from zero.
         used = f"{STATISTICS} | awk -F, '$1 == \"galera\" && $2 ~ /^controller/ && $8 > 0 {{print $2}}'"
         reloads = f"for _ in $(seq 8); do systemctl reload haproxy; sleep 0.7; {used}; done"
-        assert set(cloud.ssh(proxy, f"while :; do {connect}; sleep 0.02; done & {reloads}; kill $!").split()) == {
+        assert set(sh(cloud, proxy, f"while :; do {connect}; sleep 0.02; done & {reloads}; kill $!").split()) == {
             member
         }
 
     @pytest.mark.thorough
     def test_a_vip_that_is_deleted_by_hand_comes_back(self, cloud: Cloud) -> None:
-        vip, node = cloud.workspace.topology.vip(Service.PLACEMENT).ip, holder(cloud, Service.PLACEMENT)
-        cloud.ssh(node, f"ip address del $(ip -o address show to {vip} | awk '{{print $4}}') dev eth0")
-        timeout = 4 * cloud.workspace.topology.stack.timers.vip_monitor
-        assert wait_for(lambda: bool(cloud.ssh(node, f"ip -o address show to {vip}")), timeout, interval=1)
-        cloud.becomes_healthy()
+        vip, node = cloud.topology.vip(Service.PLACEMENT).ip, holder(cloud, Service.PLACEMENT)
+        sh(cloud, node, f"ip address del $(ip -o address show to {vip} | awk '{{print $4}}') dev eth0")
+        timeout = 4 * cloud.topology.stack.timers.vip_monitor
+        assert wait_for(lambda: bool(sh(cloud, node, f"ip -o address show to {vip}")), timeout, interval=1)
+        cloud.wait_healthy(300)
 
     @pytest.mark.thorough
     def test_a_controller_reboots_unfenced_and_its_journal_has_no_ordering_cycle(self, cloud: Cloud) -> None:
         node = holder(cloud, Service.GALERA)
-        result = cloud.watch("ssh", node, "--", "systemctl", "reboot")
+        result = cli(cloud).watch("ssh", node, "--", "systemctl", "reboot")
         assert (result["rebooted"], list(result["fenced"]), result["lost"]) == ([node], [], 0)
-        assert "ordering cycle" not in cloud.ssh(node, "journalctl --boot=-1 _PID=1")
+        assert "ordering cycle" not in sh(cloud, node, "journalctl --boot=-1 _PID=1")
 
     @pytest.mark.thorough
     def test_no_login_hangs_after_the_database_s_vip_has_left_a_node_that_lives_on(self, cloud: Cloud) -> None:
-        node, resource = holder(cloud, Service.GALERA), cloud.workspace.topology.vip(Service.GALERA).resource
+        node, resource = holder(cloud, Service.GALERA), cloud.topology.vip(Service.GALERA).resource
         assert client(cloud, "logins")["slowest"] < 30
         try:
-            cloud.ssh(node, f"crm_resource --move --resource {resource} && crm_resource --wait")
+            sh(cloud, node, f"crm_resource --move --resource {resource} && crm_resource --wait")
             assert holder(cloud, Service.GALERA) != node
             assert client(cloud, "logins")["slowest"] < 30
         finally:
-            cloud.ssh(node, f"crm_resource --clear --resource {resource}")
-        cloud.becomes_healthy()
+            sh(cloud, node, f"crm_resource --clear --resource {resource}")
+        cloud.wait_healthy(300)
 
     @pytest.mark.thorough
     def test_pacemaker_restarts_a_haproxy_that_hangs(self, cloud: Cloud) -> None:
         node = holder(cloud, Service.GALERA)
-        cloud.ssh(node, "systemctl kill --signal=STOP haproxy")
-        assert wait_for(lambda: "runs, but does not answer" in cloud.ssh(node, "crm_mon -1"), 60, interval=1)
-        cloud.becomes_healthy()
+        sh(cloud, node, "systemctl kill --signal=STOP haproxy")
+        assert wait_for(lambda: "runs, but does not answer" in sh(cloud, node, "crm_mon -1"), 60, interval=1)
+        cloud.wait_healthy(300)
 
     @pytest.mark.thorough
     def test_requests_to_a_node_that_is_cut_off_end_within_a_minute(self, cloud: Cloud) -> None:
         proxy = holder(cloud, Service.PLACEMENT)
         victim = next(node for node in CONTROLLERS if node != proxy)
         with ThreadPoolExecutor() as pool:
-            cloud.ssh(victim, "systemctl kill -s STOP placement-api")
+            sh(cloud, victim, "systemctl kill -s STOP placement-api")
             requests = pool.submit(client, cloud, "placements")
             busy = f'{STATISTICS} | awk -F, \'$1 == "placement" && $2 == "{victim}" {{print $5}}\''
-            assert wait_for(lambda: int(cloud.ssh(proxy, busy)) > 0, 20)
-            cloud.ssh(victim, "systemd-run --on-active=0.5 --timer-property=AccuracySec=1ms ip link set eth0 down")
+            assert wait_for(lambda: int(sh(cloud, proxy, busy)) > 0, 20)
+            sh(cloud, victim, "systemd-run --on-active=0.5 --timer-property=AccuracySec=1ms ip link set eth0 down")
             seen = requests.result()
         assert 502 in {status for status, _ in seen}
         assert max(seconds for _, seconds in seen) < 60
-        cloud.becomes_healthy()
+        cloud.wait_healthy(300)
 
     @pytest.mark.long
     def test_a_node_that_is_powered_off_by_hand_stays_off_and_is_not_fenced(self, cloud: Cloud) -> None:
         fencings = "stonith_admin --history controller-3"
-        before = cloud.ssh("controller-1", fencings)
+        before = sh(cloud, "controller-1", fencings)
         try:
-            assert cloud.ssh("controller-3", "systemctl poweroff 2>&1") == ""
-            assert wait_for(lambda: "controller-3" not in cloud.containers(), 120, interval=1)
-            assert not wait_for(lambda: "controller-3" in cloud.containers(), 20, interval=1)
-            assert cloud.ssh("controller-1", fencings) == before
+            assert sh(cloud, "controller-3", "systemctl poweroff 2>&1") == ""
+            assert wait_for(lambda: "controller-3" not in cli(cloud).containers(), 120, interval=1)
+            assert not wait_for(lambda: "controller-3" in cli(cloud).containers(), 20, interval=1)
+            assert sh(cloud, "controller-1", fencings) == before
         finally:
-            cloud.run("up", "--overcommit", "--no-golden", "--no-fence-proof")
-        cloud.becomes_healthy()
+            cli(cloud).run("up", "--overcommit", "--no-golden", "--no-fence-proof")
+        cloud.wait_healthy(300)
 
     @pytest.mark.long
     def test_standby_and_maintenance_mode_cost_no_data_and_no_node(self, cloud: Cloud) -> None:
@@ -149,7 +151,7 @@ class TestProxy:
             "crm_resource --wait && crm_attribute -n maintenance-mode -v true && crm_resource --wait && "
             "crm_attribute -n maintenance-mode -D"
         )
-        result = cloud.watch("ssh", node, "--", there_and_back)
+        result = cli(cloud).watch("ssh", node, "--", there_and_back)
         print(f"[lab] standby: { {name: probe['outage'] for name, probe in result['probes'].items()} }")
         assert (result["lost"], list(result["fenced"])) == (0, [])
-        cloud.becomes_healthy()
+        cloud.wait_healthy(300)

@@ -1,1 +1,0 @@
-"""The pytest plugin: the fixture `cloud`."""
