@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
 from graphlib import CycleError, TopologicalSorter
@@ -179,17 +179,17 @@ class StepGraph:
 
     def critical_path(self, seconds: Mapping[str, float] | None = None) -> tuple[Step, ...]:
         """The chain that takes longest by `seconds` per step name (1 where unknown), first to last."""
-        weight = seconds or {}
-        best: dict[str, tuple[float, str | None]] = {}
-        for step in self.topological():
-            before = max(((best[name][0], name) for name in step.after), default=(0.0, None))
-            best[step.name] = (before[0] + weight.get(step.name, 1.0), before[1])
-        chain: list[Step] = []
-        current = max(best, key=lambda name: best[name][0], default=None)
-        while current is not None:
-            chain.append(self.by_name[current])
-            current = best[current][1]
-        return tuple(reversed(chain))
+        order = {step.name: step.after for step in self.topological()}
+        return tuple(self.by_name[name] for name in longest_chain(order, lambda name: (seconds or {}).get(name, 1.0)))
+
+
+def longest_chain(after: Mapping[str, Iterable[str]], seconds: Callable[[str], float]) -> list[str]:
+    """The critical path, first to last. `after` maps each name to its dependencies, and is in topological order."""
+    best: dict[str, tuple[float, list[str]]] = {}
+    for name, dependencies in after.items():
+        before = max(((best[other][0], other) for other in dependencies if other in best), default=(0.0, ""))
+        best[name] = (before[0] + seconds(name), [*(best[before[1]][1] if before[1] else ()), name])
+    return max(best.values(), key=lambda found: found[0], default=(0.0, []))[1]
 
 
 def merge(parts: Iterable[Iterable[Step]]) -> StepGraph:

@@ -1,7 +1,7 @@
-"""Programs that halab starts: what they have of its caller's environment, and how both end early.
+"""Child processes and threads: their environment, and how they end on a signal.
 
-Every program is started here, or with `environment()`: what it says is English, whatever the caller's language, and the
-Pythons among them find their own modules. SIGTERM is to halab what Ctrl-C is.
+Every program gets `environment()`, so that its output is English and Python finds its own modules. halab treats SIGTERM
+like Ctrl-C.
 """
 
 from __future__ import annotations
@@ -15,65 +15,63 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future
 from contextlib import contextmanager
 from pathlib import Path
 from types import FrameType
-from typing import Any
+from typing import Any, TypeVar
 
 from halab.project import MODULES
 
 NOT_FOUND = 127
 """The exit code of a program that is not installed, as shells have it."""
 
-#: What changes a program's words, its modules or its files. gettext heeds LANGUAGE even beside C.UTF-8.
+#: Variables that change a program's language, modules or files. gettext heeds LANGUAGE even beside C.UTF-8.
 _CALLERS = re.compile(
     r"LANG|LANGUAGE|LC_.*|PYTHON.*|GIT_(DIR|WORK_TREE|INDEX_FILE)|BASH_ENV|ENV|CDPATH|POSIXLY_CORRECT"
 )
 _SBIN = ("/usr/local/sbin", "/usr/sbin", "/sbin")
 _GRACE = 30
+_T = TypeVar("_T")
 
 _running: list[subprocess.Popen[str]] = []
 
 
 def environment(**more: str) -> dict[str, str]:
-    """For a program whose words are read, or that reads them itself; and `more`."""
+    """The caller's environment without its language and Python settings, plus `more`."""
     kept = {name: value for name, value in os.environ.items() if _CALLERS.fullmatch(name) is None}
     return {**kept, "PATH": search(), "LC_ALL": "C.UTF-8", **more}
 
 
 def search() -> str:
-    """PATH, and the folders of the programs that only root needs: not all callers have them."""
+    """PATH plus the sbin folders, which not every caller has."""
     given = os.environ.get("PATH") or os.defpath
     return os.pathsep.join([given, *(folder for folder in _SBIN if folder not in given.split(os.pathsep))])
 
 
 def daemons() -> dict[str, str]:
-    """All that a daemon has of its caller, whom it outlives: CI services end every process that has a job's cookie."""
+    """A daemon's whole environment. CI services end every process that carries a job's variables."""
     return {"PATH": search(), "LC_ALL": "C.UTF-8"}
 
 
 def apart(what: str) -> list[str]:
-    """What to put before a daemon's command so that it outlives the unit, timer or session that it is started from.
-
-    systemd ends all in their control group. Who is not root has no group of a longer life to give.
-    """
+    """A prefix that moves a daemon out of its caller's systemd unit, so that it outlives it. Only root can do that."""
     if os.geteuid() != 0 or not Path("/run/systemd/system").is_dir() or shutil.which("systemd-run") is None:
         return []
-    # what a stack runs has one limit, its host
     options = ["--scope", "--quiet", "--collect", "--property=TasksMax=infinity", f"--description=halab: {what}"]
     return ["systemd-run", *options, "--"]
 
 
 def modules() -> dict[str, str]:
-    """More for a Python that needs halab's modules."""
+    """The variables for a Python that needs halab's modules."""
     found = {"PYTHONPATH": os.pathsep.join(map(str, MODULES)), "PYTHONSAFEPATH": "1"}
     return {**found, "PYTHONPYCACHEPREFIX": sys.pycache_prefix} if sys.pycache_prefix else found
 
 
 def ask(command: Sequence[str | Path], **options: Any) -> subprocess.CompletedProcess[str]:
-    """What a program says, and its exit code: NOT_FOUND where it is not installed. Its standard input is empty.
+    """Run a program with empty stdin and capture its output. The exit code is NOT_FOUND if it is not installed.
 
-    `options` are subprocess.run's, `timeout` among them, which raises TimeoutExpired.
+    `options` are subprocess.run's; `timeout` raises TimeoutExpired.
     """
     pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
     chosen = {**pipes, "env": environment(), "errors": "replace", **options}
@@ -85,7 +83,7 @@ def ask(command: Sequence[str | Path], **options: Any) -> subprocess.CompletedPr
 
 
 def git(project: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
-    """What git says of a checkout, whoever owns it."""
+    """Run git in a checkout, whoever owns it."""
     return ask(["git", "-c", "safe.directory=*", "-C", project, *arguments])
 
 
@@ -95,10 +93,7 @@ def start(command: Sequence[str | Path], **options: Any) -> subprocess.Popen[Any
 
 
 def run(command: Sequence[str], *, input: str | None = None, **options: Any) -> subprocess.CompletedProcess[str]:
-    """As subprocess.run with text, but one that is interrupted is waited for, since it first ends what it has begun.
-
-    A terminal's Ctrl-C reaches it too; a SIGTERM is passed on. Without `input` its standard input is empty.
-    """
+    """Like subprocess.run with text, but after an interrupt it waits for the program to clean up."""
     begun = start(command, stdin=subprocess.DEVNULL if input is None else subprocess.PIPE, text=True, **options)
     with attended(begun):
         stdout, stderr = begun.communicate(input)
@@ -107,7 +102,7 @@ def run(command: Sequence[str], *, input: str | None = None, **options: Any) -> 
 
 @contextmanager
 def attended(begun: subprocess.Popen[str]) -> Iterator[None]:
-    """Within, and until it has ended, a SIGTERM to halab is passed on to `begun`."""
+    """Pass SIGTERM on to `begun` within the block, and wait for it afterwards."""
     _running.append(begun)
     try:
         yield
@@ -118,7 +113,7 @@ def attended(begun: subprocess.Popen[str]) -> Iterator[None]:
 
 
 def pass_on(number: signal.Signals) -> None:
-    """Send a signal to all that run."""
+    """Send a signal to all attended programs."""
     for begun in _running:
         begun.send_signal(number)
 
@@ -152,3 +147,18 @@ def handling(handler: Callable[[int, FrameType | None], object], *numbers: signa
     finally:
         for number, previous in before.items():
             signal.signal(number, previous)
+
+
+def in_thread(work: Callable[[], _T]) -> Future[_T]:
+    """Run `work` in a daemon thread. Unlike an executor's thread, it does not delay Python's exit."""
+    done: Future[_T] = Future()
+    done.set_running_or_notify_cancel()  # a caller that stops waiting cannot cancel it
+
+    def begin() -> None:
+        try:
+            done.set_result(work())
+        except Exception as error:
+            done.set_exception(error)
+
+    threading.Thread(target=begin, daemon=True).start()
+    return done

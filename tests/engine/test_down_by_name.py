@@ -25,7 +25,7 @@ from halab.embedded.providers.libvirt.seed import seed_iso
 from halab.snapshot import disks
 from halab.stack import objects
 from halab.stack.keys import Keys
-from halab.stack.ownership import Owner
+from halab.stack.objects import Owner
 from halab.stack.workspace import Workspace
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 
@@ -149,7 +149,7 @@ def test_a_file_that_somebody_put_into_the_stack_s_pool_stays_with_the_pool(hype
     (problem,) = objects.remove(hypervisor.uri, named(mine, hypervisor))
     assert "still holds thesis.qcow2" in problem
     left = named(mine, hypervisor)
-    assert [str(one) for one in left] == ["pool halab-mine", "volume thesis.qcow2 (put there by somebody)"]
+    assert [str(one) for one in left] == ["pool halab-mine", "volume thesis.qcow2 (not created by halab)"]
     assert (hypervisor.paths.pool / "halab-mine" / "thesis.qcow2").exists()
 
 

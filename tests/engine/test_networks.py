@@ -74,7 +74,7 @@ def started_again_by_hand(world: World) -> None:
     virsh(world.hypervisor, "net-start", "n")
 
 
-CABLE = "had 1 of its VMs' interfaces off its bridge"
+CABLE = "had 1 of its nodes' interfaces off its bridge"
 DAMAGES: dict[Callable[[World], None], str] = {
     stopped: f"was stopped, {CABLE}",
     undefined: "was undefined",
@@ -93,8 +93,8 @@ def resources(world: World) -> list[dict[str, Any]]:
     return found
 
 
-def bring_back(world: World) -> dict[str, str]:
-    return networks.bring_back(resources(world), world.hypervisor.uri, world.hypervisor.inside())
+def restore(world: World) -> dict[str, str]:
+    return networks.restore(resources(world), world.hypervisor.uri, world.hypervisor.inside())
 
 
 def network_xml(world: World) -> str:
@@ -113,9 +113,9 @@ def test_what_became_of_a_network_is_told_and_it_is_as_it_was_with_the_vms_that_
     world.good("up", running="a")
     before, definition = inventory.real(world.hypervisor), network_xml(world)
     machine = {one.pid for one in world.hypervisor.processes() if one.role == "qemu:a"}
-    assert bring_back(world) == {}
+    assert restore(world) == {}
     damage(world)
-    (said,) = bring_back(world).items()
+    (said,) = restore(world).items()
     assert re.fullmatch(f"hlcrash0 network n {DAMAGES[damage]}", " ".join(said))
     assert inventory.real(world.hypervisor) == before
     assert network_xml(world) == definition
@@ -123,7 +123,7 @@ def test_what_became_of_a_network_is_told_and_it_is_as_it_was_with_the_vms_that_
     assert {one["ifname"]: one.get("master") for one in links if one["ifname"].startswith("vnet")} == {
         link["ifname"]: "hlcrash0" for link in links if link["ifname"].startswith("vnet")
     }
-    assert bring_back(world) == {}
+    assert restore(world) == {}
     assert made(world.good("refresh", "up", running="a")) == {}, "nothing is built anew for it"
     assert {one.pid for one in world.hypervisor.processes() if one.role == "qemu:a"} == machine
     world.check(up=True)
@@ -145,12 +145,12 @@ def test_another_s_network_of_the_name_is_refused_with_what_to_do_and_left_alone
     connection = libvirt.open(world.hypervisor.uri)
     theirs = connection.networkDefineXML("<network><name>n</name><bridge name='hlcrash9'/></network>")
     with pytest.raises(RefusedError, match=r"net-destroy n; .*net-undefine n; then ./halab up") as refused:
-        bring_back(world)
+        restore(world)
     assert "\n" not in str(refused.value)
     assert connection.networkLookupByName("n").UUIDString() == theirs.UUIDString()
     theirs.undefine()
     connection.close()
-    assert bring_back(world).keys() == {"hlcrash0"}
+    assert restore(world).keys() == {"hlcrash0"}
     world.good("destroy")
 
 
@@ -158,11 +158,11 @@ def test_where_bridges_are_out_of_reach_it_is_said_what_puts_the_vms_on_the_netw
     world.good("up", running="a")
     stopped(world)
     with pytest.raises(HalabError, match=r"network n was stopped; it runs again, .*systemctl restart libvirtd"):
-        networks.bring_back(resources(world), world.hypervisor.uri, None)
+        networks.restore(resources(world), world.hypervisor.uri, None)
     os.kill(world.libvirtd(), signal.SIGKILL)
     world.hypervisor.start()
     assert wait_for(lambda: "master hlcrash0" in ip(world.hypervisor, "link", "show", "type", "tun"), 60)
-    assert bring_back(world) == {}
+    assert restore(world) == {}
     world.good("destroy")
 
 

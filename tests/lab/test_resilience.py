@@ -97,8 +97,8 @@ def test_networks_that_were_taken_away_are_brought_back_under_the_vms_that_run(s
     stack.virsh("net-undefine", "halab-bare-outer")
     stack.virsh("net-destroy", "halab-bare-outer")
     said = stack.run(*UP)
-    assert "network halab-bare-cloud had lost its bridge, had 3 of its VMs' interfaces off its bridge: it is" in said
-    assert "network halab-bare-outer was undefined, was stopped: it is again as it was made" in said
+    assert "halab-bare-cloud had lost its bridge, had 3 of its nodes' interfaces off its bridge: repaired" in said
+    assert "network halab-bare-outer was undefined, was stopped: repaired" in said
     assert "nothing to do" in said
     stack.check()
     assert stack.vms() == before
@@ -157,7 +157,7 @@ def test_a_vm_that_does_not_answer_ends_an_up_at_its_limit_and_the_next_goes_on_
     assert "machine.ready@controller-2" in failure
     assert re.search(r"awaited an SSH login, timed out after 1\d s and \d+ attempts, last error: ", failure)
     assert "./halab console controller-2 --log --stack bare" in said
-    assert "to go on: ./halab up --stack bare" in said
+    assert "to continue: ./halab up --stack bare" in said
     assert stack.run("console", "controller-2", "--log")
     subprocess.run([*stack.hypervisor.inside(), "ip", "link", "set", link, "up"], check=True)
     stack.program("machine.ready@controller-2")
@@ -209,7 +209,7 @@ def test_an_up_and_a_down_that_are_killed_at_any_moment_go_on_from_there(trial: 
     said, _ = bereaved.communicate(timeout=LIMIT)
     assert bereaved.returncode == 1, said
     assert "libvirt at" in said
-    assert "to go on: ./halab up --stack bare" in said
+    assert "to continue: ./halab up --stack bare" in said
     for what in ("create VM", "create fencing"):
         end(trial.under_way(*UP, what=what))
     trial.up()
@@ -224,7 +224,7 @@ def test_an_up_and_a_down_that_are_killed_at_any_moment_go_on_from_there(trial: 
     interrupted.send_signal(signal.SIGCONT)
     said, _ = interrupted.communicate(timeout=LIMIT)
     assert interrupted.returncode == 1, said
-    assert "./halab down --stack bare goes on" in said
+    assert "./halab down --stack bare continues" in said
     trial.up()
     trial.check()
     end(trial.under_way("down", what="delete VM"))
@@ -248,7 +248,7 @@ def refuses_an_image_that_was_cut_short(stack: Trial) -> None:
         file.seek(size - 4096)
         last = file.read()
         file.truncate(size - 4096)
-        assert f"has {size - 4096} of its {size} bytes: it was cut short" in stack.run(*UP, code=1)
+        assert f"has {size - 4096} of its {size} bytes: it is truncated" in stack.run(*UP, code=1)
         file.seek(size - 4096)
         file.write(last)
 

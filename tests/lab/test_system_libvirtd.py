@@ -164,7 +164,7 @@ def test_a_second_user_who_takes_the_name_is_refused_and_deletes_nothing_with_do
         assert "a cloud of this name exists on qemu:///system" in pulumi(stack, command, 1, **theirs)
     assert "take another name" in stack.run(*UP, code=2, **theirs)
     said = stack.run("down", **theirs)
-    assert "left alone, since it is not this stack's: pool halab-bare (of another cloud with the same name)" in said
+    assert "not removed, since it is not this stack's: pool halab-bare (of another cloud with the same name)" in said
     (stack.project / FILE).write_text(described)
     assert (stack.kept(), stack.ids(), sorted(stack.pool.iterdir())) == before
     assert len(list(stack.host.glob("var/log/libvirt/qemu/halab-bare-*-console.log"))) == len(ALL)
@@ -172,7 +172,7 @@ def test_a_second_user_who_takes_the_name_is_refused_and_deletes_nothing_with_do
 
 def test_a_second_copy_is_refused_in_a_line_that_says_how_to_have_another(stack: SystemTrial) -> None:
     (line,) = stack.halab("fork", "bare", "mine", code=2).splitlines()
-    assert "the addresses of a fork would meet the original's" in line
+    assert "the addresses of a fork would clash with the original's" in line
     assert "./halab new mine --variant collapsed" in line
 
 
@@ -184,8 +184,8 @@ def test_networks_that_were_taken_away_come_back_under_the_vms_that_run(stack: S
     stack.virsh("net-destroy", "halab-bare-outer")
     said = stack.run(*UP)
     assert "hypervisor: qemu:///system" in said
-    assert "network halab-bare-cloud had lost its bridge, had 3 of its VMs' interfaces off its bridge: it is" in said
-    assert "network halab-bare-outer was undefined, was stopped: it is again as it was made" in said
+    assert "halab-bare-cloud had lost its bridge, had 3 of its nodes' interfaces off its bridge: repaired" in said
+    assert "network halab-bare-outer was undefined, was stopped: repaired" in said
     assert stack.ids() == before
     assert len(links(stack.inside, "master", bridge)) == len(ALL)
     assert stack.hypervisor.fence.listening()

@@ -22,7 +22,7 @@ from halab.stack.timing import RunTimes
 from halab.stack.workspace import Workspace
 from halab.status import Health, Reason, ServiceLine, failures, waiting
 from halab.status import Report as Seen
-from halab.up import acceptance, fencing
+from halab.up import acceptance
 from halab.up.acceptance import accept
 from halab.up.fence_proof import targets
 from halab.up.options import UpOptions
@@ -100,7 +100,7 @@ class Played:
 def played(collapsed: Topology, state: Path, monkeypatch: pytest.MonkeyPatch) -> Played:
     found = Played(Workspace(Path(), collapsed, state))
     monkeypatch.setattr(verify, "run", found.ask)
-    monkeypatch.setattr(fencing, "prove", found.prove)
+    monkeypatch.setattr(acceptance, "fence", found.prove)
     monkeypatch.setattr(golden, "keep", found.keep)
     monkeypatch.setattr(golden, "returning", found.returning)
     monkeypatch.setattr(waiting, "health", found.look)

@@ -225,7 +225,7 @@ def test_a_fencing_that_ends_no_boot_is_no_proof(collapsed: Topology) -> None:
         return "" if script.startswith("stonith_admin") else await played.run(node, script)
 
     (proof,) = asyncio.run(fence_proof.prove(collapsed, run, ["storage-1"], limit=1.0))
-    assert "the boot that was to be ended" in proof.problem
+    assert "it has not rebooted" in proof.problem
 
 
 def test_a_node_is_not_back_before_its_instances_are(collapsed: Topology) -> None:

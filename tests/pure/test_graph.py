@@ -142,7 +142,7 @@ def test_the_drawing_of_an_up_has_one_bar_for_each_step_and_marks_the_critical_o
         "machine.ready@a",
         "galera.start@a",
     ]
-    assert [line.partition(":")[0] for line in bars if "(VM boots)" in line] == ["machine.ready@b"]
+    assert [line.partition(":")[0] for line in bars if "(node boots)" in line] == ["machine.ready@b"]
     assert [line.partition(":")[0] for line in bars if "(failed)" in line] == ["<&.odd@a"]
     assert "build 1 min 41 s" in told
 

@@ -132,6 +132,8 @@ def test_a_console_on_another_host_says_where_its_log_is(
 _ATTACH = """
 import sys
 from halab.cli.app import run
+from halab.stack.power import Power
+Power.states = lambda _: {"controller-1": sys.argv[1]}
 sys.exit(run(["console", "controller-1", "--force"]))
 """
 
@@ -142,14 +144,12 @@ def test_on_a_terminal_the_console_becomes_virsh_on_the_stack_s_libvirt_if_the_v
 ) -> None:
     workspace.note(hypervisor="qemu:///system")
     virsh = tmp_path / "virsh"
-    virsh.write_text(
-        f'#!/bin/sh\ncase "$*" in *list*) echo " 1 halab-collapsed-controller-1 {vm}";; *) echo "$*";; esac\n'
-    )
+    virsh.write_text('#!/bin/sh\necho "$*"\n')
     virsh.chmod(0o755)
     master, terminal = pty.openpty()
     environment = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "PYTHONPATH": f"{ROOT}:{ROOT / 'src'}"}
     done = subprocess.run(
-        [sys.executable, "-P", "-c", _ATTACH],
+        [sys.executable, "-P", "-c", _ATTACH, vm],
         stdin=terminal,
         stdout=terminal,
         stderr=subprocess.PIPE,
@@ -165,4 +165,4 @@ def test_on_a_terminal_the_console_becomes_virsh_on_the_stack_s_libvirt_if_the_v
         assert "Ctrl-] leaves" in done.stderr
         assert said.strip() == "--quiet -c qemu:///system console halab-collapsed-controller-1 --force"
     else:
-        assert "its VM is shut off" in done.stderr
+        assert "it is shut off" in done.stderr

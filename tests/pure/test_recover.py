@@ -60,7 +60,7 @@ def test_where_nobody_was_last_the_farthest_makes_the_cluster() -> None:
 def test_of_members_with_the_same_data_one_is_chosen_and_the_others_are_named() -> None:
     decision = galera([down("a", 9), down("b", 9), down("c", 8)])
     assert (decision.what, decision.first) == (What.FIRST, "b")
-    assert "as did a" in decision.why[0]
+    assert "as has a" in decision.why[0]
 
 
 def test_a_member_still_running_without_a_quorum_counts_by_how_far_it_came() -> None:
@@ -73,14 +73,14 @@ def test_a_member_still_running_without_a_quorum_counts_by_how_far_it_came() -> 
 @pytest.mark.parametrize(
     ("members", "why"),
     [
-        ([down("a", 7), down("b", 7), off("c")], "c cannot be asked"),
+        ([down("a", 7), down("b", 7), off("c")], "c does not answer"),
         ([down("a", 7), down("b", 7, uuid=B), down("c", 7)], "different histories"),
         ([down("a", 7, last=True), down("b", 7, last=True), down("c", 7)], "a, b each say that they were the last"),
         (
             [down("a", 7, last=True), down("b", 8), down("c", 7)],
             "a says that it was the last to leave, at 7; b is at 8",
         ),
-        ([down("a", None), down("b", 8), down("c", 7)], "how far a came is not known"),
+        ([down("a", None), down("b", 8), down("c", 7)], "the seqno of a is unknown"),
         ([off("a"), off("b"), off("c")], "no member that answers"),
         ([off("a"), off("b"), VIRGIN], "no member that answers"),
         ([serving("a"), serving("b", uuid=B), off("c")], "different histories"),
@@ -100,7 +100,7 @@ def test_a_state_file_without_a_history_does_not_make_its_member_the_last_to_lea
 
 
 def test_a_member_whose_data_was_not_read_yet_is_not_said_to_have_another_history() -> None:
-    assert refused(galera([down("a", None, uuid=""), down("b", 8), down("c", 7)])) == "how far a came is not known"
+    assert refused(galera([down("a", None, uuid=""), down("b", 8), down("c", 7)])) == "the seqno of a is unknown"
 
 
 def test_a_rebuilt_member_has_no_say_whatever_its_image_brought() -> None:
@@ -116,7 +116,7 @@ def test_trust_decides_and_what_is_lost_is_named() -> None:
     why = "; ".join(decision.why)
     assert "b loses 2 transactions" in why
     assert "c loses its own history" in why
-    assert "what only d has is lost" in why
+    assert "that only d has is lost" in why
 
 
 def test_trust_does_not_override_what_the_members_agree_on() -> None:
@@ -177,8 +177,8 @@ def test_a_member_that_pauses_is_given_its_majority_and_not_restarted() -> None:
 @pytest.mark.parametrize(
     ("members", "why"),
     [
-        ([stopped("a", "abc"), stopped("b", "bc"), gone("c")], "c ran when a, b stopped, and cannot be asked"),
-        ([stopped("a", "a"), stopped("b", "b"), stopped("c", "abc")], "a, b each ran alone at last"),
+        ([stopped("a", "abc"), stopped("b", "bc"), gone("c")], "c ran when a, b stopped, and does not answer"),
+        ([stopped("a", "a"), stopped("b", "b"), stopped("c", "abc")], "a, b each was the last to stop"),
         ([stopped("a", "a", frozenset("a")), stopped("b", "bc"), stopped("c", "bc")], "separate clusters"),
         ([stopped("a", "a"), gone("b"), gone("c")], "1 of 3 members answer"),
         ([Queue("a"), Queue("b"), gone("c")], "no member that answers was ever in the cluster"),
@@ -191,7 +191,7 @@ def test_no_queue_is_started_where_messages_could_be_lost(members: list[Queue], 
 def test_a_trusted_queue_starts_by_force_where_the_last_cannot_be_asked() -> None:
     decision = rabbitmq([stopped("a", "abc"), stopped("b", "bc"), gone("c")], trust="b")
     assert (decision.what, decision.first, decision.then, decision.aside) == (What.FORCE, "b", ("a",), ())
-    assert "what only c has is lost when it comes back" in decision.why
+    assert "data that only c has is lost when it rejoins" in decision.why
 
 
 def test_whoever_disagrees_with_the_trusted_queue_joins_as_an_empty_member() -> None:

@@ -272,7 +272,7 @@ def test_a_manifest_that_is_none_is_refused(saved: Path, text: str) -> None:
 def test_a_changed_manifest_does_not_pass_for_one(saved: Path) -> None:
     path = saved / manifest.NAME
     path.write_text(path.read_text().replace("10.0.0.64", "10.0.0.65"))
-    with pytest.raises(DamagedError, match="its own checksum"):
+    with pytest.raises(DamagedError, match="its checksum does not match"):
         manifest.read(saved)
 
 

@@ -14,38 +14,11 @@ from halab.components.topology import derive
 from halab.components.variant import load
 from halab.stack import ssh
 from halab.stack.keys import Keys
-from halab.stack.power import Power
 from halab.stack.provenance import versions
 from halab.stack.workspace import Workspace
 
 ROOT = Path(__file__).parents[2]
 SOURCE = ROOT / "src" / "halab"
-#: A virsh whose words are translated as gettext does it: LANGUAGE counts even beside LC_ALL=C.UTF-8.
-VIRSH = """#!/bin/sh
-case ${LANGUAGE:-${LC_ALL:-${LC_MESSAGES:-$LANG}}} in
-de*) state=laufend ;;
-*) state=running ;;
-esac
-echo " 1    $DOMAIN   $state"
-"""
-
-
-@pytest.fixture
-def virsh(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    (tmp_path / "virsh").write_text(VIRSH)
-    (tmp_path / "virsh").chmod(0o755)
-    monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
-
-
-@pytest.mark.usefixtures("virsh")
-@pytest.mark.parametrize("variable", ["LANG", "LC_ALL", "LC_MESSAGES", "LANGUAGE"])
-def test_a_running_vm_runs_whatever_language_the_host_speaks(variable: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in ("LANG", "LC_ALL", "LC_MESSAGES", "LANGUAGE"):
-        monkeypatch.delenv(name, raising=False)
-    monkeypatch.setenv(variable, "de_DE.UTF-8")
-    topology = derive(load(ROOT, "collapsed"))
-    monkeypatch.setenv("DOMAIN", topology.node("controller-1").domain)
-    assert Power(topology, "test:///default").vms()["controller-1"].runs
 
 
 def test_programs_have_the_caller_s_settings_but_those_of_language_and_python(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -69,7 +69,7 @@ def test_without_cpu_seconds_the_critical_path_alone_is_the_efficiency_and_the_t
 
 def test_the_table_shows_both_parts_of_the_efficiency() -> None:
     run = RunTimes((step("a", 0, 5), step("b", 10, 20)), 2, cpu=CpuTime(20.0, 10.0))
-    assert "CPU of the VMs 20 s and of halab 10 s ÷ 2 cores = 15 s" in shown(run)
+    assert "CPU of the nodes 20 s and of halab 10 s ÷ 2 cores = 15 s" in shown(run)
     assert "efficiency max(critical path 0.50, cores 0.75) of the run = 0.75" in shown(run)
 
 

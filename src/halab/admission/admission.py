@@ -28,7 +28,7 @@ from halab.stack import claims, nodes, objects, pinned
 from halab.stack.claims import EMBEDDED, Claim, Taken
 from halab.stack.deployed import Deployed
 from halab.stack.destroyed import is_destroyed
-from halab.stack.ownership import Owner
+from halab.stack.objects import Owner
 from halab.stack.workspace import Workspace, now, write_text
 
 #: Bytes that an image is taken to have before it is built, once in the cache and once in the stack's pool.
@@ -137,7 +137,7 @@ def admitted(
             until_the_end.enter_context(alone(workspace))
             first()
             before = workspace.description.read_text() if workspace.description.exists() else ""
-            _note(workspace, at, engine, anew=anew)
+            _note(workspace, at, engine, anew=anew, claim=True)
             tags.write(workspace)
         try:
             yield
@@ -192,10 +192,12 @@ def _locked(file: Path) -> Lock:
     return Lock(file, lambda _line: None)
 
 
-def _note(workspace: Workspace, at: str, engine: str, *, anew: bool) -> None:
+def _note(workspace: Workspace, at: str, engine: str, *, anew: bool, claim: bool = False) -> None:
     """`anew`: what is noted is of a cloud that is gone."""
     if anew:
         workspace.record_file.unlink(missing_ok=True)
+    if claim:
+        workspace.claim()
     record = workspace.record()
     first = record is None or not record.since
     begun = {"owner": capacity.user(), "since": now()} if first else {}

@@ -9,7 +9,7 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """A node's serial console: a root shell where the network does not help, or what the console has said so far.
+    """Open a root shell on a node's serial console, which works without the network, or print the console's log.
 
 Enter gives a prompt; Ctrl-] leaves."""
 )
@@ -18,9 +18,9 @@ EPILOG = """Examples:
 
 ./halab console controller-1
 
-./halab console controller-1 --force        also when somebody else is attached, who is put off
+./halab console controller-1 --force        disconnects another user
 
-./halab console controller-1 --log          what it said, kernel messages first of all; works on a dead VM too"""
+./halab console controller-1 --log          its output so far; also works if the node is off"""
 
 
 def register(app: typer.Typer) -> None:
@@ -31,7 +31,7 @@ def console(
     node: Annotated[str, typer.Argument(metavar="NODE", help="A node's name (./halab status lists them).")],
     log: Annotated[bool, typer.Option("--log", help="Print the console's log instead.")] = False,
     lines: Annotated[int, typer.Option("--lines", "-n", min=1, help="Print this many lines of the log.")] = 200,
-    force: Annotated[bool, typer.Option("--force", help="Take the console from whoever has it.")] = False,
+    force: Annotated[bool, typer.Option("--force", help="Disconnect the console's current user.")] = False,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
     found = options.standing(stack)

@@ -27,7 +27,7 @@ EPILOG = """Examples:
 
 ./halab down --stack mine --json
 
-The last lines name what was looked for: domains, volumes, pools, networks, bridges, namespaces, mounts, leases,
+The last lines list the checks for leftovers: domains, volumes, pools, networks, bridges, namespaces, mounts, leases,
 processes, keys. Anything left is listed and the exit code is 1."""
 
 

@@ -9,10 +9,9 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """OpenStack's client on this host, as admin of the cloud.
+    """Use OpenStack's client on this host, as admin of the cloud.
 
-Prints lines for your shell, after which openstack talks to the cloud; or runs one command where the cloud can be
-reached."""
+Prints shell commands that point openstack at the cloud, or runs a command in the cloud's network."""
 )
 
 EPILOG = """Examples:
@@ -34,7 +33,7 @@ def register(app: typer.Typer) -> None:
 
 def env(
     command: Annotated[
-        list[str] | None, typer.Argument(metavar="COMMAND", help="Run where the cloud is reached, as admin.")
+        list[str] | None, typer.Argument(metavar="COMMAND", help="Run it in the cloud's network, as admin.")
     ] = None,
     format_: Annotated[
         Literal["clouds.yaml", "openrc"] | None, typer.Option("--format", help="Print this document instead.")

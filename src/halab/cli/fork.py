@@ -11,21 +11,21 @@ from halab.cli import options
 from halab.components.variant import stack_file
 
 HELP = options.prose(
-    """Have the same cloud a second time, beside the first: its golden cloud, or a snapshot, as a stack of its own.
+    """Restore a stack's golden snapshot, or a named one, as a second stack beside the first.
 
-Both live, and what happens to one does not happen to the other. Names and addresses inside are the same, which is why
-the second one is always under the embedded hypervisor, in a network of its own."""
+The two clouds are independent. They have the same names and addresses inside, so a fork always runs on the embedded
+hypervisor, in its own network namespace."""
 )
 
 EPILOG = """Examples:
 
-./halab fork collapsed mine                      the golden cloud of collapsed as stack mine
+./halab fork collapsed mine                      the golden snapshot of collapsed as stack mine
 
 ./halab fork collapsed mine --snapshot before    the same from a snapshot
 
-./halab down --stack mine                        it goes, collapsed stays
+./halab down --stack mine                        removes only the fork
 
-It writes stacks/Pulumi.mine.yaml; a stack with addresses of its own is made by ./halab new."""
+It writes stacks/Pulumi.mine.yaml; ./halab new makes a stack with its own addresses."""
 
 
 def register(app: typer.Typer) -> None:
@@ -34,11 +34,11 @@ def register(app: typer.Typer) -> None:
 
 def fork(
     origin: Annotated[str, typer.Argument(metavar="STACK", help="The stack to copy.")],
-    name: Annotated[str, typer.Argument(metavar="NAME", help="What the second stack is called.")],
+    name: Annotated[str, typer.Argument(metavar="NAME", help="The name of the new stack.")],
     snapshot: Annotated[
-        str | None, typer.Option(metavar="NAME", help="Copy this snapshot instead of the golden cloud.")
+        str | None, typer.Option(metavar="NAME", help="Copy this snapshot instead of the golden one.")
     ] = None,
-    overcommit: Annotated[bool, typer.Option("--overcommit", help="Go on even if memory or disk is short.")] = False,
+    overcommit: Annotated[bool, typer.Option("--overcommit", help="Continue even if memory or disk is short.")] = False,
     as_json: options.Json = False,
 ) -> None:
     with options.cloud(options.workspace(origin), as_json) as cloud:

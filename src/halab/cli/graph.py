@@ -9,8 +9,7 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """Draw a stack: its topology, its steps and what each waits for, what binds its Pacemaker resources, or where the
-time of its last up went.
+    """Draw a stack's topology, its steps' dependencies, its Pacemaker constraints, or the times of its last up.
 
 The same input gives the same bytes, so that two drawings can be compared."""
 )
@@ -27,9 +26,9 @@ EPILOG = """Examples:
 
 ./halab graph --constraints                            resources, orders, colocations, locations, fencing
 
-./halab graph --kind times --format svg > up.svg       the last up: stages, steps, critical path, VM boots
+./halab graph --kind times --format svg > up.svg       the last up: stages, steps, critical path, boots
 
-Pictures, but for that of times, need Graphviz's dot (./halab doctor)."""
+All pictures except that of times need Graphviz's dot (./halab doctor)."""
 
 
 def register(app: typer.Typer) -> None:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from halab.stack.workspace import Workspace
 
 HELP = options.prose(
-    """Logs: of the last run on this host, of a node, or everything as one file for a bug report (secrets masked)."""
+    """Print the log of the last run or a node's logs, or bundle all logs for a bug report (secrets masked)."""
 )
 
 EPILOG = """Examples:

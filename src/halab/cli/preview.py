@@ -10,10 +10,9 @@ from halab.cli import options
 from halab.errors import DONE, FAILED
 
 HELP = options.prose(
-    """Show what a stack is and what `up` would do: its VMs, its steps as waves, and the changes property by property.
+    """Show a stack's nodes, its steps in waves, and the changes that `up` would make, property by property.
 
-Needs no hypervisor and changes nothing; works for all five variants. On a running cloud it also names the edits by hand
-that up would reset."""
+Needs no hypervisor and changes nothing. On a running cloud it also lists the manual edits that up would reset."""
 )
 
 EPILOG = """Examples:
@@ -22,7 +21,7 @@ EPILOG = """Examples:
 
 ./halab preview --stack keepalived
 
-./halab preview --model                 only VMs and steps, without asking the engine what would change
+./halab preview --model                 only nodes and steps, without the changes
 
 ./halab preview --json | jq .changes
 

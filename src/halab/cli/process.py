@@ -1,4 +1,4 @@
-"""halab's own process, whatever its caller's locale and limits are."""
+"""Prepares halab's own process, whatever its caller's locale and limits are."""
 
 from __future__ import annotations
 

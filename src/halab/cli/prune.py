@@ -20,17 +20,15 @@ if TYPE_CHECKING:
     from halab.admission.survey import Row
 
 HELP = options.prose(
-    """Propose the stacks that came up longer ago than --older-than, and those that `pulumi destroy` left something of;
-take them down.
+    """Take down the stacks that are older than --older-than, and the remains of those that `pulumi destroy` removed.
 
-Asks first; without a terminal it only shows them, unless --yes. Each goes as with ./halab down. Its file stays, so that
-`up` builds it again; --files deletes developers' files too, also those of stacks that are down and were not touched for
-as long."""
+Asks first; without a terminal it only lists them, unless --yes is given. Their stack files stay. --files deletes your
+own stack files too, also those of stacks that are down and were not edited for as long."""
 )
 
 EPILOG = """Examples:
 
-./halab prune                               what is older than a week
+./halab prune                               stacks older than a week
 
 ./halab prune --older-than 12h --yes
 
@@ -45,9 +43,9 @@ def register(app: typer.Typer) -> None:
 
 def prune(
     older_than: Annotated[
-        str, typer.Option(metavar="AGE", help="Take stacks older than this: 90m, 12h, 7d, 2w.")
+        str, typer.Option(metavar="AGE", help="Select stacks older than this: 90m, 12h, 7d, 2w.")
     ] = "7d",
-    files: Annotated[bool, typer.Option("--files", help="Delete developers' stack files too.")] = False,
+    files: Annotated[bool, typer.Option("--files", help="Delete your own stack files too.")] = False,
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask.")] = False,
     as_json: options.Json = False,
 ) -> int:

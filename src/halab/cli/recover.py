@@ -12,13 +12,13 @@ from halab.cli import options
 from halab.errors import DONE, FAILED
 
 HELP = options.prose(
-    """Bring database and queue back after all their members stopped.
+    """Restart the database and the message queue after all their members stopped.
 
-Asks every member how far its data goes (Galera: grastate.dat, or what MariaDB finds in its files; RabbitMQ: who still
-ran when it stopped), starts the one that has everything, lets the others follow, and says why it chose as it did.
+Reads each member's position (Galera: its seqno; RabbitMQ: the members that still ran when it stopped), starts the most
+recent member, lets the others rejoin, and explains its choice.
 
-Where the members alone cannot tell (different histories, several that claim to have been the last, one that cannot be
-asked), nothing is done until you say whose data to trust; what the others have beyond it is named, and lost.
+If the positions do not decide it (different histories, several last members, a member that does not answer), it does
+nothing until --trust names a member. It lists the data that the other members lose.
 
 Under Pacemaker its agents choose the first member, so --trust is refused. There recover clears the records of failed
 actions, waits for the services, and names the members that the agents still wait for."""
@@ -26,13 +26,13 @@ actions, waits for the services, and names the members that the agents still wai
 
 EPILOG = """Examples:
 
-./halab recover --stack keepalived --dry-run     what is seen, what would be done, and why
+./halab recover --stack keepalived --dry-run     the positions, the decision and its reasons
 
 ./halab recover --stack keepalived
 
 ./halab recover --stack keepalived --trust controller-2
 
-Exit code 1 when a member did not come, nothing could be decided, or the cloud does not serve afterwards."""
+Exit code 1 when a member did not start, nothing could be decided, or the cloud does not serve afterwards."""
 
 
 def register(app: typer.Typer) -> None:
@@ -44,7 +44,9 @@ def recover(
     trust: Annotated[
         str, typer.Option(metavar="NODE", help="Keep this member's data, and lose newer data elsewhere.")
     ] = "",
-    dry_run: Annotated[bool, typer.Option("--dry-run", help="Show what is seen and decided; change nothing.")] = False,
+    dry_run: Annotated[
+        bool, typer.Option("--dry-run", help="Show the positions and the decision; change nothing.")
+    ] = False,
     as_json: options.Json = False,
 ) -> int:
     with options.cloud(options.standing(stack), as_json) as cloud:

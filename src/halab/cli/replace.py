@@ -14,13 +14,12 @@ from halab.cli import options
 from halab.errors import DONE, FAILED, HalabError, RefusedError
 
 HELP = options.prose(
-    """Replace a node by a new VM of the same name and address, while the cloud works on; several one after the other.
+    """Replace nodes by new ones with the same names and addresses, one at a time, while the cloud keeps serving.
 
-The node stands by until nothing runs on it, leaves every cluster it is a member of, goes; a new VM with an empty disk
-comes, joins again, and is waited for until it is in sync. Says first which members, votes and VIPs that touches, and
-refuses where a quorum would be lost, or where the node alone holds data, such as a classic queue or a MyISAM table.
-A changed size of a role (memory, vcpus, disk) is taken over: with all of them
-named, a role is brought to its new size, each node when the one before is in sync."""
+The node goes into standby, leaves its clusters and is deleted. A new node with an empty disk joins them, and replace
+waits until it is in sync. It first lists the affected members, votes and VIPs, and refuses if a quorum would be lost,
+or data that only this node holds, such as a classic queue or a MyISAM table. A new node gets its role's current size
+(memory, vcpus, disk), so replacing all nodes of a role resizes it."""
 )
 
 EPILOG = """Examples:
@@ -31,7 +30,7 @@ EPILOG = """Examples:
 
 ./halab replace controller-1 controller-2 controller-3 --yes
 
-Exit code 2 when a quorum or data would be lost; nothing was done then. Interrupted or failed: ./halab up goes on."""
+Exit code 2 when a quorum or data would be lost; nothing was done then. ./halab up continues an interrupted replace."""
 
 
 def register(app: typer.Typer) -> None:
@@ -45,7 +44,7 @@ def replace(
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Do it without asking.")] = False,
     verify: Annotated[bool, typer.Option("--verify/--no-verify", help="Verify the cloud afterwards.")] = True,
     discard: Annotated[
-        bool, typer.Option("--discard-data", help="Go on even if the node alone holds data. Destroys that data.")
+        bool, typer.Option("--discard-data", help="Continue even if the node alone holds data. Destroys that data.")
     ] = False,
     as_json: options.Json = False,
 ) -> int:

@@ -12,17 +12,16 @@ from halab.screen.text import size
 
 app = typer.Typer(
     help=options.prose(
-        """Save a cloud as it is (disks, the engine's state, the RAM of VMs) and bring it back.
+        """Save a cloud (its disks, the engine's state, the RAM of VMs), and restore it.
 
-All VMs are suspended together, so a saved cloud is one moment of it: clusters, databases and queues go on from there.
-A verified [bold]./halab up[/bold] leaves one by itself, the golden cloud, from which the next up of the same comes
-back."""
+All nodes are suspended together, so a snapshot is consistent across clusters, databases and queues. A verified
+[bold]./halab up[/bold] saves a golden snapshot, which the next up of the same stack restores."""
     ),
     epilog="""Examples:
 
 ./halab snapshot save before                 the default stack; then break it
 
-./halab snapshot restore before              as it was; works after ./halab down too
+./halab snapshot restore before              also works after ./halab down
 
 ./halab snapshot restore golden              as the last verified up left it
 
@@ -37,14 +36,14 @@ Name = Annotated[str, typer.Argument(metavar="NAME", help="The snapshot's name; 
 
 @app.command("save")
 def save(
-    name: Annotated[str, typer.Argument(metavar="NAME", help="What to call it: a-z, 0-9, '.', '_', '-'.")],
+    name: Annotated[str, typer.Argument(metavar="NAME", help="The snapshot's name: a-z, 0-9, '.', '_', '-'.")],
     stack: options.Stack = options.DEFAULT_STACK,
     as_it_is: Annotated[
         bool, typer.Option("--as-it-is", help="Save it even if it is not healthy, to study a fault later.")
     ] = False,
     as_json: options.Json = False,
 ) -> None:
-    """Save the cloud of a stack; it goes on running."""
+    """Save the cloud of a stack; it keeps running."""
     with options.cloud(options.standing(stack), as_json) as cloud:
         from halab.snapshot import display
 
@@ -54,13 +53,14 @@ def save(
 @app.command("restore")
 def restore(
     name: Annotated[
-        str, typer.Argument(metavar="NAME", help="A snapshot's name, or golden: what ./halab up would bring back.")
+        str,
+        typer.Argument(metavar="NAME", help="A snapshot's name, or golden for the one that ./halab up would restore."),
     ],
     stack: options.Stack = options.DEFAULT_STACK,
-    overcommit: Annotated[bool, typer.Option("--overcommit", help="Go on even if memory or disk is short.")] = False,
+    overcommit: Annotated[bool, typer.Option("--overcommit", help="Continue even if memory or disk is short.")] = False,
     as_json: options.Json = False,
 ) -> None:
-    """Bring a cloud back. What runs of the stack is lost; a damaged snapshot is refused before that."""
+    """Restore a snapshot. The stack's running cloud is lost, unless the snapshot is refused as damaged."""
     with options.cloud(options.workspace(stack), as_json) as cloud:
         from halab.snapshot import display
 
@@ -69,7 +69,7 @@ def restore(
 
 @app.command("list")
 def listing(as_json: options.Json = False) -> None:
-    """All snapshots of this host and what they take."""
+    """List all snapshots of this host, with their sizes."""
     from halab.embedded.hypervisor.paths import state_folder
     from halab.snapshot import display
 
@@ -78,7 +78,7 @@ def listing(as_json: options.Json = False) -> None:
 
 @app.command("show")
 def show(name: Name, stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = False) -> int:
-    """What is in a snapshot; every file is compared with its checksum."""
+    """Show a snapshot's contents, and verify its checksums."""
     found = options.workspace(stack)
     from halab.snapshot import command, display
 
@@ -87,7 +87,7 @@ def show(name: Name, stack: options.Stack = options.DEFAULT_STACK, as_json: opti
 
 @app.command("rm")
 def remove(name: Name, stack: options.Stack = options.DEFAULT_STACK) -> None:
-    """Remove a snapshot. A cloud that was brought back from it runs on."""
+    """Remove a snapshot. A cloud that was restored from it keeps running."""
     freed = options.cloud(options.workspace(stack)).delete_snapshot(name)
     print(f"{name} is removed: {size(freed)} of disk freed")
 
@@ -95,12 +95,12 @@ def remove(name: Name, stack: options.Stack = options.DEFAULT_STACK) -> None:
 @app.command("prune")
 def prune(
     older_than: Annotated[
-        str, typer.Option(metavar="AGE", help="Take those unused for so long: 90m, 12h, 7d, 2w.")
+        str, typer.Option(metavar="AGE", help="Select those unused for this long: 90m, 12h, 7d, 2w.")
     ] = "7d",
-    named: Annotated[bool, typer.Option("--named", help="Take named snapshots too, not only golden clouds.")] = False,
+    named: Annotated[bool, typer.Option("--named", help="Select named snapshots too.")] = False,
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Remove what is shown.")] = False,
 ) -> None:
-    """Show golden clouds nobody needed lately, and what dead saves left; with --yes, remove them."""
+    """List unused golden snapshots and partial snapshots; with --yes, remove them."""
     from halab.embedded.hypervisor.paths import state_folder
     from halab.snapshot import display
 

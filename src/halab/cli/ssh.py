@@ -9,7 +9,7 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """A root shell on a node, or one command there. Host keys are verified; no key of yours is needed."""
+    """Open a root shell on a node, or run a command there. Host keys are verified; no key of yours is needed."""
 )
 
 EPILOG = """Examples:

@@ -11,12 +11,12 @@ from halab.cli import options
 from halab.errors import DONE, FAILED
 
 HELP = options.prose(
-    """One screen: how the cloud is now. Nodes, VIP owners, services, fence devices, gateway.
+    """Show the cloud's health: nodes, VIP owners, services, fence devices, gateway.
 
-Asks every node at once, one cheap script each. For a proof rather than a look: ./halab verify.
+Polls all nodes at once with cheap requests. ./halab verify is the thorough check.
 
-With --drift it lists instead what differs on the nodes from the stack file of the last up: generated files, units, the
-CIB and package versions. ./halab up --repair undoes that."""
+With --drift it lists instead how the nodes differ from the stack file of the last up: generated files, units, the CIB
+and package versions. ./halab up --repair undoes that."""
 )
 
 EPILOG = """Examples:

@@ -11,19 +11,18 @@ from halab.cli import options
 from halab.errors import DONE, FAILED
 
 HELP = options.prose(
-    """Bring a stack up, or bring it to what its file says now, and verify it.
+    """Bring a stack up, or apply the changes in its file, and verify it.
 
-Checks the host (as root it installs what is missing), builds the images if they are missing (once per host), starts
-the hypervisor, runs the program, asks the cloud itself whether it works, keeps it for later ups, and, the first time,
-has each VM fenced once. Interrupted or failed: run it again, it goes on where it stopped. Run again on a healthy
-cloud, it changes nothing.
+Checks the host (as root it installs missing packages), builds missing images, starts the hypervisor, runs the program,
+verifies the cloud and saves a golden snapshot for later ups. The first time, it fences each node once. After a failure
+or an interrupt, run it again to continue. On a healthy cloud it changes nothing.
 
-A step that runs again resets what halab put there, and up names such edits of the CIB first. Your own resources,
+A step that runs again resets halab's own configuration, and up first lists the affected CIB edits. Your own resources,
 constraints and properties stay. It refuses to push the CIB during maintenance mode. --repair undoes all edits that
 ./halab status --drift lists, except changed packages.
 
-Where an edit of the stack file would rebuild or remove more members at once than a quorum survives, or a node that
-alone holds data, it refuses and names the ways on (./halab replace, --at-once)."""
+It refuses a change that would lose a quorum, or data that only one node holds, and names the alternatives
+(./halab replace, --at-once)."""
 )
 
 EPILOG = """Examples:
@@ -32,15 +31,15 @@ EPILOG = """Examples:
 
 ./halab up --no-verify --no-fence-proof       only build
 
-./halab up --until pacemaker.ready            no further than a step (see ./halab graph --kind steps)
+./halab up --until pacemaker.ready            stop after a step (see ./halab graph --kind steps)
 
-./halab up --repair                           also put edited files, units and the CIB back
+./halab up --repair                           also undo edits of files, units and the CIB
 
 ./halab up --json > up.json                   the result and every step's time, for a program
 
 ./halab graph --kind times --format svg > up.svg     afterwards: where the time went, as a picture
 
-Ctrl-C once lets running steps finish and stops; twice kills. Logs: ./halab logs."""
+Ctrl-C once lets running steps finish and stops; twice aborts them. Logs: ./halab logs."""
 
 
 def register(app: typer.Typer) -> None:
@@ -58,7 +57,7 @@ def up(
     ] = None,
     verify: Annotated[bool, typer.Option("--verify/--no-verify", help="Check that the cloud works.")] = True,
     fence_proof: Annotated[
-        bool, typer.Option("--fence-proof/--no-fence-proof", help="Have each node fenced once, the first time.")
+        bool, typer.Option("--fence-proof/--no-fence-proof", help="Fence each node once, on the first up.")
     ] = True,
     install: Annotated[
         bool, typer.Option("--install/--no-install", help="Install the packages that the host lacks, or refuse.")
@@ -69,25 +68,21 @@ def up(
         bool, typer.Option("--refresh", help="Compare the state with libvirt first, and repair what differs.")
     ] = False,
     repair: Annotated[
-        bool, typer.Option("--repair", help="Put edited files, units and the CIB back, and restart what read them.")
+        bool, typer.Option("--repair", help="Undo edits of files, units and the CIB, and restart their services.")
     ] = False,
     every_step: Annotated[
         bool, typer.Option("--all-times", help="Show the time of every step, not only the slowest.")
     ] = False,
     parallel: Annotated[int, typer.Option(min=1, metavar="N", help="Run this many operations at once.")] = 64,
-    overcommit: Annotated[bool, typer.Option("--overcommit", help="Go on even if memory or disk is short.")] = False,
+    overcommit: Annotated[bool, typer.Option("--overcommit", help="Continue even if memory or disk is short.")] = False,
     at_once: Annotated[
         bool,
         typer.Option("--at-once", help="Rebuild nodes even if a quorum is lost. Destroys their data."),
     ] = False,
-    keep: Annotated[
-        bool,
-        typer.Option(
-            "--golden/--no-golden",
-            help="Keep a copy of the verified cloud, which later ups restore.",
-        ),
-    ] = True,
-    fresh: Annotated[bool, typer.Option("--fresh", help="Build from scratch even if a golden cloud exists.")] = False,
+    keep: Annotated[bool, typer.Option("--golden/--no-golden", help="Save a golden snapshot for later ups.")] = True,
+    fresh: Annotated[
+        bool, typer.Option("--fresh", help="Build from scratch even if a golden snapshot exists.")
+    ] = False,
     verbose: options.Verbose = False,
     as_json: options.Json = False,
 ) -> int:

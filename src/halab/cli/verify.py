@@ -20,7 +20,7 @@ The health of every node, member and backend; fencing; the same rows, accounts a
 writer; a queue through each RabbitMQ; the same keys on every keystone; tokens and images through every backend; the
 gateway's ports; an instance with a volume where the stack runs instances; and no secret in the clear.
 
-With --tempest it then runs those of OpenStack's own tests that tempest calls smoke."""
+With --tempest it then runs tempest's smoke tests."""
 )
 
 EPILOG = """Examples:
@@ -52,7 +52,7 @@ def verify(
     junit: Annotated[Path | None, options.output("Write JUnit XML there.")] = None,
     tempest: Annotated[bool, typer.Option("--tempest", help="Run tempest's smoke tests too.")] = False,
     tests: Annotated[
-        str | None, typer.Option("--tempest-tests", metavar="REGEX", help="Run tempest's smoke tests with such a name.")
+        str | None, typer.Option("--tempest-tests", metavar="REGEX", help="Run tempest's smoke tests that match REGEX.")
     ] = None,
     as_json: options.Json = False,
 ) -> int:

@@ -1,8 +1,7 @@
-"""Which member of a database or queue cluster comes first when all have stopped. Pure but for the recipe's text.
+"""Decides which member of a stopped database or queue cluster starts first. Pure but for the recipe's text.
 
-Galera writes how far it came, and who was the
-last to leave, to grastate.dat; RabbitMQ writes which members still ran when it stopped, and waits at its start for one
-that stopped after it.
+Galera writes its seqno, and whether it was the last to leave, to grastate.dat. RabbitMQ records which members still ran
+when it stopped, and at its start waits for one of those.
 """
 
 from __future__ import annotations
@@ -160,7 +159,9 @@ def _join_galera(present: Sequence[Database]) -> Decision | None:
     if not primary:
         return None
     if len({one.uuid for one in primary}) > 1:
-        return _refuse(f"{_names(primary)} serve in clusters of different histories: each has what the others lack")
+        return _refuse(
+            f"{_names(primary)} serve in clusters of different histories: each has data that the others lack"
+        )
     left = tuple(one.node for one in present if not one.serves)
     why = f"{_names(primary)} {'is' if len(primary) == 1 else 'are'} in a primary component"
     return Decision(What.JOIN if left else What.NOTHING, then=left, why=(why,))
@@ -173,21 +174,23 @@ def _first_galera(members: Sequence[Database]) -> Decision:
         return _refuse("no member that answers was ever in the cluster")
     unknown = [one for one in known if one.position is None]
     if unknown:
-        return _refuse(f"how far {_names(unknown)} came is not known")
+        return _refuse(f"the seqno of {_names(unknown)} is unknown")
     if len({one.uuid for one in known}) > 1:
         histories = "; ".join(f"{one.node} has {one.uuid or 'none'}" for one in known)
         return _refuse(f"the members' data are of different histories: {histories}")
     last = [one for one in known if one.last]
     ahead = max(known, key=lambda one: one.position or 0)
     if len(last) > 1:
-        return _refuse(f"{_names(last)} each say that they were the last to leave: each may have what the others lack")
+        return _refuse(
+            f"{_names(last)} each say that they were the last to leave: each may have data that the others lack"
+        )
     if last and _behind(last[0], ahead):
         return _refuse(
             f"{last[0].node} says that it was the last to leave, at {last[0].position}; "
             f"{ahead.node} is at {ahead.position}"
         )
     if not last and absent:
-        return _refuse(f"{_names(absent)} cannot be asked, and none of the others was the last to leave")
+        return _refuse(f"{_names(absent)} does not answer, and none of the others was the last to leave")
     if last:
         first, why = last[0], f"{last[0].node} was the last to leave, at {last[0].position} (safe_to_bootstrap)"
     else:
@@ -195,8 +198,8 @@ def _first_galera(members: Sequence[Database]) -> Decision:
         # file may have lost it in the middle of a state transfer.
         first = max(reversed(known), key=lambda one: (one.position or 0, not one.stateless))
         equal = [one for one in known if one.position == first.position and one is not first]
-        why = f"{first.node} came farthest, to {first.position}"
-        why += f", as did {_names(equal)}: the same data" if equal else ""
+        why = f"{first.node} has the highest seqno, {first.position}"
+        why += f", as has {_names(equal)}: the same data" if equal else ""
     return Decision(What.FIRST, first.node, tuple(_others(members, first)), why=(why,))
 
 
@@ -211,11 +214,11 @@ def _others(members: Iterable[Database | Queue], first: Database | Queue) -> Ite
 def _trust_galera(members: Sequence[Database], trusted: Database, doubts: tuple[str, ...]) -> Decision:
     """The trusted member's data is the cluster's; whatever the others have beyond it is told, and lost."""
     if not trusted.member or not trusted.uuid or trusted.position is None:
-        return _refuse(*doubts, f"{trusted.node} has no data of a cluster to trust: all would become empty")
+        return _refuse(*doubts, f"{trusted.node} has no cluster data: trusting it would empty all members")
     why = [*doubts, f"{trusted.node}, at {trusted.position}, is trusted"]
     for one in members:
         if one.problem:
-            why.append(f"what only {one.node} has is lost when it comes back")
+            why.append(f"data that only {one.node} has is lost when it rejoins")
         elif one.member and one.uuid != trusted.uuid:
             why.append(f"{one.node} loses its own history")
         elif one.member and one.position is not None and _behind(trusted, one):
@@ -258,13 +261,13 @@ def _order_rabbitmq(members: Sequence[Queue]) -> Decision:
         return Decision(What.JOIN if left else What.NOTHING, then=left, why=seen)
     last = [one for one in known if not one.later]
     if len(last) > 1:
-        return _refuse(f"{_names(last)} each ran alone at last: each may have messages that the others lack")
+        return _refuse(f"{_names(last)} each was the last to stop: each may have messages that the others lack")
     if last:
         why = f"{last[0].node} was the last to stop: the others wait for it"
         return Decision(What.FIRST, last[0].node, tuple(_others(members, last[0])), why=(why,))
     awaited = sorted(absent & {name for one in known for name in one.later})
     if awaited:
-        return _refuse(f"{', '.join(awaited)} ran when {_names(known)} stopped, and cannot be asked")
+        return _refuse(f"{', '.join(awaited)} ran when {_names(known)} stopped, and does not answer")
     if not known:
         return _refuse("no member that answers was ever in the cluster")
     why = "they stopped at once, so each waits for the others"
@@ -273,13 +276,13 @@ def _order_rabbitmq(members: Sequence[Queue]) -> Decision:
 
 def _trust_rabbitmq(members: Sequence[Queue], trusted: Queue, doubts: tuple[str, ...]) -> Decision:
     if not trusted.members:
-        return _refuse(*doubts, f"{trusted.node} has no data of a cluster to trust: all would become empty")
+        return _refuse(*doubts, f"{trusted.node} has no cluster data: trusting it would empty all members")
     present = [one for one in members if not one.problem and one.node != trusted.node]
     aside = [one for one in present if trusted.node not in one.members or one.node not in trusted.members]
     aside += [one for one in present if one.members and not one.later and one not in aside]
     why = [*doubts, f"{trusted.node} is trusted"]
-    why += [f"what only {one.node} has is kept aside on it and used no more" for one in aside]
-    why += [f"what only {one.node} has is lost when it comes back" for one in members if one.problem]
+    why += [f"data that only {one.node} has is moved aside on that node" for one in aside]
+    why += [f"data that only {one.node} has is lost when it rejoins" for one in members if one.problem]
     what = What.JOIN if trusted.listens else What.FORCE
     others = tuple(one.node for one in present)
     return Decision(what, trusted.node, others, tuple(one.node for one in aside), tuple(why))

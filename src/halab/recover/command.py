@@ -43,7 +43,7 @@ def check(workspace: Workspace, trust: str) -> None:
     members = {node.name for service in _ASKED for node in workspace.topology.voters(service)}
     if trust and trust not in members:
         raise RefusedError(
-            f"--trust: {trust!r}: no member of database or queue; there are {', '.join(sorted(members))}"
+            f"--trust: {trust!r}: not a member of the database or the queue; there are {', '.join(sorted(members))}"
         )
     if trust and all(workspace.topology.managed(service) for service in _ASKED):
         raise RefusedError(
@@ -103,7 +103,7 @@ def _advice(report: Report, databases: Sequence[recover.Database], *, refused: b
     again = f"./halab recover --stack {report.stack}"
     if refused:
         if dry_run and any(one.member and one.position is None and not one.problem for one in databases):
-            return f"{again} (stops the members that wait, to read their positions from their data)"
+            return f"{again} (reading a waiting member's seqno stops its MariaDB)"
         if report.reason is Reason.NODE_OFF:
             return f"./halab up --stack {report.stack} (starts the nodes that are off; else recover --trust NODE)"
         return f"{again} --trust NODE (if you know whose data is right)"

@@ -16,11 +16,11 @@ from halab.status import Reason, Report
 _ABSENT = (Reason.STANDBY, Reason.MAINTENANCE, Reason.CLUSTER_STOPPED, Reason.NODE_OFFLINE)
 _WORDS = {
     What.NOTHING: "all members are up",
-    What.JOIN: "the others follow",
+    What.JOIN: "these members rejoin",
     What.FIRST: "{first} first",
     What.FORCE: "{first} first, by force",
     What.TOGETHER: "all at once",
-    What.REFUSE: "not to be decided without you",
+    What.REFUSE: "cannot decide without --trust",
 }
 
 
@@ -47,7 +47,7 @@ def _queue(one: Queue) -> str:
         return "runs" if one.listens else "pauses without a majority"
     if not one.members:
         return "was never in the cluster"
-    return f"ran last with {', '.join(sorted(one.later))}" if one.later else "ran last alone"
+    return f"stopped no later than {', '.join(sorted(one.later))}" if one.later else "was the last to stop"
 
 
 def awaited(topology: Topology, report: Report) -> list[str]:

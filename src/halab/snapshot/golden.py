@@ -13,7 +13,7 @@ from halab.snapshot.key import key as compute
 from halab.snapshot.manifest import DamagedError, NewerSnapshotError
 from halab.snapshot.site import Site
 from halab.snapshot.store import Snapshot
-from halab.stack import hypervisors, intent, nodes, pinned
+from halab.stack import intent, nodes, pinned
 from halab.stack.deployed import Deployed
 from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Workspace
@@ -21,7 +21,7 @@ from halab.stack.workspace import Workspace
 
 def key(workspace: Workspace, kind: str, domain_type: str = "") -> str:
     """The key of the stack's golden snapshot as of today. `kind`: embedded or system. Raises RefusedError."""
-    domain_type = domain_type or hypervisors.domain_type(workspace)
+    domain_type = domain_type or nodes.choose(workspace).domain_type
     images = pinned.select(workspace, Deployed.of(workspace), containers=domain_type == nodes.CONTAINERS)
     return compute(workspace.topology.stack, images, host.here(kind, domain_type))
 

@@ -1,4 +1,4 @@
-"""What is asked of the guests around a save: whether their clusters are well, and what time it is."""
+"""Requests to the nodes around a save or a restore: their clusters' health, their databases' files, their clocks."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from halab.stack.remote import Remote, RemoteError
 from halab.status import crm
 
 #: Seconds for one answer of a node that runs.
-ANSWER_LIMIT = 45.0
+_ANSWER = 45.0
 #: Seconds for nodes that were brought back to let somebody in, and for clusters to be quorate again, and those for each
 #: node: emulated ones have all their code to translate anew, at the same time.
-_RETURN_LIMIT, _EACH = 60.0, 20.0
+_RETURN, _EACH = 60.0, 20.0
 #: A statement that makes every member record its position. After a CREATE TABLE ... SELECT the member that ran it has
 #: not: booted from those files it would run it again, and leave the cluster as inconsistent.
 _CHECKPOINT = "mysql -e 'DROP DATABASE IF EXISTS halab_checkpoint; FLUSH ENGINE LOGS'\n"
 
 
-def _return_limit(nodes: int) -> float:
-    return _RETURN_LIMIT + _EACH * nodes
+def _timeout(nodes: int) -> float:
+    return _RETURN + _EACH * nodes
 
 
 async def problems(connection: Connection) -> list[str]:
@@ -45,7 +45,7 @@ async def _problem(cluster: Cluster, remote: Remote) -> str | None:
     reasons = []
     for member in cluster.members:
         try:
-            outcome = await remote.execute(member.name, crm.COMMAND, limit=ANSWER_LIMIT)
+            outcome = await remote.execute(member.name, crm.COMMAND, limit=_ANSWER)
             return _wrong(cluster, crm.parse(outcome.stdout))
         except RemoteError as error:
             reasons.append(str(error))
@@ -68,13 +68,13 @@ def _wrong(cluster: Cluster, state: crm.ClusterState) -> str | None:
 
 async def wait_for_quorum(connection: Connection) -> None:
     """Until every cluster is quorate with all its nodes online. Raises HalabError with what was seen last."""
-    limit = _return_limit(len(connection.topology.nodes))
+    limit = _timeout(len(connection.topology.nodes))
     deadline = time.monotonic() + limit
     while wrong := await problems(connection):
         if time.monotonic() > deadline:
             raise HalabError(
-                f"awaited for {limit:.0f} s that all nodes are online in a quorate cluster, saw: "
-                f"{'; '.join(wrong)}; what a node says: ./halab logs NODE"
+                f"waited {limit:.0f} s for all nodes to be online in a quorate cluster, saw: "
+                f"{'; '.join(wrong)}; see ./halab logs NODE"
             )
         await asyncio.sleep(0.5)
 
@@ -83,7 +83,7 @@ async def set_clocks(connection: Connection, nodes: Collection[str]) -> list[str
     """Give each node this host's time; returns the failures. Monotonic clocks, by which cluster, database and
     queue measure, went on from where they stopped; certificates, tokens and logs go by the time of day.
     """
-    limit, remote = _return_limit(len(nodes)), connection.remote
+    limit, remote = _timeout(len(nodes)), connection.remote
 
     async def set_clock(node: str) -> None:
         await remote.dial(node, limit=limit)  # a login takes seconds, so the time is read after it

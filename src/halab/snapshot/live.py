@@ -30,7 +30,7 @@ from halab.snapshot import ram
 T = TypeVar("T")
 #: What libvirt calls a file that it has qemu write RAM into.
 _OUTGOING = "libvirt-outgoing-migrate"
-_JOB_LIMIT = 120.0
+_JOB_TIMEOUT = 120.0
 #: The first libvirt whose save images may be sparse files written by qemu itself.
 _SPARSE_SINCE = 11_002_000
 _FORMAT = "image_format"
@@ -99,7 +99,7 @@ class Live:
         if not wanted:
             return {}
         if missing := [node for node in wanted if node not in domains]:
-            raise HalabError(f"{what}: there is no VM {', '.join(missing)}")
+            raise HalabError(f"{what}: there is no node {', '.join(missing)}")
         with _deferring_signals(), ThreadPoolExecutor(len(wanted)) as pool:
             begun = {node: pool.submit(do, node, domains[node]) for node in wanted}
         failed = {node: error for node, one in begun.items() if (error := one.exception())}
@@ -142,7 +142,7 @@ class Live:
             xml = _restorable(self._connection.saveImageGetXMLDesc(path, secure))
             self._connection.restoreFlags(path, xml, flags)
 
-        self.each("bringing back RAM", nodes, load)
+        self.each("restoring RAM", nodes, load)
 
     @property
     def _sparse(self) -> bool:
@@ -170,8 +170,10 @@ class Live:
             return True
 
         for node, domain in self.domains().items():
-            if not wait_for(lambda domain=domain: idle(domain), _JOB_LIMIT):  # type: ignore[misc]
-                raise HalabError(f"{node}: libvirt still saves it after {_JOB_LIMIT:.0f} s; run the command again")
+            if not wait_for(lambda domain=domain: idle(domain), _JOB_TIMEOUT):  # type: ignore[misc]
+                raise HalabError(
+                    f"{node}: libvirt is still saving it after {_JOB_TIMEOUT:.0f} s; run the command again"
+                )
 
     def _close_images(self, domain: Any) -> None:
         """Have qemu forget the files of a save whose libvirtd died: the next one may give the next file the same number
@@ -276,6 +278,6 @@ def disks(xml: str, pool: Path) -> tuple[str, ...]:
             continue
         path = Path(source.get("file", ""))
         if path.parent != pool:
-            raise HalabError(f"a disk of it is {source.attrib}, which is not in {pool}: only halab's own can be saved")
+            raise HalabError(f"the disk {source.attrib} is not in {pool}: only halab's own disks can be saved")
         found.append(path.name)
     return tuple(found)

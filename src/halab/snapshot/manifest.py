@@ -114,7 +114,7 @@ def read(folder: Path) -> Manifest:
         if document["format"] < VM_FORMAT:
             raise DamagedError(f"{path}: format {document['format']}, this halab reads {VM_FORMAT} and {FORMAT}")
         if document["sha256"] != _digest(body):
-            raise DamagedError(f"{path}: its own checksum does not fit")
+            raise DamagedError(f"{path}: its checksum does not match")
         return _manifest(body)
     except OSError as error:
         raise DamagedError(f"{path}: {error.strerror}") from None
@@ -206,4 +206,4 @@ def check(folder: Path, manifest: Manifest) -> None:
             raise DamagedError(f"{path}: {size} bytes, {expected.size} were saved")
     for name, found in measure(folder, manifest.files).items():
         if found != manifest.files[name]:
-            raise DamagedError(f"{folder / name}: its checksum is not that of what was saved")
+            raise DamagedError(f"{folder / name}: its checksum does not match the saved one")

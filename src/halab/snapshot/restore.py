@@ -1,8 +1,6 @@
-"""Bring a saved cloud back: what runs of the stack goes, and the VMs are where they were when it was saved.
+"""Restore a snapshot in place of a stack's cloud. VMs resume from their RAM; containers boot as after a power loss.
 
-Containers boot from the files they had, as after a loss of all at once.
-
-The same makes a fork: a snapshot of one stack brought back as another, whose state is rewritten to its name.
+A fork is a restore into another stack, for which the state is rewritten.
 """
 
 from __future__ import annotations
@@ -30,19 +28,14 @@ from halab.status import waiting
 
 
 def restore(site: Site, snapshot: Snapshot, found: Manifest) -> None:
-    """`found`: what `checked` found; nothing is touched before that.
-
-    Raises LockedError, HalabError. What is cut short from now on is done again by the next command.
-    """
+    """`found`: the result of `checked`. If it is interrupted, the next command repeats it."""
     with returning(site, snapshot, found):
         pass
 
 
 @contextmanager
 def returning(site: Site, snapshot: Snapshot, found: Manifest) -> Iterator[None]:
-    """A `restore` that begins with the block and is done at its end, however that comes: within it the cloud may go to
-    pieces, and what its record is to say afterwards be noted in the snapshot, which does not go to make room.
-    """
+    """A restore at the end of the block, however that ends. Meanwhile the snapshot cannot be evicted."""
     with locked(site.workspace.checkpoint, site.warn):
         store.need(snapshot.folder, intent.file(site.workspace))
         intent.begin(site.workspace, Intent("restore", str(snapshot.folder), Phase.RETURNING, found.layers))
@@ -53,15 +46,12 @@ def returning(site: Site, snapshot: Snapshot, found: Manifest) -> Iterator[None]
 
 
 def checked(site: Site, snapshot: Snapshot) -> Manifest:
-    """The manifest of a snapshot that is whole and fits, and whose state the passphrase opens.
-
-    Raises DamagedError, RefusedError, PassphraseError.
-    """
+    """The manifest of a snapshot that is intact, fits this host, and can be decrypted. Raises a HalabError otherwise."""
     workspace = site.workspace
     found = store.read(snapshot)
     if found.cloud != workspace.topology.stack.cloud:
         raise RefusedError(
-            f"snapshot {snapshot.name} is of the cloud {found.cloud}, whose names its guests have, not of "
+            f"snapshot {snapshot.name} is of the cloud {found.cloud}, whose names its nodes have, not of "
             f"{workspace.topology.stack.cloud}; ./halab fork {found.cloud} NAME makes a second one"
         )
     if reason := host.differs(found.host, host.here(site.kind, found.host.domain_type)):
@@ -81,7 +71,7 @@ def checked(site: Site, snapshot: Snapshot) -> Manifest:
 
 
 def _apply(site: Site, snapshot: Snapshot, found: Manifest) -> None:
-    """From whatever is there to the cloud of the snapshot; may be cut short anywhere and done again from its start."""
+    """Idempotent: it may be interrupted anywhere, and repeated from its start."""
     workspace, nodes = site.workspace, list(found.guests)
     workspace.mark_touched()
     site.fence.hold()
@@ -142,9 +132,11 @@ def _objects(site: Site, live: Live, folder: Path, found: Manifest) -> None:
 
 
 def _state(site: Site, folder: Path, found: Manifest) -> FenceConfig | None:
-    """The engine's state, keys and record of the stack; how fencing is configured by that."""
+    """Restore the stack's state, keys and record. Returns the configuration of its fence daemon."""
     workspace = site.workspace
-    loaded = state.put_back(workspace, folder, state.Names(found.stack, found.root))
+    loaded = state.put_back(
+        workspace, folder, state.Names(found.stack, found.root, found.record.get("project", "halab"))
+    )
     pinned.adopt(workspace.as_it_stands(), containers=found.containers)
     saved = {
         key: value for key, value in found.record.items() if key in ("engine", "fenced", "verified", "built", "nodes")

@@ -1,6 +1,6 @@
-"""Save a cloud that runs: all VMs suspended together, RAM written, disks frozen, and on they go.
+"""Save a running cloud: suspend all nodes together, write their RAM, freeze their disks, and resume them.
 
-Of containers, which are suspended together too, only what they have written is saved.
+Of containers only the files that they have written are saved.
 """
 
 from __future__ import annotations
@@ -37,10 +37,7 @@ _RESERVE = ".reserve"
 
 
 def save(site: Site, snapshot: Snapshot, *, as_it_is: bool = False) -> Manifest:
-    """The cloud goes on where it was; on any failure too, and then nothing is kept.
-
-    `as_it_is`: its clusters are not asked. Raises RefusedError for one that cannot be saved, LockedError, HalabError.
-    """
+    """The cloud keeps running, also after a failure, which leaves no snapshot. `as_it_is` skips the health check."""
     workspace = site.workspace
     if snapshot.exists():
         raise RefusedError(
@@ -72,12 +69,14 @@ def _draft(site: Site, snapshot: Snapshot, live: Live, as_it_is: bool) -> Manife
     if record is None or not workspace.checkpoint.exists():
         raise RefusedError(f"{workspace.stack}: not up; ./halab up --stack {workspace.stack}")
     if consistency.unfinished(workspace):
-        raise RefusedError(f"{workspace.stack}: an up was cut short; ./halab up --stack {workspace.stack} goes on")
+        raise RefusedError(
+            f"{workspace.stack}: an up was interrupted; ./halab up --stack {workspace.stack} continues it"
+        )
     states = live.states()
     off = [f"{node} is {word}" for node, word in states.items() if word != "running"]
     if off or not states:
-        what = ", ".join(off) or "there are no VMs"
-        raise RefusedError(f"{workspace.stack}: {what}; only a cloud whose VMs all run can be saved")
+        what = ", ".join(off) or "there are no nodes"
+        raise RefusedError(f"{workspace.stack}: {what}; a snapshot needs all nodes running")
     pool = live.pool()
     folder = pool_folder(pool)
     definitions = {node: live.definition(node) for node in states}
@@ -116,7 +115,7 @@ def _refuse_unhealthy(site: Site) -> None:
     if wrong:
         raise RefusedError(
             f"{site.workspace.stack}: not healthy: {'; '.join(wrong)}; ./halab status shows it, --as-it-is saves it "
-            "nevertheless"
+            "anyway"
         )
 
 
@@ -138,7 +137,7 @@ def _reserve(draft: Manifest) -> int:
 
 
 def _copy(site: Site, live: Live, draft: Manifest, folder: Path) -> None:
-    """What containers have written, all at one moment; they run on afterwards, also when it fails."""
+    """Copy the containers' files while all are frozen."""
     nodes = list(draft.guests)
     if draft.well:
         connected(site.workspace, guests.checkpoint)
@@ -156,13 +155,13 @@ def _copy(site: Site, live: Live, draft: Manifest, folder: Path) -> None:
 
 @contextmanager
 def _undone_on_failure(site: Site) -> Iterator[None]:
-    """After the block no save is under way: it is done, or the cloud is brought back."""
+    """After the block no save is under way: it has finished, or it was undone."""
     try:
         yield
     except BaseException as error:
         if found := intent.read(site.workspace):
             _make_room(Path(found.folder))
-        site.warn(f"{error or 'interrupted'}: the VMs are brought back")
+        site.warn(f"{error or 'interrupted'}: resuming the nodes")
         # the libvirtd that was asked may be what has died
         site.start()
         with site.live() as anew:
@@ -172,13 +171,13 @@ def _undone_on_failure(site: Site) -> Iterator[None]:
 
 
 def _make_room(folder: Path) -> None:
-    """Delete of a save that failed what no cloud needs to come back: the disk may be full."""
+    """Delete the parts of a failed save that resuming does not need: the disk may be full."""
     for path in (folder / _RESERVE, *folder.glob("pool/*.tar")):
         path.unlink(missing_ok=True)
 
 
 def _freeze(site: Site, live: Live, draft: Manifest, folder: Path) -> None:
-    """RAM on disk, disks under new overlays, VMs running again; the same VMs running when it fails."""
+    """Write the VMs' RAM, put their disks under new overlays, and resume them."""
     workspace, nodes = site.workspace, list(draft.guests)
     now = Intent("save", str(folder), Phase.SAVING, draft.layers)
 
@@ -214,7 +213,7 @@ def _freeze(site: Site, live: Live, draft: Manifest, folder: Path) -> None:
 
 
 def awake(site: Site, nodes: Collection[str]) -> None:
-    """What follows when VMs have been resumed: their clocks, then fencing."""
+    """After a resume: set the clocks, then turn fencing on."""
     if not site.containers:  # they use the host's clock
         with site.step("clocks set"):
             for problem in connected(site.workspace, lambda connection: guests.set_clocks(connection, nodes)):
@@ -224,9 +223,9 @@ def awake(site: Site, nodes: Collection[str]) -> None:
 
 
 def undo(site: Site, live: Live) -> None:
-    """After a save that was cut short anywhere: the same VMs run, from their RAM wherever that is whole.
+    """Resume the nodes after an interrupted save, from their RAM if it is intact, and delete the partial snapshot.
 
-    Goes by the intent on disk, may itself be cut short and repeated. What the save had written goes.
+    It follows the intent on disk, and may itself be interrupted and repeated.
     """
     workspace = site.workspace
     found = intent.read(workspace)
@@ -253,7 +252,7 @@ def undo(site: Site, live: Live) -> None:
         states = live.states()
     asleep, off = ([node for node, word in states.items() if word == which] for which in ("paused", "off"))
     if off:
-        site.warn(f"of {', '.join(off)} no RAM is left: booted from disk")
+        site.warn(f"the RAM of {', '.join(off)} is lost: booting from disk")
     with site.step("VMs resumed"):
         live.resume(asleep)
         live.start(off)

@@ -5,12 +5,11 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from urllib.parse import urlsplit
 
 from halab.embedded.hypervisor import Fence, Hypervisor
-from halab.embedded.providers.libvirt.host import Host, api
-from halab.errors import HalabError, RefusedError, again
+from halab.errors import RefusedError
 from halab.screen.progress import Reporter
 from halab.screen.text import duration
 from halab.snapshot.live import Live
@@ -66,9 +65,5 @@ class Site:
     @contextmanager
     def live(self) -> Iterator[Live]:
         """The stack's libvirt objects. An error of libvirt within the block becomes a HalabError."""
-        try:
-            with closing(Host(self.uri)) as host:
-                yield Live(host, self.workspace.topology.prefix, self.workspace.paths if self.embedded else None)
-        except api().libvirtError as error:
-            message = error.get_error_message()
-            raise HalabError(f"libvirt on {self.uri}: {message}; {again(message)} to continue") from error
+        with hypervisors.opened(self.uri) as host:
+            yield Live(host, self.workspace.topology.prefix, self.workspace.paths if self.embedded else None)

@@ -22,7 +22,6 @@ from halab.stack.workspace import DESCRIPTION, Workspace, write_text
 
 STATE, PASSPHRASE, SEED = "state.json", "passphrase", "keys/seed.json"
 _LAB, _FENCING = "halab:lab:Lab", "fencing"
-_PROJECT = "halab"
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,6 +30,7 @@ class Names:
 
     stack: str
     root: str
+    project: str = "halab"
 
 
 def keep(workspace: Workspace, folder: Path) -> None:
@@ -64,7 +64,7 @@ def load(workspace: Workspace, folder: Path) -> tuple[Loaded, Sealer]:
 def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
     """The snapshot's state and keys as this stack's own. Raises StateError, PassphraseError, HalabError."""
     loaded, sealer = load(workspace, folder)
-    now = Names(workspace.stack, str(workspace.paths.root))
+    now = Names(workspace.stack, str(workspace.paths.root), workspace.checkpoint.parent.name)
     if was != now:
         loaded = rewritten(loaded, was, now)
     seed = workspace.paths.keys / "seed.json"
@@ -74,7 +74,7 @@ def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
         write_text(workspace.description, (folder / DESCRIPTION).read_text())
     else:
         workspace.describe()
-    store = Store(workspace.checkpoint, f"organization/{_PROJECT}/{workspace.stack}")
+    store = Store(workspace.checkpoint, f"organization/{now.project}/{workspace.stack}")
     store.write(sealer, loaded.resources, loaded.pending)
     return loaded
 
@@ -97,7 +97,7 @@ def rewritten(loaded: Loaded, was: Names, now: Names) -> Loaded:
 
 def _resource(one: Resource, was: Names, now: Names) -> Resource:
     def urn(text: str) -> str:
-        return _urn(text, was.stack, now.stack)
+        return _urn(text, was, now)
 
     def provider(text: str) -> str:
         return "::".join((urn(parse_ref(text)[0]), parse_ref(text)[1])) if text else ""
@@ -119,16 +119,16 @@ def _resource(one: Resource, was: Names, now: Names) -> Resource:
     )
 
 
-def _urn(text: str, was: str, now: str) -> str:
+def _urn(text: str, was: Names, now: Names) -> str:
     """A URN of the stack `was` as that of `now`: the stack's name is in all of them, and in the names of two."""
     if not text:
         return ""
     name = urn_name(text)
     if urn_type(text) == STACK_TYPE:
-        name = f"{_PROJECT}-{now}"
-    elif urn_type(text) == _LAB and name == was:
-        name = now
-    return f"urn:pulumi:{now}::{_PROJECT}::{qualified_type(text)}::{name}"
+        name = f"{now.project}-{now.stack}"
+    elif urn_type(text) == _LAB and name == was.stack:
+        name = now.stack
+    return f"urn:pulumi:{now.stack}::{now.project}::{qualified_type(text)}::{name}"
 
 
 def _text(text: str, was: Names, now: Names) -> str:

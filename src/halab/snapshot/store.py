@@ -1,7 +1,7 @@
-"""Where snapshots are kept, what they take, and which go first when there is no more room.
+"""The folders of snapshots, their sizes, and their eviction.
 
-`<state>/snapshots/<stack>/<name>/` are the named ones, `<state>/golden/<key>/` the golden clouds. One that is being
-written has a name of its own and a lock; it gets its place when it is whole.
+Named snapshots are in `<state>/snapshots/<stack>/<name>/`, golden ones in `<state>/golden/<key>/`. A snapshot is
+written into a locked temporary folder, which is renamed when it is complete.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class Snapshot:
 
     @property
     def used(self) -> float:
-        """When it was saved or last brought back, seconds since the epoch."""
+        """When it was saved or last restored, in seconds since the epoch."""
         marks = [path for path in (self.folder / _USED, self.folder / manifest.NAME) if path.exists()]
         return max((path.stat().st_mtime for path in marks), default=0.0)
 
@@ -75,7 +75,7 @@ def named(state: Path, stack: str, name: str) -> Snapshot:
     if NAME.fullmatch(name) is None or name.split("-")[0] == GOLDEN:
         raise RefusedError(
             f"snapshot: {name!r}: up to 63 of a-z, 0-9, '.', '_' and '-', the first a letter or digit, are needed, and "
-            f"{GOLDEN} is what golden clouds are called"
+            f"{GOLDEN} is reserved"
         )
     return Snapshot(state / "snapshots" / stack / name, stack, False)
 
@@ -105,7 +105,9 @@ def every(state: Path) -> list[Snapshot]:
     folders = [path.parent for path in sorted(state.glob(f"snapshots/*/*/{manifest.NAME}"))]
     found = [Snapshot(folder, folder.parent.name, False) for folder in folders if not _is_partial(folder)]
     goldens = [golden(state, path.parent.name) for path in state.glob(f"{GOLDEN}/*/{manifest.NAME}")]
-    return found + sorted((one for one in goldens if not _is_partial(one.folder)), key=lambda one: -one.used)
+    return found + sorted(
+        (snapshot for snapshot in goldens if not _is_partial(snapshot.folder)), key=lambda snapshot: -snapshot.used
+    )
 
 
 def find(state: Path, stack: str, name: str, key: str = "") -> Snapshot:
@@ -113,24 +115,28 @@ def find(state: Path, stack: str, name: str, key: str = "") -> Snapshot:
 
     Raises RefusedError where there is none, naming those there are.
     """
-    mine = [one for one in every(state) if one.golden or one.stack == stack]
+    mine = [snapshot for snapshot in every(state) if snapshot.golden or snapshot.stack == stack]
     if name == GOLDEN:
-        fitting = [one for one in mine if one.golden and one.folder.name == key]
+        fitting = [snapshot for snapshot in mine if snapshot.golden and snapshot.folder.name == key]
         if not fitting:
             raise RefusedError(
-                f"{stack}: no golden cloud matches its stack file, recipes and images, and only a first up keeps one\n"
+                f"{stack}: no golden snapshot matches the stack file, recipes and images; only a first up saves one\n"
                 f"to build one, losing the present cloud: ./halab down --stack {stack} && ./halab up --stack {stack}\n"
                 f"to use the present cloud: ./halab snapshot save NAME --stack {stack}, then fault run --from NAME or "
                 "fork --snapshot NAME"
             )
     elif name.startswith(f"{GOLDEN}-"):
-        fitting = [one for one in mine if one.golden and one.folder.name.startswith(name.removeprefix(f"{GOLDEN}-"))]
+        fitting = [
+            snapshot
+            for snapshot in mine
+            if snapshot.golden and snapshot.folder.name.startswith(name.removeprefix(f"{GOLDEN}-"))
+        ]
     else:
-        fitting = [one for one in mine if not one.golden and one.name == name]
+        fitting = [snapshot for snapshot in mine if not snapshot.golden and snapshot.name == name]
     if len(fitting) == 1:
         return fitting[0]
-    known = ", ".join(one.name for one in mine) or "none yet; ./halab snapshot save NAME makes one"
-    raise RefusedError(f"snapshot {name!r} of {stack}: {'several fit' if fitting else 'no such'}; there are: {known}")
+    known = ", ".join(snapshot.name for snapshot in mine) or "none yet; ./halab snapshot save NAME makes one"
+    raise RefusedError(f"snapshot {name!r} of {stack}: {'ambiguous' if fitting else 'not found'}; there are: {known}")
 
 
 def read(snapshot: Snapshot) -> Manifest:
@@ -295,7 +301,7 @@ def unused(snapshots: Iterable[tuple[Snapshot, float]], seconds: float, now: flo
 
 
 def exclusive_size(snapshot: Snapshot) -> int:
-    """Bytes of disk that nothing else shares: neither a cloud that is up nor another snapshot."""
+    """Bytes of disk that it shares with no cloud and no other snapshot."""
     files = (path.stat() for path in snapshot.folder.rglob("*") if path.is_file())
     return sum(status.st_blocks * 512 for status in files if status.st_nlink == 1)
 
@@ -306,7 +312,7 @@ def folders(state: Path) -> list[Path]:
 
 
 def remove(snapshot: Snapshot) -> int:
-    """Delete a snapshot; the bytes of disk that came free, since clouds and other snapshots may share its files."""
+    """Delete a snapshot. Returns the bytes of disk that were freed."""
     freed = exclusive_size(snapshot)
     # out of sight at once: half a snapshot must never look like one
     going = snapshot.folder.with_name(f".{snapshot.folder.name}.{os.getpid()}{_PARTIAL}")

@@ -1,1 +1,1 @@
-"""One stack on this host: its files, keys, images, engine, hypervisor, nodes, and SSH to them."""
+"""One stack on this host: its files, keys, engine and hypervisor, and the connection to its cloud."""

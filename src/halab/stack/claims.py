@@ -1,4 +1,4 @@
-"""What a stack takes of the libvirt and the network it is on, and where that meets what others have. Pure."""
+"""The names and networks that a stack claims, and their clashes with others. Pure."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ EMBEDDED = "embedded"
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """`at`: "embedded" or a libvirt URI; `prefix`: what the names of the stack's libvirt objects begin with."""
+    """`at`: "embedded" or a libvirt URI; `prefix`: of the names of the stack's libvirt objects."""
 
     stack: str
     at: str
@@ -29,7 +29,7 @@ class Claim:
 
 @dataclass(frozen=True, slots=True)
 class Taken:
-    """Addresses that are in use; `by` says whose, for a sentence: "the route to 10.0.0.0/8 (wg0)"."""
+    """Addresses that are in use. `by` names their user: "the route to 10.0.0.0/8 (wg0)"."""
 
     cidr: IPv4Network
     by: str
@@ -37,23 +37,19 @@ class Taken:
 
 
 def on_this_host(uri: str) -> bool:
-    """Whether a libvirt URI names no other host."""
     return not urlsplit(uri).hostname
 
 
-def meet(one: str, other: str) -> bool:
-    """Whether two stacks share a libvirt and a network, given where each is; an embedded hypervisor shares neither."""
-    if EMBEDDED in (one, other):
+def meet(first: str, other: str) -> bool:
+    """Whether two hypervisors share a libvirt and a network. An embedded hypervisor shares neither."""
+    if EMBEDDED in (first, other):
         return False
-    return one == other or (on_this_host(one) and on_this_host(other))
+    return first == other or (on_this_host(first) and on_this_host(other))
 
 
 def clashes(mine: Claim, others: Iterable[Claim], taken: Iterable[Taken] = ()) -> list[str]:
-    """What of `mine` cannot be, a line each: key, value, and who has it. `taken` is what is in use where `mine` goes.
-
-    Another claim of the same stack is its own.
-    """
-    beside = [one for one in others if one.stack != mine.stack and meet(mine.at, one.at)]
+    """A line for each clash of `mine` with other stacks or with `taken`: key, value, and the current user."""
+    beside = [other for other in others if other.stack != mine.stack and meet(mine.at, other.at)]
     known = [*chain.from_iterable(map(taken_by, beside)), *taken]
     found = []
     for other in beside:
@@ -63,11 +59,11 @@ def clashes(mine: Claim, others: Iterable[Claim], taken: Iterable[Taken] = ()) -
             )
     for network in mine.networks:
         key = f"networks.{network.key}: {str(network.cidr)!r}"
-        for one in known:
-            if one.cidr.overlaps(network.cidr):
-                found.append(f"{key}: overlaps {one.by}")
-            elif one.bridge == network.bridge:
-                found.append(f"{key}: its bridge {network.bridge} is that of {one.by}")
+        for used in known:
+            if used.cidr.overlaps(network.cidr):
+                found.append(f"{key}: overlaps {used.by}")
+            elif used.bridge == network.bridge:
+                found.append(f"{key}: its bridge {network.bridge} is that of {used.by}")
     return list(dict.fromkeys(found))
 
 
@@ -78,20 +74,17 @@ def taken_by(claim: Claim) -> Iterator[Taken]:
 
 
 def moved(networks: Iterable[Network], taken: Iterable[Taken]) -> Mapping[str, IPv4Network]:
-    """Where to put those of `networks` that are on taken addresses: key to the next free network of the same size.
-
-    A key for which there is no free private network is absent.
-    """
-    busy = [one.cidr for one in taken]
+    """For each of `networks` that is taken, the next free private network of its size, if there is one."""
+    busy = [used.cidr for used in taken]
     staying: list[Network] = []
     moving: list[Network] = []
     for network in networks:
-        (moving if any(network.cidr.overlaps(one) for one in busy) else staying).append(network)
+        (moving if any(network.cidr.overlaps(used) for used in busy) else staying).append(network)
     busy += [network.cidr for network in staying]
     found: dict[str, IPv4Network] = {}
     for network in moving:
         for candidate in candidates(network.cidr):
-            if not any(candidate.overlaps(one) for one in busy):
+            if not any(candidate.overlaps(used) for used in busy):
                 found[network.key] = candidate
                 busy.append(candidate)
                 break
@@ -103,9 +96,9 @@ _RANGES = tuple(map(IPv4Network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16
 
 
 def candidates(first: IPv4Network) -> Iterator[IPv4Network]:
-    """Every other private network of that size: those after `first` in its range, those before, the other ranges."""
-    home = next((one for one in _RANGES if first.subnet_of(one)), _RANGES[0])
-    for space in (home, *(one for one in _RANGES if one != home)):
+    """All other private networks of that size: those after `first`, those before it, then the other ranges."""
+    home = next((block for block in _RANGES if first.subnet_of(block)), _RANGES[0])
+    for space in (home, *(block for block in _RANGES if block != home)):
         count = 2 ** (first.prefixlen - space.prefixlen)
         begin = (
             (int(first.network_address) - int(space.network_address)) // first.num_addresses + 1 if space == home else 0

@@ -1,4 +1,4 @@
-"""Whether what a stack has on this host fits together, before an up believes its state."""
+"""Checks that a stack's state agrees with this host, before `up` relies on it."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from typing import Any
 from halab.embedded.engine.checkpoint import Store, salt_of
 from halab.embedded.engine.cipher import Cipher
 from halab.embedded.hypervisor import Hypervisor
-from halab.embedded.providers.libvirt.host import Host, api, find
+from halab.embedded.providers.libvirt.host import api, find
 from halab.errors import HalabError, RefusedError
 from halab.image import cache
-from halab.provider import ProviderError
 from halab.stack import intent
 from halab.stack.deployed import DOMAIN, VOLUME
+from halab.stack.hypervisors import opened
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 
@@ -24,7 +24,7 @@ _LEFT = ("domain", "network /", "pool", "volume")
 
 @dataclass(frozen=True, slots=True)
 class Expected:
-    """The names of the objects that the state has; `unfinished`: whether a run was cut off."""
+    """The names of the objects in the state. `unfinished`: whether a run was interrupted."""
 
     domains: frozenset[str]
     volumes: frozenset[str]
@@ -32,13 +32,8 @@ class Expected:
 
 
 def deployment(workspace: Workspace) -> dict[str, Any] | None:
-    """What the stack's state has, None without one. Raises StateError when it is damaged."""
+    """The stack's state, None if it has none. Raises StateError if it is damaged."""
     return Store(workspace.checkpoint, workspace.stack).read()
-
-
-def resources(found: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """The resources of a deployment, as they are in the file."""
-    return [one for one in found.get("resources") or [] if isinstance(one, dict)]
 
 
 def expected(workspace: Workspace) -> Expected | None:
@@ -46,10 +41,10 @@ def expected(workspace: Workspace) -> Expected | None:
     found = deployment(workspace)
     if found is None:
         return None
-    there = resources(found)
+    there = [resource for resource in found.get("resources") or [] if isinstance(resource, dict)]
 
     def names(*types: str) -> frozenset[str]:
-        return frozenset(_name(one) for one in there if one.get("type") in types)
+        return frozenset(_name(resource) for resource in there if resource.get("type") in types)
 
     return Expected(names(DOMAIN), names(*_VOLUMES), bool(found.get("pending_operations")))
 
@@ -59,16 +54,13 @@ def _name(resource: Mapping[str, Any]) -> str:
 
 
 def unfinished(workspace: Workspace) -> bool:
-    """Whether the state has something that a run began and did not end. Raises StateError when it is damaged."""
+    """Whether the state has pending operations. Raises StateError if it is damaged."""
     found = expected(workspace)
     return found is not None and found.unfinished
 
 
 def require(workspace: Workspace, *, embedded: bool) -> None:
-    """Raises StateError, PassphraseError, KeysError or RefusedError for what an up must not build on.
-
-    Nothing is changed.
-    """
+    """Raises a HalabError for a state or keys that `up` must not build on. Changes nothing."""
     _try_passphrase(workspace)
     found, keys = expected(workspace), Keys.load(workspace.stack, workspace.state)
     if found is not None:
@@ -77,8 +69,8 @@ def require(workspace: Workspace, *, embedded: bool) -> None:
         left = [line for line in Hypervisor(workspace.stack, workspace.state).leftovers() if line.startswith(_LEFT)]
         if left:
             raise RefusedError(
-                f"{workspace.stack}: its state is lost, or a down was cut off: there is still {left[0]}"
-                f"{f' and {len(left) - 1} more' if left[1:] else ''}: {_anew(workspace)}"
+                f"{workspace.stack}: its state is lost, or a down was interrupted: there is still {left[0]}"
+                f"{f' and {len(left) - 1} more' if left[1:] else ''}: {_start_over(workspace)}"
             )
 
 
@@ -87,17 +79,17 @@ def require_keys(workspace: Workspace, keys: Keys | None, nodes: int) -> None:
     if nodes and keys is None:
         raise RefusedError(
             f"{workspace.stack}: its keys are gone from {workspace.paths.keys}: nobody can log in to its "
-            f"{nodes} VMs any more, and an up would build them all anew, with empty disks; "
-            f"put the folder back or set HALAB_STATE as it was, or: {_anew(workspace)}"
+            f"{nodes} nodes, and an up would rebuild them all with empty disks; "
+            f"restore the folder or the earlier HALAB_STATE, or: {_start_over(workspace)}"
         )
 
 
-def _anew(workspace: Workspace) -> str:
+def _start_over(workspace: Workspace) -> str:
     return f"./halab down --stack {workspace.stack}, then ./halab up --stack {workspace.stack}"
 
 
 def _try_passphrase(workspace: Workspace) -> None:
-    """Before anything is started for a state that cannot be read then."""
+    """Fail early if the state cannot be decrypted."""
     found = deployment(workspace) or {}
     provider = (found.get("secrets_providers") or {}).get("type")
     if provider == "passphrase" and (salt := salt_of(found)):
@@ -105,15 +97,15 @@ def _try_passphrase(workspace: Workspace) -> None:
 
 
 def differs(workspace: Workspace, uri: str, domains: Mapping[str, str]) -> bool:
-    """Whether the state is not so: a run was cut off, or VMs or disks changed behind halab's back (a reboot, too).
+    """Whether the state is out of date: a run was interrupted, or nodes or disks changed without halab.
 
-    `domains`: node to libvirt's word for its VM. Raises HalabError where an image's copy was cut short.
+    `domains`: the state of each node. Raises HalabError for a truncated image.
     """
     found = expected(workspace)
     if found is None:
         return False
     volumes = _volumes(workspace, uri)
-    _refuse_cut_images(workspace, volumes)
+    _refuse_truncated_images(workspace, volumes)
     off = (
         domains[node.name] not in ("running", "idle", "in shutdown") and node.domain in found.domains
         for node in workspace.topology.nodes
@@ -123,28 +115,22 @@ def differs(workspace: Workspace, uri: str, domains: Mapping[str, str]) -> bool:
 
 def _volumes(workspace: Workspace, uri: str) -> Mapping[str, int]:
     """The bytes of each file in the stack's pool, by volume name."""
-    libvirt, host = api(), Host(uri)
-    try:
+    with opened(uri) as host:
         name = workspace.topology.prefix
         if find(lambda: host.connection().storagePoolLookupByName(name), "VIR_ERR_NO_STORAGE_POOL") is None:
             return {}
         pool = host.pool(name)
         pool.refresh(0)
-        physical = libvirt.VIR_STORAGE_VOL_GET_PHYSICAL
+        physical = api().VIR_STORAGE_VOL_GET_PHYSICAL
         return {volume.name(): volume.infoFlags(physical)[2] for volume in pool.listAllVolumes()}
-    except (libvirt.libvirtError, ProviderError) as error:
-        raise HalabError(f"libvirt on {uri}: {error}") from error
-    finally:
-        host.close()
 
 
-def _refuse_cut_images(workspace: Workspace, volumes: Mapping[str, int]) -> None:
+def _refuse_truncated_images(workspace: Workspace, volumes: Mapping[str, int]) -> None:
     for name, size in _images(workspace):
         if (has := volumes.get(name, size)) != size:
             raise HalabError(
-                f"{workspace.stack}: volume {name} has {has} of its {size} bytes: it was cut short, and what VMs read "
-                f"from it is not what was built: ./halab down --stack {workspace.stack}, then ./halab up --stack "
-                f"{workspace.stack}"
+                f"{workspace.stack}: volume {name} has {has} of its {size} bytes: it is truncated, so the nodes' "
+                f"disks are corrupt: {_start_over(workspace)}"
             )
 
 

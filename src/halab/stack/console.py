@@ -15,7 +15,7 @@ from halab.stack import hypervisors, ssh
 from halab.stack.connection import Connection
 from halab.stack.workspace import Workspace
 
-#: Where a libvirtd that is not our own has its console logs.
+#: The console logs of a system libvirtd.
 SYSTEM_LOGS = Path("/var/log/libvirt/qemu")
 _CONTROL = re.compile(
     r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[()][0-9A-B]|[=>78cDEHM])|[\x00-\x08\x0b-\x1f\x7f]"
@@ -23,7 +23,7 @@ _CONTROL = re.compile(
 
 
 def run(workspace: Workspace, name: str | None, *, log: bool, lines: int, force: bool) -> int:
-    """Becomes virsh, unless `log`."""
+    """Print the log, or replace this process by virsh."""
     node = ssh.node(workspace, name)
     if log:
         print(plain("\n".join(_read(workspace, node).splitlines()[-lines:])))
@@ -35,14 +35,14 @@ def run(workspace: Workspace, name: str | None, *, log: bool, lines: int, force:
     with Connection(workspace) as connection:
         uri, state = connection.uri, connection.power.states()[node.name]
     if state != "running":
-        raise RefusedError(f"{node.name}: its VM is {state}; ./halab up starts it; --log shows its last words")
+        raise RefusedError(f"{node.name}: it is {state}; ./halab up starts it; --log shows its console log")
     workspace.mark_touched()
     print(f"{node.name}: Enter for a root shell; Ctrl-] leaves the console", file=sys.stderr)
     os.execvp("virsh", ["virsh", "--quiet", "-c", uri, "console", node.domain, *(["--force"] if force else [])])
 
 
 def log_file(workspace: Workspace, node: Node) -> Path | None:
-    """What the node's serial console has said since it was made; None where that is on another host."""
+    """The log of the node's serial console; None if it is on another host."""
     record = workspace.record()
     at = record.hypervisor if record else ""
     if at in ("", hypervisors.EMBEDDED):
@@ -67,5 +67,5 @@ def _read(workspace: Workspace, node: Node) -> str:
 
 
 def plain(text: str) -> str:
-    """Without what would move a terminal's cursor or change its colours."""
+    """The text without terminal control sequences."""
     return _CONTROL.sub("", text)

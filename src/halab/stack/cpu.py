@@ -1,30 +1,25 @@
-"""CPU time on this host: of a stack's VMs, and of halab itself."""
+"""CPU time of a stack's nodes and of halab itself."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
+from collections.abc import Collection
+from contextlib import suppress
 from urllib.parse import urlsplit
 
-from halab.embedded.providers.libvirt.host import Host, api
+from halab.embedded.providers.libvirt.host import api
 from halab.provider import ProviderError
+from halab.stack.hypervisors import opened
 
 
-def of_domains(uri: str, names: Iterable[str]) -> dict[str, float] | None:
-    """Seconds of user and system time by name, of those domains that run (virDomainGetInfo: their processes' own).
-
-    None where they are on another host, whose cores are not ours, or where libvirt does not answer.
-    """
+def of_domains(uri: str, names: Collection[str]) -> dict[str, float] | None:
+    """CPU seconds of each running domain. None if they are on another host, or if libvirt does not answer."""
     if urlsplit(uri).hostname:
         return None
-    host, wanted = Host(uri), frozenset(names)
-    try:
+    with suppress(ProviderError), opened(uri) as host:
         domains = host.connection().listAllDomains(api().VIR_CONNECT_LIST_DOMAINS_ACTIVE)
-        return {domain.name(): domain.info()[4] / 1e9 for domain in domains if domain.name() in wanted}
-    except (ProviderError, api().libvirtError):
-        return None
-    finally:
-        host.close()
+        return {domain.name(): domain.info()[4] / 1e9 for domain in domains if domain.name() in names}
+    return None
 
 
 def own() -> float:

@@ -20,13 +20,13 @@ DOMAIN, NETWORK, POOL, VOLUME = (
 
 @dataclass(frozen=True, slots=True)
 class Deployed:
-    """`resources`: as a checkpoint has them."""
+    """`resources` are in the format of a checkpoint."""
 
     resources: Sequence[Mapping[str, Any]] = ()
 
     @classmethod
     def of(cls, workspace: Workspace) -> Deployed:
-        """From halab's own backend. A state that is missing or damaged has nothing."""
+        """From halab's own backend. A missing or damaged state has no resources."""
         return cls(resources_in(workspace.checkpoint) or ())
 
     @classmethod

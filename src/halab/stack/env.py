@@ -25,10 +25,7 @@ _PROXIES = {"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"}
 
 
 def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> int:
-    """Prints a document of components/clients.py, or lines for a shell; or becomes the command.
-
-    Raises RefusedError for a stack that is not up, and for a program that is not there.
-    """
+    """Print a document of components/clients.py or lines for a shell, or replace this process by the command."""
     hypervisor = running(workspace)
     own = Keys.of(workspace)
     workspace.mark_touched()
@@ -36,26 +33,26 @@ def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> i
     if document:
         print(documents[document], end="")
         return DONE
-    # Among the keys, which go with the stack.
+    # Beside the keys, so that `down` deletes it.
     file = own.folder / clients.CLOUDS
     write_text(file, documents[clients.CLOUDS])
     settings = _settings(workspace, file, os.environ)
     if command:
-        _become(command, _cleared(os.environ) | settings, hypervisor)
+        _exec(command, _cleared(os.environ) | settings, hypervisor)
     again = shlex.join([str(project.own() / "halab"), "env", "--stack", workspace.stack, "--", "openstack"])
     exports = (f"export {name}={shlex.quote(value)}" for name, value in settings.items())
     print(clients.FORGET, *exports, f'openstack() {{ {again} "$@"; }}', sep="\n")
     if hypervisor:
         print(
-            f"{workspace.stack} is in a network of its own, which only openstack reaches from this shell; "
+            f"{workspace.stack} has its own network namespace, which only openstack enters from this shell; "
             f"for all other programs: ./halab env --stack {workspace.stack} -- bash",
             file=sys.stderr,
         )
     return DONE
 
 
-def _become(command: Sequence[str], environment: Mapping[str, str], hypervisor: Hypervisor | None) -> NoReturn:
-    """Run the program in this one's place, where the cloud's addresses are."""
+def _exec(command: Sequence[str], environment: Mapping[str, str], hypervisor: Hypervisor | None) -> NoReturn:
+    """Replace this process by the program, in the cloud's network."""
     program = shutil.which(command[0], path=environment["PATH"])
     if program is None:
         raise RefusedError(f"COMMAND: {shown(command[0])}: no such program on this host (--stack names a stack)")
@@ -65,7 +62,7 @@ def _become(command: Sequence[str], environment: Mapping[str, str], hypervisor: 
 
 
 def _settings(workspace: Workspace, file: Path, environ: Mapping[str, str]) -> dict[str, str]:
-    """Variables that lead clients to the cloud, past this host's proxies."""
+    """Variables that point clients to the cloud, bypassing this host's proxies."""
     found = {"OS_CLOUD": workspace.stack, "OS_CLIENT_CONFIG_FILE": str(file)}
     if environ.keys() & _PROXIES:
         past = (environ.get("no_proxy") or environ.get("NO_PROXY") or "").split(",")
@@ -75,7 +72,7 @@ def _settings(workspace: Workspace, file: Path, environ: Mapping[str, str]) -> d
 
 
 def _cleared(environ: Mapping[str, str]) -> dict[str, str]:
-    """What ./halab was called with, without other clouds; programs that this host lacks are found in halab's own."""
+    """The caller's environment without other clouds' variables, and with halab's programs at the end of PATH."""
     found = {name: value for name, value in environ.items() if not name.startswith("OS_")}
     found.pop("PYTHONSAFEPATH", None)
     if not project.INSTALLED:  # ./halab has put the caller's aside

@@ -1,4 +1,4 @@
-"""The stack's fence_virtd, as its program asks for it."""
+"""Starts and stops the stack's fence_virtd for the Pulumi program."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from halab.embedded.hypervisor.fence import PORT
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import DONE, HalabError
 
-#: What `pulumi` calls its command that destroys.
+#: The names of `pulumi destroy`.
 _DESTROY = {"destroy", "down", "dn"}
 
 
@@ -55,7 +55,7 @@ def stop(stack: str) -> int:
 
 
 def _command(pid: int) -> list[str]:
-    """A process's command line; of one that has ended an empty word."""
+    """A process's command line; [""] if it has ended."""
     try:
         return Path(f"/proc/{pid}/cmdline").read_bytes().decode(errors="replace").split("\0")
     except OSError:
@@ -63,6 +63,6 @@ def _command(pid: int) -> list[str]:
 
 
 def _destroys_all(line: Sequence[str]) -> bool:
-    """Whether it is Pulumi's CLI on a whole stack: the daemon also ends where it is replaced, or no longer wanted."""
+    """Whether it is `pulumi destroy` of a whole stack. The daemon also stops when it is replaced or removed."""
     part = any(word.startswith(("--target", "--exclude", "-t", "-x")) for word in line)
     return Path(line[0]).name == "pulumi" and not part and not _DESTROY.isdisjoint(line) and "up" not in line

@@ -1,30 +1,36 @@
-"""Which hypervisor a stack lives on: the system's libvirtd when it answers, a named URI, else the embedded one."""
+"""Chooses a stack's hypervisor: a named URI, the system's libvirtd if it answers, or the embedded hypervisor."""
 
 from __future__ import annotations
 
 import os
 import shutil
 import subprocess
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from halab import children
 from halab.embedded.hypervisor.hypervisor import Hypervisor
-from halab.errors import RefusedError
+from halab.errors import RefusedError, again
+from halab.provider import ProviderError
 from halab.stack import nodes
+from halab.stack.claims import EMBEDDED as EMBEDDED
 from halab.stack.workspace import Workspace
 
+if TYPE_CHECKING:
+    from halab.embedded.providers.libvirt.host import Host
+
 SYSTEM = "qemu:///system"
-EMBEDDED = "embedded"
 #: Environment of the program, set by ./halab: the libvirt URI and the domain type that it runs the stack on.
 URI, DOMAIN_TYPE = "HALAB_LIBVIRT_URI", "HALAB_DOMAIN_TYPE"
-_ANSWER_LIMIT = 10.0
 SOCKETS = ("/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock")
 
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    """`uri` is what the engine's libvirt provider dials; `why` ends the sentence that tells the user."""
+    """`uri` is for the engine's libvirt provider; `why` is the reason that the user is shown."""
 
     embedded: bool
     uri: str
@@ -39,28 +45,35 @@ class Choice:
         return f"hypervisor: {'embedded' if self.embedded else self.uri} ({self.why})"
 
 
-def domain_type(workspace: Workspace) -> str:
-    """What runs the stack's guests on this host: kvm, qemu, which emulates them, or lxc for containers."""
-    return nodes.choose(workspace).domain_type
+@contextmanager
+def opened(uri: str, action: str = "") -> Iterator[Host]:
+    """A connection to libvirt. Its errors within the block become a ProviderError, which names the `action`."""
+    from halab.embedded.providers.libvirt.host import Host, api, said  # the providers are slow to import
+
+    try:
+        with closing(Host(uri)) as host:
+            yield host
+    except api().libvirtError as error:
+        raise ProviderError(f"{action or f'libvirt at {uri}'}: {said(error)}; {again(said(error))}") from error
 
 
-def answers(uri: str, limit: float = _ANSWER_LIMIT) -> bool:
-    """Whether a libvirtd answers there within `limit` seconds."""
+def answers(uri: str, timeout: float = 10.0) -> bool:
+    """Whether a libvirtd answers there within `timeout` seconds."""
     virsh = shutil.which("virsh")
     if virsh is None:
         return False
     try:
-        # not its version: a libvirtd that was just started looks at all of qemu for that
-        done = children.ask([virsh, "--quiet", "-c", uri, "uri"], timeout=limit)
+        # Not `version`, for which a new libvirtd first probes QEMU.
+        done = children.ask([virsh, "--quiet", "-c", uri, "uri"], timeout=timeout)
     except subprocess.TimeoutExpired:
         return False
     return done.returncode == 0
 
 
 def choose(workspace: Workspace, *, containers: bool = True) -> Choice:
-    """A stack that is up stays where it is; else by its file. Raises RefusedError where nothing can run it.
+    """A running stack keeps its hypervisor; otherwise its file decides. Raises RefusedError if none can run it.
 
-    `containers`: whether its nodes may be some, which only the embedded hypervisor has.
+    `containers`: whether its nodes may be containers, which need the embedded hypervisor.
     """
     record = workspace.record()
     asked = workspace.topology.stack.hypervisor.uri
@@ -75,7 +88,7 @@ def choose(workspace: Workspace, *, containers: bool = True) -> Choice:
     if asked != "auto":
         return Choice(False, asked, "the stack file says so")
     if containers and nodes.expected(workspace) == nodes.CONTAINERS:
-        return _embedded(workspace, "only it runs containers")
+        return _embedded(workspace, "containers need it")
     if any(Path(path).exists() for path in SOCKETS) and answers(SYSTEM):
         return Choice(False, SYSTEM, "it answers")
     return _embedded(workspace, "no system libvirtd answers")

@@ -23,7 +23,7 @@ from halab.stack.workspace import Workspace
 
 
 def ensure(workspace: Workspace, reporter: Reporter, *, containers: bool = False) -> None:
-    """Build the images that the stack needs and does not keep yet, where the cache lacks them."""
+    """Build the images that the stack needs, unless it has pinned them or the cache has them."""
     kept = pinned.kept(workspace, Deployed.of(workspace), containers=containers)
     for line in pinned.outdated(workspace, kept):
         reporter.warn(line, "note: ")
@@ -64,7 +64,7 @@ def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
 
 
 def build(workspace: Workspace, names: tuple[str, ...], *, rebuild: bool, disks: bool = False) -> int:
-    """`disks`: what VMs boot, also where the stack would have containers."""
+    """`disks`: build the disks that VMs boot, even if the stack would have containers."""
     known = images.NAMES
     for name in names:
         if name not in known:
@@ -80,7 +80,7 @@ def build(workspace: Workspace, names: tuple[str, ...], *, rebuild: bool, disks:
 
 
 def tree(name: str, console: Console) -> Path:
-    """A Debian tree with the packages of images/NAME.list, made where it is missing."""
+    """A Debian tree with the packages of images/NAME.list, built if it is missing."""
     return _build([spec.installed(name)], console)[0] / "root"
 
 

@@ -1,4 +1,4 @@
-"""What is being done to a stack's cloud, on disk: so that after a death in the middle the next command knows."""
+"""A record on disk of the running save or restore, so that the next command can finish or undo it after a crash."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from halab.stack.workspace import Workspace, write_json
 
 
 class Phase(StrEnum):
-    """How far it is. In SAVING disks and RAM are as they were; FREEZING: all RAM is on disk; RETURNING: new overlays
-    are in place and VMs come back paused; RESUMING: VMs may run, so what is on disk is no longer what RAM knows of.
+    """SAVING: disks and RAM are unchanged. FREEZING: all RAM is on disk. RETURNING: new overlays exist, and the nodes
+    are restored paused. RESUMING: the nodes may run, so their disks no longer match the saved RAM.
     """
 
     SAVING = "saving"
@@ -26,9 +26,9 @@ class Phase(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Intent:
-    """`op`: "save" or "restore"; `folder`: the snapshot that is written or read; `layers`: disk to its layer's name.
+    """`op`: "save" or "restore"; `folder`: the snapshot's; `layers`: disk to the name of its layer.
 
-    `made`: the stack file that a fork wrote which is not done yet, "" for a stack that was there before.
+    `made`: the stack file that an unfinished fork wrote, otherwise "".
     """
 
     op: str
@@ -43,7 +43,7 @@ def file(workspace: Workspace) -> Path:
 
 
 def read(workspace: Workspace) -> Intent | None:
-    """None when nothing is under way. Raises HalabError for a file that cannot be understood."""
+    """None if no save or restore is under way. Raises HalabError for a damaged file."""
     path = file(workspace)
     try:
         found = json.loads(path.read_text())
@@ -52,8 +52,8 @@ def read(workspace: Workspace) -> Intent | None:
         return None
     except (OSError, ValueError, KeyError, TypeError):
         raise HalabError(
-            f"{path}: cannot be read; it tells what was being done to the cloud: ./halab down --stack "
-            f"{workspace.stack} takes it down nevertheless"
+            f"{path}: cannot be read; it records an unfinished save or restore: ./halab down --stack "
+            f"{workspace.stack} still works"
         ) from None
 
 
@@ -67,16 +67,14 @@ def forget(workspace: Workspace) -> None:
 
 
 def begin(workspace: Workspace, intent: Intent) -> None:
-    """`note` for a cloud that is replaced: what a dead save of it wrote goes; a fork that is not done stays one."""
+    """`note` for a restore. It deletes an interrupted save's files, and keeps an unfinished fork's `made`."""
     before = _readable(workspace)
     note(workspace, replace(intent, made=before.made if before else ""))
     _clear(before)
 
 
 def discard(workspace: Workspace) -> str:
-    """For a cloud that goes: what a dead save wrote goes, a restore is not done again. Answers `made`, which goes last:
-    until nothing of the stack is left its file is how to take it down.
-    """
+    """For `down`: forget the intent, and delete an interrupted save's files. Returns `made`, to be deleted last."""
     found = _readable(workspace)
     forget(workspace)
     _clear(found)

@@ -29,7 +29,7 @@ def read_seed(path: Path) -> Secrets:
 
 @dataclass(frozen=True)
 class Keys:
-    """Folder 0700, files 0600. `ephemeral` keys have none: a preview before the first up writes nothing."""
+    """The folder has mode 0700, the files 0600. `ephemeral` keys have no files."""
 
     folder: Path
     secrets: Secrets
@@ -58,7 +58,9 @@ class Keys:
         except FileNotFoundError:
             return None
         except PermissionError as error:
-            raise KeysError(f"{path}: {error.strerror}: whoever brought stack {stack} up can read it") from error
+            raise KeysError(
+                f"{path}: {error.strerror}: only the user who brought stack {stack} up can read it"
+            ) from error
         except (OSError, ValueError, KeyError, TypeError) as error:
             raise KeysError(f"{path}: not the seed of stack {stack} ({error}): ./halab down --stack {stack}") from error
 
@@ -72,13 +74,13 @@ class Keys:
 
     @classmethod
     def ephemeral(cls, stack: str, state: Path | None = None) -> Keys:
-        """Keys that exist nowhere else."""
+        """Keys that are not stored, for a preview before the first up."""
         made = datetime.now(UTC).replace(microsecond=0)
         return cls(Paths.of(stack, state).keys, Secrets(random.token_bytes(32), made))
 
     @classmethod
     def create(cls, stack: str, state: Path | None = None) -> Keys:
-        """The stack's keys, made if there are none. Of two that make them at once, one is heeded by both."""
+        """The stack's keys, created if there are none. Concurrent callers get the same keys."""
         found = cls.load(stack, state)
         if found is not None:
             return found
@@ -103,7 +105,7 @@ class Keys:
                 write_text(path, text)
 
     def remove(self) -> None:
-        """Delete every file of the stack's keys, and the folder unless another's file is in it."""
+        """Delete the files of the keys, and the folder if it is then empty."""
         for path in (self.client, self.known_hosts, self.ca, self.folder / _SEED):
             path.unlink(missing_ok=True)
         if self.folder.is_dir() and not any(self.folder.iterdir()):

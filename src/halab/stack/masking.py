@@ -1,4 +1,4 @@
-"""Secrets taken out of text that leaves this host."""
+"""Removes secrets from text that leaves this host."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from halab.components.secrets import FERNET, KEYS, NAMED, Secrets
 from halab.components.steps import StepGraph
 
 _REPLACEMENT = b"[secret]"
-#: What is secret by its form, whoever made it.
-_FORMS = (
+#: Private keys and tokens of any origin.
+_PATTERNS = (
     re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\Z)", re.DOTALL),
     re.compile(rb"(?<=X-Auth-Token: )\S+", re.IGNORECASE),
     re.compile(rb"(?<=X-Subject-Token: )\S+", re.IGNORECASE),
@@ -29,7 +29,7 @@ class Mask:
 
     @classmethod
     def of(cls, secrets: Secrets | None, plan: StepGraph) -> Mask:
-        """Every secret the plan's steps name; only the forms where the stack has no secrets."""
+        """For every secret that the plan's steps name. Without `secrets`, only the generic patterns."""
         if secrets is None:
             return cls(())
         names = set().union(*(step.secrets for step in plan.steps)) | {*KEYS, *FERNET}
@@ -45,7 +45,7 @@ class Mask:
         return cls(values)
 
     def __call__(self, content: bytes) -> bytes:
-        for pattern in (*([self._values] if self._values else []), *_FORMS):
+        for pattern in (*([self._values] if self._values else []), *_PATTERNS):
             content, found = pattern.subn(_REPLACEMENT, content)
             self.hits += found
         return content

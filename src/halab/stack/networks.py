@@ -1,6 +1,6 @@
-"""A stack's networks that somebody took away behind halab's back: brought back as they were, the VMs' cables put in.
+"""Restores a stack's networks that were stopped or removed without halab, and reconnects its nodes.
 
-A network of another UUID would be another network to the engine, and every VM on it be built anew for that.
+A network keeps its UUID: with another, the engine would rebuild every node on it.
 """
 
 from __future__ import annotations
@@ -13,29 +13,29 @@ from lxml import etree
 from halab import children
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.embedded.hypervisor.links import links
-from halab.embedded.providers.libvirt.host import Host, api, find, said
+from halab.embedded.providers.libvirt.host import Host, api, find
 from halab.embedded.providers.libvirt.network import network_xml, stop_bridgeless
 from halab.embedded.providers.libvirt.xml import node, render
 from halab.errors import HalabError, RefusedError
 from halab.stack.claims import on_this_host
 from halab.stack.deployed import DOMAIN, NETWORK, Deployed
-from halab.stack.hypervisors import Choice
+from halab.stack.hypervisors import Choice, opened
 from halab.stack.workspace import Workspace
 
 
 def repair(workspace: Workspace, choice: Choice, deployed: Deployed) -> list[str]:
-    """Have all networks that the stack's state has run as they were made, its VMs on them, and fencing hear them.
+    """Restore the networks of the stack's state, and restart the fence daemon if its bridge was affected.
 
-    What was wrong, a line each. Raises HalabError, RefusedError where a network of that name is another's.
+    Returns a line for each repair. Raises RefusedError if a foreign network has one of the names.
     """
     prefix: Sequence[str] | None = None
     if choice.embedded:
         prefix = Hypervisor(workspace.stack, workspace.state).inside()
     elif on_this_host(choice.uri):
         prefix = ()
-    found = bring_back(deployed.resources, choice.uri, prefix)
+    found = restore(deployed.resources, choice.uri, prefix)
     fence = Fence(workspace.paths, choice.uri)
-    # a daemon that listened on a bridge that went hears nothing on the next one of its name
+    # A daemon that listened on a deleted bridge does not hear a new bridge of the same name.
     if fence.setting("interface") in found and not fence.held:
         fence.start(prefix or ())
     if found:
@@ -43,56 +43,49 @@ def repair(workspace: Workspace, choice: Choice, deployed: Deployed) -> list[str
     return list(found.values())
 
 
-def bring_back(state: Sequence[Mapping[str, Any]], uri: str, prefix: Sequence[str] | None) -> dict[str, str]:
-    """Have all networks of a state run as they were made, and its VMs on them; the bridge of each that was not so,
-    and what was wrong.
+def restore(state: Sequence[Mapping[str, Any]], uri: str, prefix: Sequence[str] | None) -> dict[str, str]:
+    """Make the networks of a state run with their nodes connected. Returns the problems that it found, by bridge.
 
-    `prefix`: what to put before a command for it to run where the bridges are, None where that is out of reach.
-    Raises HalabError, RefusedError where a network of that name is another's.
+    `prefix` runs a command in the bridges' namespace; None if that is on another host.
     """
-    networks = [one for one in state if one.get("type") == NETWORK and not one.get("delete")]
+    networks = [resource for resource in state if resource.get("type") == NETWORK and not resource.get("delete")]
     if not networks:
         return {}
-    libvirt, host = api(), Host(uri)
-    domains = {str(one["outputs"]["name"]) for one in state if one.get("type") == DOMAIN}
+    domains = {str(resource["outputs"]["name"]) for resource in state if resource.get("type") == DOMAIN}
     found: dict[str, str] = {}
-    try:
+    with opened(uri) as host:
         there = None if prefix is None else links(prefix)
-        for one in networks:
-            name, bridge = str(one["outputs"]["name"]), str(one["outputs"]["bridge"])
-            wrong = list(_network(host, one, there))
+        for resource in networks:
+            name, bridge = str(resource["outputs"]["name"]), str(resource["outputs"]["bridge"])
+            wrong = list(_network(host, resource, there))
             if prefix is not None:
                 there = links(prefix) if wrong or there is None else there
-                wrong += _cables(host, one, domains, prefix, there)
+                wrong += _reconnect(host, resource, domains, prefix, there)
             if wrong:
                 found[bridge] = f"network {name} {', '.join(wrong)}"
             if "was stopped" in wrong and prefix is None and any(_plugged(host, name, domains)):
                 raise HalabError(
-                    f"{found[bridge]}; it runs again, but VMs are not on it until libvirtd at {uri} is restarted "
+                    f"{found[bridge]}; it runs again, but its nodes are off it until libvirtd at {uri} restarts "
                     "(systemctl restart libvirtd), then ./halab up"
                 )
-    except libvirt.libvirtError as error:
-        raise HalabError(f"libvirt on {uri}: {said(error)}") from error
-    finally:
-        host.close()
     return found
 
 
-def _network(host: Host, one: Mapping[str, Any], there: Mapping[str, str | None] | None) -> Iterator[str]:
-    """What was wrong with it; it is mended. `there`: the interfaces, where they are known."""
-    connection, name, id_ = host.connection(), str(one["outputs"]["name"]), str(one["id"])
+def _network(host: Host, resource: Mapping[str, Any], there: Mapping[str, str | None] | None) -> Iterator[str]:
+    """Repair the network, and yield its problems. `there`: the host's interfaces, if known."""
+    connection, name, id_ = host.connection(), str(resource["outputs"]["name"]), str(resource["id"])
     network = find(lambda: connection.networkLookupByUUIDString(id_), "VIR_ERR_NO_NETWORK")
     if network is None and find(lambda: connection.networkLookupByName(name), "VIR_ERR_NO_NETWORK") is not None:
         raise RefusedError(
-            f"network {name} at {host.uri} is not the one that was made ({id_}), but another of its name: "
+            f"network {name} at {host.uri} has the stack's name, but not its UUID ({id_}): "
             f"virsh -c {host.uri} net-destroy {name}; virsh -c {host.uri} net-undefine {name}; then ./halab up"
         )
     if network is None or not network.isPersistent():
         yield "was undefined"
-        tree = network_xml(one["inputs"])
+        tree = network_xml(resource["inputs"])
         tree.insert(1, node("uuid", id_))
-        network = connection.networkDefineXML(render(tree, one["inputs"]))
-        network.setAutostart(int(one["inputs"].get("autostart", False)))
+        network = connection.networkDefineXML(render(tree, resource["inputs"]))
+        network.setAutostart(int(resource["inputs"].get("autostart", False)))
     if there is not None and stop_bridgeless(network, there):
         yield "had lost its bridge"
     elif not network.isActive():
@@ -101,31 +94,31 @@ def _network(host: Host, one: Mapping[str, Any], there: Mapping[str, str | None]
         network.create()
 
 
-def _cables(
+def _reconnect(
     host: Host,
-    one: Mapping[str, Any],
+    resource: Mapping[str, Any],
     domains: Iterable[str],
     prefix: Sequence[str],
     masters: Mapping[str, str | None],
 ) -> Iterator[str]:
-    """How many VMs' interfaces were off the bridge; they are on it."""
-    name, bridge = str(one["outputs"]["name"]), str(one["outputs"]["bridge"])
-    off = [cable for cable in _plugged(host, name, domains) if cable in masters and masters[cable] != bridge]
-    for cable in off:
-        command = [*prefix, "ip", "link", "set", "dev", cable, "master", bridge]
+    """Put the nodes' interfaces back on the bridge, and yield how many were off it."""
+    name, bridge = str(resource["outputs"]["name"]), str(resource["outputs"]["bridge"])
+    off = [port for port in _plugged(host, name, domains) if port in masters and masters[port] != bridge]
+    for port in off:
+        command = [*prefix, "ip", "link", "set", "dev", port, "master", bridge]
         done = children.ask(command)
         if done.returncode:
             raise HalabError(
-                f"network {name}: {cable}, a VM's interface, is not on its bridge {bridge}, and cannot be put there: "
-                f"{done.stderr.strip()}; sudo ip link set dev {cable} master {bridge}, or restart libvirtd, "
+                f"network {name}: {port}, a node's interface, is not on its bridge {bridge}, and cannot be put there: "
+                f"{done.stderr.strip()}; sudo ip link set dev {port} master {bridge}, or restart libvirtd, "
                 "then ./halab up"
             )
     if off:
-        yield f"had {len(off)} of its VMs' interfaces off its bridge"
+        yield f"had {len(off)} of its nodes' interfaces off its bridge"
 
 
 def _plugged(host: Host, network: str, domains: Iterable[str]) -> Iterator[str]:
-    """The interfaces on this host of the VMs that run and are on the network."""
+    """The host's interfaces of the running nodes on the network."""
     for domain in host.connection().listAllDomains(api().VIR_CONNECT_LIST_DOMAINS_ACTIVE):
         if domain.name() in domains:
             for nic in etree.fromstring(domain.XMLDesc(0)).iterfind("devices/interface[@type='network']"):

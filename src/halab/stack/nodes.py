@@ -18,7 +18,7 @@ WORDS = {KVM: "VMs on KVM", CONTAINERS: "containers", EMULATED: "emulated VMs"}
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """`domain_type`: kvm, lxc or qemu, as libvirt and the stack file name it; `why` ends the sentence for the user."""
+    """`domain_type`: kvm, lxc or qemu, as in libvirt and the stack file; `why` is the reason that the user is shown."""
 
     domain_type: str
     why: str
@@ -28,9 +28,9 @@ class Kind:
 
 
 def choose(workspace: Workspace, *, containers: bool = True) -> Kind:
-    """What a stack has is what it keeps; else by its file. `auto` takes the best that works, which may boot a guest.
+    """A running stack keeps its kind; otherwise its file decides. `auto` takes the best, and may boot a guest to see.
 
-    `containers`: whether the engine can make them. Raises RefusedError where the file wants what cannot be.
+    `containers`: whether the engine can create them. Raises RefusedError if the file asks for the impossible.
     """
     stack, asked = workspace.stack, workspace.topology.stack.hypervisor.domain_type
     if asked != "auto":
@@ -39,7 +39,7 @@ def choose(workspace: Workspace, *, containers: bool = True) -> Kind:
     if contained(workspace):
         return Kind(CONTAINERS, why)
     if asked == CONTAINERS and (lacking := _lacking(workspace) or _driver()):
-        raise RefusedError(f"{stack}: hypervisor.domain_type: lxc: no containers here: {lacking}; take auto")
+        raise RefusedError(f"{stack}: hypervisor.domain_type: lxc: no containers here: {lacking}; use auto")
     if asked != "auto":
         return Kind(asked, "the stack file says so")
     probe = virt_type(workspace.state)
@@ -51,7 +51,7 @@ def choose(workspace: Workspace, *, containers: bool = True) -> Kind:
 
 
 def foreseen(workspace: Workspace) -> Kind:
-    """`choose` without a guest that is booted for it: where KVM was never tried, it counts as working."""
+    """`choose` without booting a guest: untested KVM counts as working."""
     if workspace.topology.stack.hypervisor.domain_type == "auto" and _untried(workspace) and not contained(workspace):
         return Kind(KVM, "there is a /dev/kvm, which an up tries first")
     return choose(workspace)
@@ -67,7 +67,7 @@ def contained(workspace: Workspace) -> bool:
 
 
 def refuse_other(workspace: Workspace, domain_type: str, who: str) -> None:
-    """Raises RefusedError where `who` wants containers of a stack that is up with VMs, or the other way round."""
+    """Raises RefusedError if `who` asks for containers in a running stack of VMs, or the reverse."""
     if (contained(workspace) or workspace.made) and contained(workspace) != (domain_type == CONTAINERS):
         raise RefusedError(
             f"{workspace.stack}: {who}, but it is up with {'containers' if contained(workspace) else 'VMs'}, which it "
@@ -76,7 +76,7 @@ def refuse_other(workspace: Workspace, domain_type: str, who: str) -> None:
 
 
 def expected(workspace: Workspace) -> str:
-    """The domain type that `choose` will come to, as far as is known without a guest that is booted for it."""
+    """The domain type that `choose` will return, as far as is known without booting a guest."""
     asked = workspace.topology.stack.hypervisor.domain_type
     if asked != "auto":
         return asked
@@ -88,7 +88,7 @@ def expected(workspace: Workspace) -> str:
 
 
 def _lacking(workspace: Workspace) -> str:
-    """What stands against containers, "" for nothing. Packages get installed, and do not count."""
+    """Why containers are impossible, or "". Missing packages do not count, since they get installed."""
     at = (workspace.record() or Record()).hypervisor or workspace.topology.stack.hypervisor.uri
     if at not in ("auto", "embedded"):
         return f"only the embedded hypervisor has them, not {at}"

@@ -1,9 +1,8 @@
-"""The libvirt objects that bear a stack's names: which are the stack's, which another's, and the end of the former.
+"""Finds the libvirt objects with a stack's names, tells which belong to the stack, and deletes those.
 
-A domain or network is the stack's if its metadata names the stack (`<halab:owner stack=…>`; libvirt before 9.7 keeps
-none for a network, so its bridge's name counts instead) and its UUID derives from the cloud's id (ownership.py).
-An older cloud has no id: its objects are the stack's if its pool or one of its networks is. A volume is the stack's
-if it is in that pool and its name has the stack's prefix.
+A domain or network is the stack's if its metadata names the stack (libvirt before 9.7 keeps none for a network, so its
+bridge's name counts instead) and its UUID derives from the cloud's id. An older cloud has no id: its objects are the
+stack's if its pool or one of its networks is. A volume is the stack's if it is in that pool and has the stack's prefix.
 """
 
 from __future__ import annotations
@@ -11,21 +10,26 @@ from __future__ import annotations
 import re
 import threading
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from ipaddress import IPv4Network
 from typing import Any
 
 from lxml import etree
 
+from halab.components.identity import object_uuid
 from halab.components.topology import Topology, node_uuid
 from halab.components.variant import Role
 from halab.embedded.hypervisor.paths import INSIDE_POOL
 from halab.embedded.providers.libvirt import LibvirtProvider
-from halab.embedded.providers.libvirt.host import Host, api, find
+from halab.embedded.providers.libvirt.host import Host, find
 from halab.embedded.providers.libvirt.seed import seed_texts
 from halab.provider import Call, ProviderError
 from halab.stack.claims import Taken
-from halab.stack.ownership import Owner
+from halab.stack.deployed import NETWORK, POOL, Deployed
+from halab.stack.hypervisors import opened
+from halab.stack.keys import Keys, KeysError
+from halab.stack.workspace import Record, Workspace
 
 #: Why an object that has the stack's name and mark is not the stack's.
 NAMESAKE = "of another cloud with the same name"
@@ -40,7 +44,7 @@ _TYPES = {
 
 @dataclass(frozen=True, slots=True)
 class Object:
-    """`kind`: domain, network, pool or volume. `stranger`: what shows that it is not the stack's, "" when it is."""
+    """`kind`: domain, network, pool or volume. `stranger`: the evidence that it is foreign, or ""."""
 
     kind: str
     name: str
@@ -53,8 +57,8 @@ class Object:
 
 
 def named(topology: Topology, uri: str, owner: Owner) -> list[Object]:
-    """Everything at that libvirt with a name that the stack's objects have. Raises ProviderError: no answer."""
-    with _connected(uri) as host, _words(uri):
+    """All objects at that libvirt with one of the stack's names. Raises ProviderError."""
+    with opened(uri) as host:
         storage = list(_storage(topology, host, owner))
         in_state = any(network.UUIDString() in owner.networks for network in host.connection().listAllNetworks())
         adopted = in_state or any(item.kind == "pool" and not item.stranger for item in storage)
@@ -62,15 +66,15 @@ def named(topology: Topology, uri: str, owner: Owner) -> list[Object]:
 
 
 def node_of(topology: Topology, name: str) -> str:
-    """The node that a domain of this name would be, whether the stack has it now or not; else empty."""
+    """The node that a domain of this name is or would be, otherwise ""."""
     found = re.fullmatch(rf"{re.escape(topology.prefix)}-((?:{'|'.join(Role)})-[0-9]+)", name)
     return found[1] if found else ""
 
 
 def owners(uri: str) -> dict[str, list[str]]:
-    """The names of all domains there by the name of the cloud that they are of. Raises ProviderError: no answer."""
+    """The names of all domains, by their cloud. Raises ProviderError."""
     found: dict[str, list[str]] = {}
-    with _connected(uri) as host, _words(uri):
+    with opened(uri) as host:
         for domain in host.connection().listAllDomains():
             owner = etree.fromstring(domain.XMLDesc(0)).find(_OWNER)
             if owner is not None:
@@ -79,54 +83,27 @@ def owners(uri: str) -> dict[str, list[str]]:
 
 
 def networks(uri: str) -> list[Taken]:
-    """What the networks of that libvirt occupy, active or not. Raises ProviderError: no answer."""
-    with _connected(uri) as host, _words(uri):
+    """The addresses of that libvirt's networks, active or not. Raises ProviderError."""
+    with opened(uri) as host:
         return [taken for network in host.connection().listAllNetworks() for taken in _occupied(network)]
 
 
 def remove(uri: str, objects: Iterable[Object]) -> list[str]:
-    """Delete those that are the stack's; what could not be deleted, a line each."""
+    """Delete those that are the stack's. Returns a line for each failure."""
     provider = LibvirtProvider(uri)
     provider.configure({})
     call = Call("urn:pulumi:down::halab::down::down", None, lambda _severity, _line: None, threading.Event())
     problems = []
-    own = [one for one in objects if not one.stranger]
+    own = [item for item in objects if not item.stranger]
     try:
-        for one in sorted(own, key=lambda one: list(_TYPES).index(one.kind)):
+        for item in sorted(own, key=lambda item: list(_TYPES).index(item.kind)):
             try:
-                provider.delete(_TYPES[one.kind], call, one.id, {}, {"name": one.name, "pool": one.pool})
+                provider.delete(_TYPES[item.kind], call, item.id, {}, {"name": item.name, "pool": item.pool})
             except ProviderError as error:
-                problems.append(f"{one.kind} {one.name}: {error}")
+                problems.append(f"{item.kind} {item.name}: {error}")
     finally:
         provider.close()
     return problems
-
-
-class _connected:
-    """A host that is closed afterwards."""
-
-    def __init__(self, uri: str) -> None:
-        self._host = Host(uri)
-
-    def __enter__(self) -> Host:
-        return self._host
-
-    def __exit__(self, *_: object) -> None:
-        self._host.close()
-
-
-class _words:
-    """A libvirtError as a ProviderError that says where."""
-
-    def __init__(self, uri: str) -> None:
-        self._uri = uri
-
-    def __enter__(self) -> None:
-        return None
-
-    def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
-        if error is not None and not isinstance(error, ProviderError) and isinstance(error, api().libvirtError):
-            raise ProviderError(f"libvirt at {self._uri}: {error}: run ./halab doctor") from error
 
 
 def _domains(topology: Topology, host: Host, owner: Owner, adopted: bool) -> Iterator[Object]:
@@ -163,7 +140,7 @@ def _storage(topology: Topology, host: Host, owner: Owner) -> Iterator[Object]:
         return
     yield Object("pool", name, uuid)
     for volume in host.pool(name).listAllVolumes():
-        stranger = "" if volume.name().startswith(f"{name}-") else "put there by somebody"
+        stranger = "" if volume.name().startswith(f"{name}-") else "not created by halab"
         yield Object("volume", volume.name(), volume.key(), name, stranger)
 
 
@@ -191,3 +168,32 @@ def _occupied(network: Any) -> Iterator[Taken]:
         if address and ip.get("family", "ipv4") == "ipv4":
             cidr = IPv4Network(f"{address}/{length}", strict=False)
             yield Taken(cidr, f"{cidr} of libvirt's network {network.name()}", _bridge(tree))
+
+
+@dataclass(frozen=True, slots=True)
+class Owner:
+    """The proof that an object is this cloud's, and not another user's cloud's of the same name.
+
+    `ids`: the cloud's id, which is its pool's UUID, according to keys, record and state; there are two during a
+    restore. `networks`: the UUIDs in the state. A cloud of halab 0.2.0 or earlier has a random pool UUID, which only
+    its state knows; without that, `ssh_key`, the public key in the nodes' seeds, is the proof.
+    """
+
+    ids: frozenset[str] = frozenset()
+    networks: frozenset[str] = frozenset()
+    ssh_key: str = ""
+
+    @classmethod
+    def of(cls, workspace: Workspace, deployed: Deployed | None = None) -> Owner:
+        """`deployed`: the state, if it is not the one in halab's backend."""
+        deployed = deployed or Deployed.of(workspace)
+        ids, ssh_key = {*deployed.ids(POOL), (workspace.record() or Record()).cloud_id}, ""
+        with suppress(KeysError):
+            if keys := Keys.load(workspace.stack, workspace.state):
+                ids.add(keys.secrets.cloud_id)
+                ssh_key = "" if keys.secrets.cloud_id else keys.secrets.ssh_public("client")
+        return cls(frozenset(ids - {""}), deployed.ids(NETWORK), ssh_key)
+
+    def uuids(self, name: str) -> frozenset[str]:
+        """The possible UUIDs of the cloud's domain or network with this name."""
+        return frozenset(object_uuid(cloud_id, name) for cloud_id in self.ids)

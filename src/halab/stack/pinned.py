@@ -64,7 +64,7 @@ def select(workspace: Workspace, deployed: Deployed, *, containers: bool, previe
 
 
 def kept(workspace: Workspace, deployed: Deployed, *, containers: bool) -> Images:
-    """Those of the stack's images that it has already. Raises RefusedError for an image that exists nowhere."""
+    """The images that the stack has pinned. Raises RefusedError for an image that no longer exists."""
     if not deployed.disks:
         return {}
     wanted, kind = names(workspace.topology), Tree if containers else Image
@@ -76,7 +76,7 @@ def kept(workspace: Workspace, deployed: Deployed, *, containers: bool) -> Image
 
 
 def record(workspace: Workspace, images: Mapping[str, Image | Tree]) -> None:
-    """The stack keeps these images from now on, and so does the cache."""
+    """Pin these images, for the stack and in the cache."""
     write_json(_file(workspace), {"version": 1, "images": {name: _plain(image) for name, image in images.items()}})
     for image in images.values():
         path = image.folder if isinstance(image, Tree) else image.disk.path
@@ -86,14 +86,14 @@ def record(workspace: Workspace, images: Mapping[str, Image | Tree]) -> None:
 
 
 def adopt(workspace: Workspace, *, containers: bool) -> None:
-    """The stack keeps the images that its nodes run on, whatever was recorded. Raises RefusedError as `kept` does."""
+    """Pin the images that the nodes run on, whatever was recorded. Raises RefusedError as `kept` does."""
     _file(workspace).unlink(missing_ok=True)
     if found := kept(workspace, Deployed.of(workspace), containers=containers):
         record(workspace, found)
 
 
 def _identity(image: Image | Tree) -> tuple[str, ...]:
-    """What is equal for two images exactly if a node need not be rebuilt to go from one to the other."""
+    """Equal for two images exactly if changing between them rebuilds no node."""
     return (str(image.folder),) if isinstance(image, Tree) else tuple(file.digest for file in _files(image))
 
 
@@ -103,7 +103,7 @@ def is_newest(name: str, image: Image | Tree) -> bool:
 
 
 def label(name: str, image: Image | Tree | None) -> str:
-    """For a record of what was measured: the key of today's sources, or which earlier build the stack keeps."""
+    """Names an image in measurements: by the key of today's sources, or by the earlier build that is pinned."""
     if image is None or is_newest(name, image):
         return spec.image_key(name)[:12]
     return image.folder.parent.name if isinstance(image, Tree) else f"sha256:{image.disk.digest[:12]}"

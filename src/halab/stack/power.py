@@ -1,26 +1,31 @@
-"""A stack's VMs as whoever stands at the machines has them: off, on, frozen, their cables out. By virsh."""
+"""The power and the network links of a stack's nodes, through libvirt."""
 
 from __future__ import annotations
 
-import subprocess
-from collections.abc import Mapping
-from contextlib import closing
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import partial
+from typing import Any, TypeVar
+
+from lxml import etree
 
 from halab import children
 from halab.components.topology import Topology
 from halab.embedded.providers.libvirt.domain import switch_off
-from halab.embedded.providers.libvirt.host import Host, api
-from halab.errors import HalabError, RefusedError
-from halab.host import freezer
-from halab.provider import ProviderError
+from halab.embedded.providers.libvirt.domain_live import paused, set_paused
+from halab.embedded.providers.libvirt.host import api, find
+from halab.errors import HalabError
+from halab.stack.hypervisors import opened
 
-_LIMIT = 30.0
+_T = TypeVar("_T")
+_TIMEOUT = 30.0
+#: virsh's words for the values of virDomainState.
+_STATES = ("no state", "running", "idle", "paused", "in shutdown", "shut off", "crashed", "pmsuspended")
 
 
 @dataclass(frozen=True, slots=True)
 class Vm:
-    """`id` is libvirt's number of this run of the VM, "" when it is off: a VM that was off and on has another."""
+    """`id` changes whenever the node is powered on, and is "" while it is off. `state` is virsh's word, or "absent"."""
 
     id: str
     state: str
@@ -31,79 +36,84 @@ class Vm:
 
 
 class Power:
-    """`uri`: the stack's libvirt. Every method raises HalabError where libvirt refuses or does not answer."""
+    """`uri`: the stack's libvirt. Every method raises HalabError if libvirt refuses or does not answer in time."""
 
     def __init__(self, topology: Topology, uri: str) -> None:
-        self._topology, self._uri = topology, uri
-        self._containers = uri.startswith("lxc")
+        self._topology, self._uri, self._containers = topology, uri, uri.startswith("lxc")
 
     def off(self, node: str) -> None:
-        """At once, as by pulling the plug. Call it from the stack's network."""
-        if not self._containers:
-            self._virsh("destroy", self._domain(node))
-            return
-        self.link(node, up=False)  # or the host's kernel would close its connections for it, which tells its peers
-        try:
-            with closing(Host(self._uri)) as host:
-                switch_off(host.connection().lookupByName(self._domain(node)))
-        except (ProviderError, api().libvirtError) as error:
-            raise HalabError(f"switching {node} off: {error}") from None
+        """Without a shutdown. Call it from the stack's network."""
+        if self._containers:  # or the host's kernel would close its connections, which tells its peers
+            self.link(node, up=False)
+        self._change("powering off", node, switch_off)
 
     def on(self, node: str) -> None:
-        self._virsh("start", self._domain(node))
+        self._change("powering on", node, lambda domain: domain.create())
 
     def freeze(self, node: str) -> None:
-        if not (self._containers and freezer.set_frozen(self.vms()[node].id, frozen=True)):
-            self._virsh("suspend", self._domain(node))
+        self._change("pausing", node, lambda domain: set_paused(domain, paused=True))
 
     def thaw(self, node: str) -> None:
-        if not (self._containers and freezer.set_frozen(self.vms()[node].id, frozen=False)):
-            self._virsh("resume", self._domain(node))
+        self._change("resuming", node, lambda domain: set_paused(domain, paused=False))
 
     def link(self, node: str, *, up: bool) -> None:
-        """All cables of the VM; one that is switched off and on again has them in.
-
-        libvirt pulls none of a container: their ends at the bridges go down, so call it from the stack's network.
-        """
+        """Set all links of a running node. A container's are set at the bridges, so call it from their network."""
         state = "up" if up else "down"
-        for card in self._virsh("domiflist", self._domain(node)).strip().splitlines():
-            end, *_, mac = card.split()
-            if not self._containers:
-                self._virsh("domif-setlink", self._domain(node), mac, state)
-            elif (done := children.ask(["ip", "link", "set", "dev", end, state])).returncode:
-                raise HalabError(f"the cable {end} of {node}: {done.stderr.strip()}")
+
+        def set_links(domain: Any) -> None:
+            for port, nic in _nics(domain).items():
+                if not self._containers:
+                    etree.strip_elements(nic, "link")
+                    etree.SubElement(nic, "link", state=state)
+                    domain.updateDeviceFlags(etree.tostring(nic, encoding="unicode"), api().VIR_DOMAIN_AFFECT_LIVE)
+                elif (done := children.ask(["ip", "link", "set", "dev", port, state])).returncode:
+                    raise HalabError(f"the link {port} of {node}: {done.stderr.strip()}")
+
+        self._change("setting the links of", node, set_links)
 
     def port(self, node: str) -> str:
-        """The end of the node's cable at the cloud's bridge."""
+        """The node's port at the cloud's bridge."""
         mac = next(nic.mac for nic in self._topology.node(node).nics if nic.network == self._topology.cloud.key)
-        return next(
-            card.split()[0] for card in self._virsh("domiflist", self._domain(node)).splitlines() if mac in card
-        )
+        for port, nic in self._change("reading the NICs of", node, _nics).items():
+            if nic.xpath(f"mac[@address='{mac}']"):
+                return port
+        raise HalabError(f"{node} has no port at the bridge: it is off")
 
     def vms(self) -> Mapping[str, Vm]:
         """By node."""
-        found = {}
-        for line in self._virsh("list", "--all").splitlines():
-            fields = line.split(None, 2)
-            if len(fields) == 3:
-                frozen = self._containers and freezer.is_frozen(fields[0])
-                found[fields[1]] = Vm(fields[0].strip("-"), "paused" if frozen else fields[2].strip())
-        return {node.name: found.get(node.domain, Vm("", "absent")) for node in self._topology.nodes}
+
+        def read(libvirt: Any, name: str) -> Vm:
+            domain = libvirt.lookupByName(name)
+            state = "paused" if paused(domain) else _STATES[domain.state()[0]]
+            return Vm(str(domain.ID()) if domain.ID() > 0 else "", state)
+
+        def read_all(libvirt: Any) -> dict[str, Vm]:
+            found = {n.name: find(partial(read, libvirt, n.domain), "VIR_ERR_NO_DOMAIN") for n in self._topology.nodes}
+            return {node: state or Vm("", "absent") for node, state in found.items()}
+
+        return self._call("listing the nodes", read_all)
 
     def states(self) -> dict[str, str]:
-        """libvirt's word for the state of each node, or "absent"."""
         return {node: vm.state for node, vm in self.vms().items()}
 
-    def _domain(self, node: str) -> str:
-        return self._topology.node(node).domain
+    def _change(self, verb: str, node: str, work: Callable[[Any], _T]) -> _T:
+        name = self._topology.node(node).domain
+        return self._call(f"{verb} {node}", lambda libvirt: work(libvirt.lookupByName(name)))
 
-    def _virsh(self, *arguments: str) -> str:
+    def _call(self, action: str, work: Callable[[Any], _T]) -> _T:
+        """libvirt's calls have no timeout, so they run in a thread that can be abandoned."""
+
+        def call() -> _T:
+            with opened(self._uri, action) as host:
+                return work(host.connection())
+
         try:
-            done = children.ask(["virsh", "--quiet", "-c", self._uri, *arguments], timeout=_LIMIT)
-        except subprocess.TimeoutExpired:
-            raise HalabError(f"virsh {' '.join(arguments)}: no answer within {_LIMIT:.0f} s") from None
-        if done.returncode == children.NOT_FOUND:
-            raise RefusedError(done.stderr)
-        if done.returncode:
-            raise HalabError(f"virsh {' '.join(arguments)}: {(done.stderr.strip() or 'failed').splitlines()[-1]}")
-        return done.stdout
+            return children.in_thread(call).result(_TIMEOUT)
+        except TimeoutError:
+            raise HalabError(f"{action}: libvirt at {self._uri} did not answer within {_TIMEOUT:.0f} s") from None
+
+
+def _nics(domain: Any) -> dict[str, Any]:
+    """The NICs of a running domain, by their interfaces on the host."""
+    targets = etree.fromstring(domain.XMLDesc(0)).iterfind("devices/interface/target") if domain.isActive() else ()
+    return {target.get("dev", ""): target.getparent() for target in targets}

@@ -13,7 +13,7 @@ from halab.stack.workspace import Workspace
 
 
 def host() -> dict[str, Any]:
-    """The machine this process runs on: CPU model, cores that it may use, memory in GiB, kernel."""
+    """This machine: CPU model, usable cores, memory in GiB, kernel."""
     return {
         "cpu": cpu_model(),
         "cores": len(os.sched_getaffinity(0)),

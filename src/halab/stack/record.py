@@ -1,7 +1,4 @@
-"""What is known of a stack that was brought up: by halab's own record, else by the engine's state.
-
-`pulumi up`, run by hand, writes a state where it is told to; with halab's own backend both engines' is in one place.
-"""
+"""halab's record of a stack that is up. If it is missing, as after a plain `pulumi up`, the state stands in for it."""
 
 from __future__ import annotations
 
@@ -29,18 +26,17 @@ VERSIONS: Mapping[str, int] = {FILE: 1, "keys/seed.json": 2, "snapshot.json": 1,
 STATE_VERSION = 4
 _NUMBER = re.compile(rb'\s*\{\s*"version"\s*:\s*([0-9]{1,9})\b')
 _PROVIDER, _STACK = "pulumi:providers:libvirt", "pulumi:pulumi:Stack"
-#: Bytes of a state without resources, at most: it has a salt and the names of things.
+#: The most bytes that a state without resources has.
 _BARE = 16384
 
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """What must be known about a stack that is up: `hypervisor` is "embedded" or a libvirt URI, `engine` its name.
+    """`hypervisor`: "embedded" or a libvirt URI. `fenced`: the seconds of each node's fence test. `nodes`: why they are
+    VMs or containers. `cloud_id`: the UUID of its pool. `project`: the name of its Pulumi project.
 
-    `fenced`: fence device to the seconds of its proof. Times are UTC, ISO 8601: `since` of the first up, by the user
-    `owner`; `built` of the last run of the program that did all it should; `verified` of the last verification that
-    passed; `used` of when the cloud was first handed over to whoever uses it. "" where that is not so (yet).
-    `nodes`: why its nodes are VMs or containers. `cloud_id`: the UUID of its pool (stack/ownership.py).
+    Times are UTC in ISO 8601, or "": `since` of the first up, by the user `owner`; `built` of the last complete run of
+    the program; `verified` of the last passed verification; `used` of the first handover to the user.
     """
 
     hypervisor: str = ""
@@ -53,10 +49,11 @@ class Record:
     used: str = ""
     nodes: str = ""
     cloud_id: str = ""
+    project: str = "halab"
 
 
 def refuse_newer(state: Path, stack: str) -> None:
-    """Raises NewerError for a stack that a newer halab has changed: this one would misread what that keeps of it."""
+    """Raises NewerError for a stack whose files a newer halab wrote."""
     for name, known in VERSIONS.items():
         file = state / "stacks" / stack / name
         with suppress(OSError, ValueError, AttributeError):
@@ -72,7 +69,7 @@ def refuse_newer(state: Path, stack: str) -> None:
 
 
 def read_record(file: Path) -> Record | None:
-    """A stack's record, None where there is none that can be read."""
+    """None if the file is missing or damaged."""
     try:
         found = json.loads(file.read_text())
         return Record(**{key: found[key] for key in Record.__dataclass_fields__ if key in found})
@@ -81,28 +78,29 @@ def read_record(file: Path) -> Record | None:
 
 
 def known_record(state: Path, stack: str) -> Record | None:
-    """The record; of a stack that has none which says where it is, what its state tells. None for one that is down."""
+    """The record, or one derived from the state if it names no hypervisor. None for a stack that is down."""
     found = read_record(state / "stacks" / stack / FILE)
-    return found if found and found.hypervisor else _told(state, stack) or found
+    return found if found and found.hypervisor else _from_state(state, stack) or found
 
 
 def checkpoint(state: Path, stack: str) -> Path:
-    """A stack's state, in the place and form where the Pulumi CLI's file backend has it too."""
-    return state / "pulumi" / ".pulumi" / "stacks" / "halab" / f"{stack}.json"
+    """A stack's state file, where the Pulumi CLI's file backend has it too."""
+    project = (read_record(state / "stacks" / stack / FILE) or Record()).project
+    return state / "pulumi" / ".pulumi" / "stacks" / project / f"{stack}.json"
 
 
 def emptied(file: Path) -> bool:
-    """Whether a state is there and has no resources: before the first up, and after `pulumi destroy`."""
+    """Whether a state exists and has no resources, as before the first up and after `pulumi destroy`."""
     with suppress(OSError):
         return file.stat().st_size < _BARE and resources_in(file) == []
     return False
 
 
 def resources_in(file: Path) -> list[dict[str, Any]] | None:
-    """What a state has but the stack itself, None without one that can be read."""
+    """A state's resources without the stack itself; None if it is missing or damaged."""
     try:
         latest = json.loads(file.read_bytes())["checkpoint"].get("latest") or {}
-        return [one for one in latest.get("resources") or [] if one["type"] != _STACK]
+        return [resource for resource in latest.get("resources") or [] if resource["type"] != _STACK]
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
         return None
 
@@ -115,23 +113,23 @@ def outputs_in(file: Path) -> dict[str, Any]:
     return {}
 
 
-def _told(state: Path, stack: str) -> Record | None:
-    """A stack with a state is where its provider is."""
+def _from_state(state: Path, stack: str) -> Record | None:
+    """A record that is derived from the state's libvirt provider."""
     file = checkpoint(state, stack)
-    provider = next((one for one in resources_in(file) or [] if one["type"] == _PROVIDER), None)
+    provider = next((resource for resource in resources_in(file) or [] if resource["type"] == _PROVIDER), None)
     if provider is None or not (uri := (provider.get("inputs") or {}).get("uri")):
         return None
     own = Paths(stack, state / "stacks" / stack).serve(str(uri))
-    told = Record(hypervisor=EMBEDDED if own else str(uri), used=now())
+    record = Record(hypervisor=EMBEDDED if own else str(uri), used=now())
     with suppress(OSError, ValueError, KeyError, TypeError):
         since = stamp(datetime.fromisoformat(provider["created"]))
         built = _built(state / "pulumi" / ".pulumi" / "history" / "halab" / stack)
-        return replace(told, owner=file.owner(), since=since, built=built)
-    return told
+        return replace(record, owner=file.owner(), since=since, built=built)
+    return record
 
 
 def _built(history: Path) -> str:
-    """When the Pulumi CLI's last up ended, "" when that did not do all it should. Raises as a damaged entry does."""
+    """When the Pulumi CLI's last up ended; "" if it failed. Raises for a damaged entry."""
     for file in sorted(history.glob("*.history.json"), reverse=True):  # the names end in the time
         entry = json.loads(file.read_bytes())
         if entry["kind"] == "update":
@@ -140,7 +138,7 @@ def _built(history: Path) -> str:
 
 
 def now() -> str:
-    """As records write the time: UTC, ISO 8601, whole seconds."""
+    """The time in the format of records: UTC, ISO 8601, whole seconds."""
     return stamp(datetime.now(UTC))
 
 

@@ -1,4 +1,4 @@
-"""A shell or a command on a node, by the host's own ssh."""
+"""A shell or a command on a node, through the host's ssh."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from halab.stack.connection import network, running
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 
-#: Names that one line of a refusal lists.
+#: The most names that a refusal lists.
 _MOST = 24
 
 
@@ -22,10 +22,10 @@ def node(workspace: Workspace, name: str | None) -> Node:
     """The node of that name, or the first controller. Raises RefusedError."""
     nodes = workspace.topology.nodes
     if name is None:
-        return next((one for one in nodes if one.role is Role.CONTROLLER), nodes[0])
-    found = next((one for one in nodes if name in (one.name, one.domain, str(one.ip))), None)
+        return next((other for other in nodes if other.role is Role.CONTROLLER), nodes[0])
+    found = next((other for other in nodes if name in (other.name, other.domain, str(other.ip))), None)
     if found is None:
-        names = [one.name for one in nodes]
+        names = [other.name for other in nodes]
         there = ", ".join(names if len(names) <= _MOST else [*names[:_MOST], f"… ({len(names)} in all)"])
         raise RefusedError(f"NODE: {shown(name)}: {did_you_mean(name, names)}stack {workspace.stack} has {there}")
     return found
@@ -52,7 +52,7 @@ def _quoted(path: Path) -> str:
 
 
 def run(workspace: Workspace, name: str | None, arguments: tuple[str, ...]) -> None:
-    """Becomes ssh, whose exit code is the command's."""
+    """Replace this process by ssh."""
     target = node(workspace, name)
     if shutil.which("ssh") is None:
         raise RefusedError("ssh is not installed; run ./halab doctor")

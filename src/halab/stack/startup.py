@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from contextlib import closing, suppress
+from contextlib import suppress
 from pathlib import Path
 
 from halab.embedded.hypervisor import Fence, Hypervisor
-from halab.embedded.providers.libvirt.host import Host, api
+from halab.embedded.providers.libvirt.host import api
 from halab.provider import ProviderError
 from halab.stack import nodes
-from halab.stack.hypervisors import Choice
+from halab.stack.hypervisors import Choice, opened
 from halab.stack.workspace import Workspace
 
 #: libvirt notes each VM's MAC address in this folder, but makes the folder only when it first starts a dnsmasq.
@@ -19,7 +19,7 @@ _MAC_POOL = f"""<pool type="dir"><name>halab.dnsmasq</name>
 
 
 def hypervisor(workspace: Workspace, choice: Choice, domain_type: str) -> Hypervisor | None:
-    """Start the stack's hypervisor if it is embedded, and return it; start a fence daemon that the stack had."""
+    """Start and return the embedded hypervisor; on another, restart the stack's fence daemon if it has died."""
     if choice.embedded:
         kvm, containers = domain_type == nodes.KVM, domain_type == nodes.CONTAINERS
         embedded = Hypervisor(workspace.stack, workspace.state, kvm, containers=containers)
@@ -38,7 +38,7 @@ def provide_mac_folder(uri: str) -> None:
 
     A failure is left to the start of the first VM to report: another user's halab may be doing the same just now.
     """
-    with suppress(OSError, ProviderError, api().libvirtError):
+    with suppress(OSError, ProviderError):
         if not _MAC_FOLDER.exists():
-            with closing(Host(uri)) as host:
+            with opened(uri) as host:
                 host.connection().storagePoolCreateXML(_MAC_POOL, api().VIR_STORAGE_POOL_CREATE_WITH_BUILD).destroy()

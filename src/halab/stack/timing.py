@@ -1,4 +1,4 @@
-"""How long a run's steps took: the critical path, the efficiency, and the estimate they give for the next run. Pure."""
+"""The durations of a run's steps: critical path, efficiency, and the estimate for the next run. Pure."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import Any
 
+from halab.components.steps import longest_chain
 from halab.labels import key, label, stage
 
 
@@ -59,16 +60,13 @@ class CpuTime:
 
 
 def spent(before: Mapping[str, float], after: Mapping[str, float]) -> float:
-    """Seconds that counters (by VM) rose by; one that is new, or lower because its VM began anew, counts from zero."""
+    """The increase of the nodes' CPU counters. A new counter, or one that a restart has reset, counts from zero."""
     return sum(end - start if end >= (start := before.get(name, 0.0)) else end for name, end in after.items())
 
 
 @dataclass(frozen=True)
 class RunTimes:
-    """A whole run. `after`: URN to the URNs it had to wait for (URNs without a StepTime take no time).
-
-    `cpu` is None where it could not be had: the VMs are on another host, or libvirt did not say.
-    """
+    """A whole run. `after`: the dependencies of each URN. `cpu` is None if it could not be measured."""
 
     steps: tuple[StepTime, ...]
     cores: int
@@ -77,12 +75,12 @@ class RunTimes:
 
     @property
     def makespan(self) -> float:
-        """From the first step's begin to the last one's end."""
+        """From the start of the first step to the end of the last."""
         return max((s.end for s in self.steps), default=0.0) - min((s.start for s in self.steps), default=0.0)
 
     @property
     def total(self) -> float:
-        """All steps one after the other."""
+        """The sum of all steps."""
         return sum(step.seconds for step in self.steps)
 
     @cached_property
@@ -94,18 +92,9 @@ class RunTimes:
             order = list(TopologicalSorter(graph).static_order())
         except CycleError:
             order = list(times)
-        best: dict[str, tuple[float, str | None]] = {}
-        for urn in order:
-            before = max(((best[b][0], b) for b in graph.get(urn, ()) if b in best), default=(0.0, None))
-            own = times[urn].seconds if urn in times else 0.0
-            best[urn] = (before[0] + own, before[1])
-        chain: list[StepTime] = []
-        current = max(best, key=lambda urn: best[urn][0], default=None)
-        while current is not None:
-            if current in times:
-                chain.append(times[current])
-            current = best[current][1]
-        return tuple(reversed(chain))
+        after = {urn: graph.get(urn, ()) for urn in order}
+        chain = longest_chain(after, lambda urn: times[urn].seconds if urn in times else 0.0)
+        return tuple(times[urn] for urn in chain if urn in times)
 
     @property
     def critical(self) -> float:
@@ -144,7 +133,7 @@ class RunTimes:
             )
             for name, group in groups.items()
         )
-        return tuple(sorted(found, key=lambda one: one.start))
+        return tuple(sorted(found, key=lambda group: group.start))
 
     def as_json(self) -> dict[str, Any]:
         return {
@@ -171,21 +160,23 @@ class RunTimes:
 
 
 def whole(times: Mapping[str, Any], steps: Iterable[str]) -> bool:
-    """Whether a run, as RunTimes.as_json gives it, did all these steps, and nothing in it failed."""
-    return all(one.get("ok") is True for one in times["steps"]) and {one["step"] for one in times["steps"]} >= {*steps}
+    """Whether a run, in the format of RunTimes.as_json, ran all these steps without a failure."""
+    return all(step.get("ok") is True for step in times["steps"]) and {step["step"] for step in times["steps"]} >= {
+        *steps
+    }
 
 
 def dependencies(resources: Iterable[Mapping[str, Any]]) -> dict[str, frozenset[str]]:
-    """URN to what it had to wait for, from the `resources` of a Pulumi v3 checkpoint."""
+    """The dependencies of each URN, from the `resources` of a Pulumi v3 checkpoint."""
     found: dict[str, frozenset[str]] = {}
-    for one in resources:
-        before = {*(one.get("dependencies") or ())}
-        for urns in (one.get("propertyDependencies") or {}).values():
+    for resource in resources:
+        before = {*(resource.get("dependencies") or ())}
+        for urns in (resource.get("propertyDependencies") or {}).values():
             before.update(urns or ())
-        before.update(one.get("replaceWith") or ())
-        if one.get("parent"):
-            before.add(one["parent"])
-        found[one["urn"]] = frozenset(before - {one["urn"]})
+        before.update(resource.get("replaceWith") or ())
+        if resource.get("parent"):
+            before.add(resource["parent"])
+        found[resource["urn"]] = frozenset(before - {resource["urn"]})
     return found
 
 
@@ -206,15 +197,15 @@ class History:
             return cls()
 
     def learn(self, run: RunTimes) -> History:
-        """With this run's steps in place of earlier ones; a run of a few steps says nothing about `together`."""
+        """Updated with this run's durations. A run of a few steps does not change `together`."""
         done = {key(step.urn): round(step.seconds, 2) for step in run.steps if step.ok}
         whole = len(done) >= len(self.seconds) / 2 and run.makespan > 0
         return History({**self.seconds, **done}, run.total / run.makespan if whole else self.together)
 
     def remaining(self, labels: Iterable[str], running: Mapping[str, float]) -> float | None:
-        """Seconds until steps not begun (`labels`) and begun ones (label to seconds so far) are done, if known."""
-        waiting = [self.seconds.get(one) for one in labels]
-        begun = [(self.seconds.get(one), so_far) for one, so_far in running.items()]
+        """Seconds until the waiting steps (`labels`) and the `running` ones (label to seconds so far) end, if known."""
+        waiting = [self.seconds.get(name) for name in labels]
+        begun = [(self.seconds.get(name), so_far) for name, so_far in running.items()]
         known = [s for s in waiting if s is not None] + [s for s, _ in begun if s is not None]
         if len(known) < 0.8 * (len(waiting) + len(begun)):
             return None

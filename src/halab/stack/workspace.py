@@ -1,4 +1,4 @@
-"""One stack on this host: what it is, and where its state, history and logs are."""
+"""One stack on this host: its topology, and the paths of its state, history and logs."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pathlib import Path
 
 from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
-from halab.components.variant import StackError, load, stack_file, standing
+from halab.components.variant import StackError, document, load, stack_file, standing
 from halab.components.variant.keys import STACK_NAME
 from halab.components.variant.loading import described
 from halab.embedded.hypervisor.paths import Paths, state_folder
@@ -47,10 +47,10 @@ class Workspace:
 
     @classmethod
     def standing(cls, project: Path, stack: str, state: Path | None = None) -> Workspace:
-        """The stack as it was last brought up, else by its file.
+        """The stack as it is deployed, even if today's rules refuse its description; otherwise as its file describes
+        it.
 
-        A cloud that is there can be asked and taken down whatever today's rules say of what it was made from.
-        Raises StackError when there is neither cloud nor file.
+        Raises StackError if there is neither a cloud nor a file.
         """
         folder = state or state_folder()
         if found := standing(stack, file := Paths.of(stack, folder).root / DESCRIPTION):
@@ -64,7 +64,7 @@ class Workspace:
             return cls(project, derive(found), folder)
 
     def as_it_stands(self) -> Workspace:
-        """The same stack after something else may have changed what it consists of."""
+        """The same stack as it is deployed now."""
         return Workspace.standing(self.project, self.stack, self.state)
 
     @property
@@ -73,7 +73,7 @@ class Workspace:
 
     @property
     def description(self) -> Path:
-        """The stack file as it was at the last up: what is there, whatever becomes of the file."""
+        """A copy of the stack file as of the last up."""
         return self.paths.root / DESCRIPTION
 
     @property
@@ -81,6 +81,16 @@ class Workspace:
         """The stack file in the project; the description if there is none, or if Python has derived the stack."""
         own = stack_file(self.project, self.stack)
         return own if own.exists() and not _derived(self.description) else self.description
+
+    def claim(self) -> None:
+        """Record the name of the Pulumi project, under which the engines keep the state. Raises RefusedError."""
+        name, known = "halab", self.checkpoint.parent.name
+        with suppress(OSError, ValueError, KeyError):
+            name = str(document.tree((self.project / "Pulumi.yaml").read_bytes())["name"])
+        if name != known and self.made:
+            raise RefusedError(f"{self.stack}: it was brought up by the Pulumi project {known}, and this is {name}")
+        if name != known:
+            self.note(project=name)
 
     def describe(self) -> None:
         """Keep the stack file's content as the description."""
@@ -93,7 +103,7 @@ class Workspace:
 
     @property
     def fault_lock(self) -> Path:
-        """Held by the fault that the stack goes through: only what that begins itself changes the stack meanwhile."""
+        """Held during a fault: only that process and its children may change the stack."""
         return self.paths.root.parent / f".{self.stack}.fault.lock"
 
     @cached_property
@@ -117,7 +127,7 @@ class Workspace:
 
     @property
     def made(self) -> bool:
-        """Whether its state has anything: before the first up and after `pulumi destroy` there may be an empty one."""
+        """Whether its state has resources. Before the first up and after `pulumi destroy` it may be empty."""
         return self.checkpoint.exists() and not emptied(self.checkpoint)
 
     @property
@@ -132,12 +142,12 @@ class Workspace:
 
     @property
     def times(self) -> Path:
-        """What the last up that did anything took, step by step; it stays after `down`."""
+        """The duration of each step of the last up that changed anything; it stays after `down`."""
         return self.state / "history" / f"{self.stack}.times.json"
 
     @property
     def build(self) -> Path:
-        """What the last up that did every step took, when, and on which machine; it stays after `down`."""
+        """The duration, time and machine of the last up that ran every step; it stays after `down`."""
         return self.state / "history" / f"{self.stack}.build.json"
 
     @property
@@ -145,7 +155,7 @@ class Workspace:
         return self.paths.root / FILE
 
     def record(self) -> Record | None:
-        """None when the stack was never brought up, or is down. One that is lost or damaged is what the state tells."""
+        """None for a stack that is down. A lost or damaged record is derived from the state."""
         return known_record(self.state, self.stack)
 
     def note(self, **changes: object) -> Record:
@@ -156,7 +166,7 @@ class Workspace:
 
     @property
     def untouched(self) -> bool:
-        """Whether only `up` has had the cloud. That is not known of a cloud that an older halab began."""
+        """Whether nothing but `up` has used the cloud. False for a cloud that an older halab created."""
         return (self.paths.root / UNTOUCHED).exists() and not (self.record() or Record()).used
 
     def mark_untouched(self) -> None:
@@ -164,7 +174,7 @@ class Workspace:
         write_text(self.paths.root / UNTOUCHED, "")
 
     def mark_touched(self) -> None:
-        """Called before anything but `up` may change the cloud: it will never be kept as a golden one."""
+        """Called before anything but `up` may change the cloud: it will never become a golden snapshot."""
         (self.paths.root / UNTOUCHED).unlink(missing_ok=True)
 
     def hand_over(self) -> None:
@@ -182,9 +192,9 @@ class Workspace:
         return path
 
     def passphrase(self, *, keep: bool = True) -> str:
-        """What encrypts secrets in the state: $PULUMI_CONFIG_PASSPHRASE, its _FILE, or this host's own, made once.
+        """The passphrase of the state: $PULUMI_CONFIG_PASSPHRASE, its _FILE, or this host's own, generated once.
 
-        Without `keep` one that is made is not written. Raises RefusedError when the named file cannot be read.
+        Without `keep`, a generated one is not stored. Raises RefusedError if the named file cannot be read.
         """
         given = os.environ.get("PULUMI_CONFIG_PASSPHRASE")
         if given is not None:

@@ -6,22 +6,15 @@ import threading
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from contextlib import AbstractContextManager, suppress
-from typing import Protocol
 
 from halab.components.steps import BOOT, StepGraph
 from halab.embedded.engine.events import Event, Op, PropertyDiff, ResourceFinished
 from halab.errors import HalabError
 from halab.labels import name_of, type_of
 from halab.stack.deployed import DOMAIN
+from halab.stack.power import Power
 
 _MADE: frozenset[Op] = frozenset({"create", "create-replacement"})
-
-
-class Power(Protocol):
-    """What halab.stack.power.Power does."""
-
-    def freeze(self, node: str) -> None: ...
-    def thaw(self, node: str) -> None: ...
 
 
 def turns(plan: StepGraph, steps: Iterable[tuple[Op, str, PropertyDiff]]) -> list[str]:

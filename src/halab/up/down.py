@@ -1,4 +1,4 @@
-"""Take a stack down, then look for anything of it that is still there."""
+"""Take a stack down, then check that nothing of it is left."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from halab.stack import claims, engines, hypervisors, intent, nodes, objects
 from halab.stack.deployed import Deployed
 from halab.stack.destroyed import is_destroyed
 from halab.stack.keys import Keys, KeysError
-from halab.stack.ownership import Owner
+from halab.stack.objects import Owner
 from halab.stack.record import FILE, IMAGES
 from halab.stack.workspace import DESCRIPTION, Workspace
 from halab.up import traces
@@ -84,34 +84,34 @@ def take_down(workspace: Workspace, reporter: Reporter, *, verbose: bool = False
         problems = _take_down(workspace, uri, owner, reporter, verbose)
     if elsewhere:
         forget = f"pulumi stack rm --force --preserve-config {workspace.stack}"
-        reporter.say(f"its state is in another Pulumi backend than halab's, and no longer true: {forget}")
-    bearing = _bearing_its_names(workspace, uri, owner)
-    left = sorted({*problems, *leftovers(workspace, bearing)})
-    strangers = sorted(str(one) for one in bearing if one.stranger)
+        reporter.say(f"its state is in another Pulumi backend than halab's, and is now out of date: {forget}")
+    named = _with_its_names(workspace, uri, owner)
+    left = sorted({*problems, *leftovers(workspace, named)})
+    strangers = sorted(str(item) for item in named if item.stranger)
     kept = store.of_stack(workspace.state, workspace.stack, workspace.topology.stack.cloud)
     return DownResult(workspace.stack, tuple(left), tuple(strangers), kept, time.monotonic() - began)
 
 
 def _where(workspace: Workspace) -> str:
-    """The URI of the libvirt that the stack is on: its own when nothing else is known of it."""
+    """The URI of the stack's libvirt; that of its embedded hypervisor if nothing else is known."""
     record = workspace.record()
     at = record.hypervisor if record else ""
     if not at and not workspace.paths.lib.exists() and (workspace.checkpoint.exists() or workspace.paths.keys.exists()):
-        # it was brought up, not on its own, and what said where is lost: where its file has an up make it
+        # It was up on another libvirt, and its record is lost: assume the one that its file selects.
         return hypervisors.choose(workspace).uri
     return workspace.paths.uri if at in ("", hypervisors.EMBEDDED) else at
 
 
 def _take_down(workspace: Workspace, uri: str, owner: Owner, reporter: Reporter, verbose: bool) -> list[str]:
-    """Everything goes, in order; what cannot is a line of the answer, and the rest goes nevertheless."""
+    """Remove everything in order, continuing after failures. Returns a line for each failure."""
     record = workspace.record()
     embedded = Hypervisor(workspace.stack, workspace.state)
     own = embedded.paths.serve(uri)
-    bearing = [] if own else objects.named(workspace.topology, uri, owner)
+    named = [] if own else objects.named(workspace.topology, uri, owner)
     # The engine deletes volumes by their paths, which are another cloud's now.
-    displaced = any(one.stranger == objects.NAMESAKE for one in bearing)
+    displaced = any(item.stranger == objects.NAMESAKE for item in named)
     unfinished = _drop_snapshots(workspace, hypervisors.EMBEDDED if own else uri, reporter, sweep=not displaced)
-    remains = traces.Traces() if displaced else traces.of(workspace, uri, owner, bearing)
+    remains = traces.Traces() if displaced else traces.of(workspace, uri, owner, named)
     if nodes.contained(workspace):
         # All that the engine would delete one by one goes with the hypervisor, and a folder needs no libvirtd for that.
         with locked(workspace.checkpoint, reporter.say):
@@ -174,21 +174,17 @@ def _drop_snapshots(workspace: Workspace, at: str, reporter: Reporter, *, sweep:
 
 
 def _forget(workspace: Workspace) -> None:
-    """Keys, state, and what halab noted; the passphrase too when no stack has a state any more."""
+    """Delete keys, state and record; also the passphrase once no stack has a state."""
     try:
         if keys := Keys.load(workspace.stack, workspace.state):
             keys.remove()
     except KeysError:
         shutil.rmtree(workspace.paths.keys, ignore_errors=True)
-    pulumi = workspace.engine_state / ".pulumi"
-    for path in pulumi.glob(f"*/halab/{workspace.stack}.*"):
+    pulumi, project = workspace.engine_state / ".pulumi", workspace.checkpoint.parent.name
+    for path in pulumi.glob(f"*/{project}/{workspace.stack}.*"):
         path.unlink()
-    for folder in (
-        pulumi / "backups" / "halab",
-        pulumi / "history" / "halab",
-        pulumi / "locks" / "organization" / "halab",
-    ):
-        shutil.rmtree(folder / workspace.stack, ignore_errors=True)
+    for folder in ("backups", "history", "locks/organization"):
+        shutil.rmtree(pulumi / folder / project / workspace.stack, ignore_errors=True)
     for name in (FILE, DESCRIPTION, f"Pulumi.{workspace.stack}.yaml", "pulumi.events", "snapshot.json", IMAGES):
         _unlink(workspace.paths.root, name)
     # A stack that comes up has a record before it has a state.
@@ -197,17 +193,17 @@ def _forget(workspace: Workspace) -> None:
 
 
 def _unlink(folder: Path, name: str) -> None:
-    """Delete a file, and what a killed command had begun to write in its place."""
+    """Delete a file, and the temporary files of interrupted writes to it."""
     for path in (folder / name, *folder.glob(f".{name}.*")):
         path.unlink(missing_ok=True)
 
 
-def leftovers(workspace: Workspace, bearing: Sequence[objects.Object]) -> Iterator[str]:
-    """What of the stack is still on this host, a line each; `bearing`: objects that have its names."""
+def leftovers(workspace: Workspace, named: Sequence[objects.Object]) -> Iterator[str]:
+    """A line for each remnant of the stack on this host. `named`: the objects with its names."""
     yield from Hypervisor(workspace.stack, workspace.state).leftovers()
-    yield from (str(one) for one in bearing if not one.stranger)
+    yield from (str(item) for item in named if not item.stranger)
     if not _is_fork(workspace):
-        strange = {one.name for one in bearing if one.stranger}
+        strange = {item.name for item in named if item.stranger}
         for network in workspace.topology.networks:
             if network.name in strange:
                 continue
@@ -222,18 +218,18 @@ def leftovers(workspace: Workspace, bearing: Sequence[objects.Object]) -> Iterat
 
 
 def _is_fork(workspace: Workspace) -> bool:
-    """What bears its names outside of its own hypervisor is the original's."""
+    """Outside of its own hypervisor, objects with a fork's names are the original's."""
     return workspace.topology.stack.cloud != workspace.stack
 
 
-def _bearing_its_names(workspace: Workspace, uri: str, owner: Owner) -> list[objects.Object]:
+def _with_its_names(workspace: Workspace, uri: str, owner: Owner) -> list[objects.Object]:
     """At the libvirt that the stack was on, and at the system's, whichever was recorded."""
     if _is_fork(workspace):
         return []
     there = set() if workspace.paths.serve(uri) else {uri}
     if any(Path(path).exists() for path in hypervisors.SOCKETS) and hypervisors.answers(hypervisors.SYSTEM):
         there.add(hypervisors.SYSTEM)
-    return [one for at in sorted(there) for one in objects.named(workspace.topology, at, owner)]
+    return [item for at in sorted(there) for item in objects.named(workspace.topology, at, owner)]
 
 
 def show(result: DownResult, reporter: Reporter) -> None:

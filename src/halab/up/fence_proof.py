@@ -232,7 +232,7 @@ class _Prover:
             try:
                 boot, starting, managed = await self._boot(node.name)
                 if boot == old:
-                    seen = "the boot that was to be ended"
+                    seen = "it has not rebooted"
                     continue
                 missing = () if marks.whole.is_set() else lost(before, await self._state(witness), node.name)
                 if missing:

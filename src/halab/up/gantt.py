@@ -23,7 +23,7 @@ _ROW, _BAR, _LANE = 15.0, 12.0, 6.0
 _CHARACTER = 5.9
 _TEXT_COLUMNS = 50
 _COLOURS = {"step": "#93c5fd", "boot": "#c4b5fd", "critical": "#f97316", "failed": "#dc2626"}
-_WORDS = {"step": "step", "boot": "VM boots", "critical": "critical path", "failed": "failed"}
+_WORDS = {"step": "step", "boot": "node boots", "critical": "critical path", "failed": "failed"}
 _PARTS = ("#e2e8f0", "#cbd5e1")
 
 

@@ -63,11 +63,11 @@ def _times(workspace: Workspace) -> dict[str, Any]:
         gantt.bars(found), gantt.headline(found)
     except FileNotFoundError:
         raise RefusedError(
-            f"{workspace.stack}: no up that did anything was timed on this host yet ({workspace.times}); "
+            f"{workspace.stack}: no up has been timed on this host yet ({workspace.times}); "
             f"run ./halab up --stack {workspace.stack}"
         ) from None
     except (OSError, ValueError, KeyError, TypeError) as error:
-        raise RefusedError(f"{workspace.times}: cannot be read ({error}); the next ./halab up writes it anew") from None
+        raise RefusedError(f"{workspace.times}: cannot be read ({error}); the next ./halab up rewrites it") from None
     return found
 
 

@@ -83,7 +83,9 @@ class Holdings:
 def require(workspace: Workspace, going: Collection[str], override: str, reporter: Reporter) -> None:
     """Raises RefusedError if only the nodes `going` hold some data. `override`: the command that accepts the loss."""
     if lost := tell(workspace, going, reporter).lost:
-        raise RefusedError("\n".join(["up: nothing was changed:", *lost, f"to go on and lose that data: {override}"]))
+        raise RefusedError(
+            "\n".join(["up: nothing was changed:", *lost, f"to continue and lose that data: {override}"])
+        )
 
 
 def tell(workspace: Workspace, going: Collection[str], reporter: Reporter) -> Holdings:

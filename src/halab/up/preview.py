@@ -99,7 +99,7 @@ def show_changes(workspace: Workspace, summary: Summary, console: Console) -> No
     console.print(f"{told}, {counts.get('same', 0)} unchanged")
     change = impact.change(summary.steps)
     if touched := impact.words(workspace.topology, change):
-        console.print("what that touches:")
+        console.print("this affects:")
         console.print("\n".join(f"  {line}" for line in touched))
     if problems := _losses(workspace, change):
         each = impact.one_by_one(workspace.topology, change) or ("fewer nodes at a time" if change.removed else "")

@@ -28,7 +28,7 @@ from halab.status.drift import Difference, Drift, Fix, Kind, compare, facts
 from halab.status.drift import command as drift
 from halab.status.drift.facts import Facts
 from halab.status.model import Reason, Report
-from halab.up import catalog, repair_plan, resets
+from halab.up import repair_plan, resets
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (pacemaker.RECIPE.path,))
 #: Where a node keeps the edited files that a repair replaced, in a folder for each run.
@@ -126,7 +126,7 @@ class Repair:
     async def _run(self, step: Step) -> str:
         """The line that the step says. Raises HalabError."""
         node, script = step.node, f"set -- {step.action}\n{step.script()}"
-        again = f"log: /var/log/halab/{step.name}.log; to go on: ./halab up --repair --stack {self._workspace.stack}"
+        again = f"log: /var/log/halab/{step.name}.log; to continue: ./halab up --repair --stack {self._workspace.stack}"
         try:
             done = await self._remote.execute(node, script, limit=_ACTION)
         except RemoteError as error:
@@ -177,7 +177,7 @@ class Repair:
         self._workspace.note(verified="")
         resets.show(await resets.of_catalog(self._topology, self._remote), self._reporter)
         for step in self._workspace.plan.steps:
-            if catalog.is_written((step.name,)):
+            if resets.writes_catalog((step.name,)):
                 self._say(f"keystone refused halab's account, so {step.name} ran again: {await self._run(step)}")
         # Unlike a single poll, it tries a refused login again. What stays unhealthy is for the acceptance to report.
         with suppress(HalabError):

@@ -3,14 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import json
+import shlex
+from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass
 from xml.etree import ElementTree as ET
 
 from halab.components.cluster import cib, pacemaker
 from halab.components.cluster.files import cib_merge
 from halab.components.plan import managed
+from halab.components.services import keystone
+from halab.components.services.files import keystone_catalog
 from halab.components.steps import on
-from halab.components.topology import Cluster, Topology
+from halab.components.topology import Cluster, Node, Topology
+from halab.components.variant import Service
 from halab.embedded.engine.events import Summary
 from halab.errors import HalabError
 from halab.labels import name_of
@@ -19,12 +26,12 @@ from halab.stack.connection import Connection, connected
 from halab.stack.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 from halab.status.drift.command import end_maintenance
-from halab.up import catalog
 
 #: Seconds for a login, and for the answer.
 _LOGIN, _ANSWER = 20.0, 60.0
 _BETWEEN = "== former\n"
 _QUERY = f"cibadmin --query --scope configuration || exit\necho {_BETWEEN}cat {pacemaker.FORMER_FILE} || true\n"
+_CATALOG = f"mysql -N -B --raw --default-character-set=utf8mb4 -e {shlex.quote(keystone_catalog.QUERY)} keystone\n"
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,12 +51,12 @@ def foresee(workspace: Workspace, planned: Summary) -> Resets:
     topology = workspace.topology
     again = {name_of(urn) for op, urn, _ in planned.steps if op in ("update", "replace")}
     clusters = [one for one in topology.clusters if on(pacemaker.RECIPE, "push", one.members[0].name) in again]
-    if not clusters and not catalog.is_written(again):
+    if not clusters and not writes_catalog(again):
         return Resets()
 
     async def ask(connection: Connection) -> Resets:
         sources = [_cluster(topology, connection.remote, cluster) for cluster in clusters]
-        sources += [of_catalog(topology, connection.remote)] if catalog.is_written(again) else []
+        sources += [of_catalog(topology, connection.remote)] if writes_catalog(again) else []
         return sum(await asyncio.gather(*sources), Resets())
 
     try:
@@ -63,27 +70,29 @@ def show(found: Resets, reporter: Reporter) -> None:
         reporter.warn("".join(f"\n  {line}" for line in found.edits), "up resets:")
 
 
+def writes_catalog(steps: Iterable[str]) -> bool:
+    return any(name.startswith(f"{keystone.RECIPE.name}.bootstrap@") for name in steps)
+
+
 async def of_catalog(topology: Topology, remote: Remote) -> Resets:
-    lines = await catalog.resets(topology, remote)
-    if lines is None:
-        return Resets(
-            unknown=("no member of the database answered, so the catalog's entries that up resets are unknown",)
-        )
-    return Resets(tuple(lines))
+    """The entries of keystone's catalog that would be reset or removed."""
+    if (rows := await _first_answer(remote, topology.running(Service.GALERA), _CATALOG)) is None:
+        return Resets(unknown=("no database member answered, so the catalog's entries that up resets are unknown",))
+    found = keystone_catalog.changes(json.loads(keystone.catalog(topology)), *keystone_catalog.parse(rows))
+    return Resets(tuple(f"keystone's catalog: {line}" for line in keystone_catalog.losses(found)))
+
+
+async def _first_answer(remote: Remote, nodes: Iterable[Node], script: str) -> str | None:
+    for node in nodes:
+        with suppress(RemoteError):
+            await remote.dial(node.name, limit=_LOGIN)
+            return await remote.run(node.name, script, limit=_ANSWER)
+    return None
 
 
 async def _cluster(topology: Topology, remote: Remote, cluster: Cluster) -> Resets:
-    async def query(member: str) -> str:
-        try:
-            await remote.dial(member, limit=_LOGIN)
-            done = await remote.execute(member, _QUERY, limit=_ANSWER)
-        except RemoteError:
-            return ""
-        return "" if done.status else done.stdout
-
-    for member in cluster.members:
-        if answer := await query(member.name):
-            return of_cib(topology, cluster, *answer.split(_BETWEEN))
+    if answer := await _first_answer(remote, cluster.members, _QUERY):
+        return of_cib(topology, cluster, *answer.split(_BETWEEN))
     return Resets(
         unknown=(f"cluster {cluster.name}: no member returned its CIB, so the edits that up resets are unknown",)
     )

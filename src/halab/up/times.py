@@ -48,11 +48,11 @@ def _efficiency(run: RunTimes) -> Iterator[str]:
     known = run.cpu is not None and run.busy is not None
     if run.cpu is not None and run.busy is not None:
         yield (
-            f"CPU of the VMs {duration(run.cpu.vms)} and of halab {duration(run.cpu.own)} ÷ "
+            f"CPU of the nodes {duration(run.cpu.vms)} and of halab {duration(run.cpu.own)} ÷ "
             f"{counted(run.cores, 'core')} = {duration(run.cpu.total / run.cores)}"
         )
     else:
-        yield "CPU unknown: the VMs are not on this host, or libvirt did not say; only the critical path counts"
+        yield "CPU unknown: the nodes are on another host, or libvirt did not answer; only the critical path counts"
     yield (
         f"{counted(len(run.steps), 'step')} of {duration(run.total)} in all, in {duration(run.makespan)}; "
         f"efficiency max(critical path {run.chained:.2f}, cores {f'{run.busy:.2f}' if known else '?'}) of the run = "

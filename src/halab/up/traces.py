@@ -13,7 +13,7 @@ from halab.components.topology import node_uuid
 from halab.host import apparmor
 from halab.stack import claims, objects
 from halab.stack.console import SYSTEM_LOGS
-from halab.stack.ownership import Owner
+from halab.stack.objects import Owner
 from halab.stack.workspace import Workspace
 
 _LOG = re.compile(r"(.+?)(?:-console)?\.log(?:\..+)?")

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from halab.admission import admission, doctor, impact, sharing
+from halab.components.variant import stack_file
 from halab.components.variant.problems import did_you_mean, shown
 from halab.embedded.engine.events import Event, Summary
 from halab.errors import HalabError, RefusedError
@@ -50,8 +51,8 @@ def run(
         )
         for line in (*config.notes(workspace.file), *room):
             reporter.warn(line, "note: ")
-        if workspace.text.startswith(DERIVED):
-            reporter.warn(f"until it is down, the stack file of {workspace.stack} is {workspace.description}", "note: ")
+        if workspace.text.startswith(DERIVED) and stack_file(workspace.project, workspace.stack).exists():
+            reporter.say(f"{workspace.stack} has settings from Python: its stack file is {workspace.description}")
         if options.doctor:
             doctor.require(workspace, hypervisor, options.install, reporter.console)
         # The doctor has found out whether KVM works, which may change the hypervisor.

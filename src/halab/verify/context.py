@@ -7,15 +7,14 @@ import http.client
 import json
 import shlex
 import ssl
-import threading
 import time
 from collections.abc import Awaitable, Callable, Mapping
-from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
 from functools import wraps
 from pathlib import Path
 from typing import Any, TypeVar
 
+from halab import children
 from halab.components.secrets import Secrets
 from halab.components.services import keystone
 from halab.components.topology import Topology
@@ -132,19 +131,8 @@ class Context:
 
 
 async def aside(work: Callable[[], _T]) -> _T:
-    """As asyncio.to_thread has it done, but for Ctrl-C: neither the event loop nor Python waits for an answer then."""
-    done: Future[_T] = Future()
-    # Who gives up waiting does not cancel it: its thread could not tell what it has found.
-    done.set_running_or_notify_cancel()
-
-    def begin() -> None:
-        try:
-            done.set_result(work())
-        except Exception as error:
-            done.set_exception(error)
-
-    threading.Thread(target=begin, daemon=True).start()
-    return await asyncio.wrap_future(done)
+    """Like asyncio.to_thread, but after Ctrl-C neither the event loop nor Python waits for the thread."""
+    return await asyncio.wrap_future(children.in_thread(work))
 
 
 def script(body: str, **values: str) -> str:

@@ -23,7 +23,7 @@ NO_PLUGINS = "Pulumi.yaml does not list halab's plugins, and pulumi-libvirt make
 
 @dataclass(frozen=True, slots=True)
 class Engine:
-    """`why` ends the sentence that tells the user which engine runs."""
+    """`why` is the reason that the user is shown."""
 
     name: Literal["cli", "embedded"]
     why: str
@@ -62,7 +62,7 @@ def runner(
     domain_type: str | None = None,
     parallel: int = PARALLEL,
 ) -> Runner:
-    """`domain_type`: kvm, lxc or qemu where it is known; else the program finds out. `parallel`: operations at once."""
+    """`domain_type`: kvm, lxc or qemu; if None, the program finds out. `parallel`: concurrent operations."""
     if engine.name == "cli":
         from halab.stack.engines.cli import PulumiCli
 

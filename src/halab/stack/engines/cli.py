@@ -1,7 +1,8 @@
-"""The Pulumi CLI as a runner; what it did is read from its event log."""
+"""The Pulumi CLI as a runner. Its progress is read from its event log."""
 
 from __future__ import annotations
 
+import itertools
 import json
 import re
 import subprocess
@@ -40,9 +41,9 @@ _SEVERITIES: Mapping[str, Severity] = {"debug": "debug", "warning": "warning", "
 _UNWANTED = re.compile(r"PULUMI_(DIY_BACKEND|SELF_MANAGED_STATE)_(GZIP|ZSTD|LEGACY_LAYOUT)|SSH_AUTH_SOCK")
 
 
-def _limits(target: Sequence[str], replace: Sequence[str]) -> list[str]:
-    chosen = (("--target", one) for one in target), (("--replace", one) for one in replace)
-    return [word for flags in chosen for flag, one in flags for word in (flag, _pattern(one))]
+def _targets(target: Sequence[str], replace: Sequence[str]) -> list[str]:
+    chosen = (("--target", name) for name in target), (("--replace", name) for name in replace)
+    return [word for flags in chosen for flag, name in flags for word in (flag, _pattern(name))]
 
 
 def _pattern(name: str) -> str:
@@ -81,12 +82,12 @@ class PulumiCli:
 
     def preview(self, on_event: OnEvent, target: Sequence[str] = (), replace: Sequence[str] = ()) -> Summary:
         self._select()
-        return self._run(on_event, ["preview", "--diff", *_limits(target, replace)])
+        return self._run(on_event, ["preview", "--diff", *_targets(target, replace)])
 
     def up(self, on_event: OnEvent, target: Sequence[str] = (), replace: Sequence[str] = ()) -> Summary:
         self._select()
         # With --continue-on-error Pulumi waits for ever once the delete of what is to be replaced has failed.
-        return self._run(on_event, ["up", "--yes", "--skip-preview", *_limits(target, replace)])
+        return self._run(on_event, ["up", "--yes", "--skip-preview", *_targets(target, replace)])
 
     def refresh(self, on_event: OnEvent) -> Summary:
         self._select()
@@ -97,20 +98,18 @@ class PulumiCli:
         return self._run(on_event, ["destroy", "--yes", "--skip-preview", "--continue-on-error"])
 
     def cancel(self) -> None:
-        """Ctrl-C reaches the CLI by the terminal, a SIGTERM by `children`; it does what is meant here by itself."""
+        """The CLI cancels by itself: Ctrl-C reaches it through the terminal, and `children` passes SIGTERM on."""
 
     @property
     def _config(self) -> Path:
-        """The stack file with the salt that the CLI adds to it: the file in the checkout stays as it is."""
+        """A copy of the stack file with the salt that the CLI needs, so that the user's file stays unchanged."""
         return self._workspace.paths.root / f"Pulumi.{self._workspace.stack}.yaml"
 
     def _select(self, made_from: Path | None = None) -> None:
-        """The stack exists in the backend, and its configuration is today's stack file with the state's salt.
+        """Create the stack in the backend, and write its configuration. Raises LockedError during another command.
 
-        `made_from`: the file in its place, where there is one: what is taken down needs no file that is right today.
-
-        `pulumi stack init` would write the salt into the checkout's stack file; an empty state of our own does not.
-        Raises LockedError while somebody else changes the stack.
+        `made_from`, if it exists, replaces the stack file, which need not be valid for a destroy. An empty state is
+        written directly, because `pulumi stack init` would add the salt to the user's stack file.
         """
         file = self._workspace.checkpoint
         if not file.exists():
@@ -119,7 +118,7 @@ class PulumiCli:
         with locked(file, lambda line: None):
             whole = json.loads(file.read_text())
             state = whole["checkpoint"]["latest"]
-            if former.mend(state.get("resources") or []):
+            if former.migrate(state.get("resources") or []):
                 write_json(file, whole)
         described = made_from if made_from and made_from.exists() else self._workspace.file
         document = config.needed(described)
@@ -127,14 +126,13 @@ class PulumiCli:
         write_text(self._config, yaml.safe_dump(document, sort_keys=False))
 
     def _run(self, on_event: OnEvent, arguments: list[str]) -> Summary:
-        """The command; `on_event` gets what it does while it does it, a log of its own what it says."""
+        """Run the command. `on_event` gets its events as they happen; its output goes to a log."""
         log = self._workspace.paths.root / "pulumi.events"
         log.unlink(missing_ok=True)
         log.touch(mode=0o600)
         settings = ["--parallel", str(self._parallel), "--config-file", str(self._config), "--event-log", str(log)]
         command = [str(pulumi_cli.cli()), *arguments, *settings, "--stack", self._workspace.stack, "--non-interactive"]
         said = self._workspace.new_log("pulumi")
-        raw: list[Mapping[str, Any]] = []
         try:
             with said.open("w") as out:
                 begun = children.start(
@@ -147,16 +145,17 @@ class PulumiCli:
                     text=True,
                 )
                 with children.attended(begun):
-                    for event in events(_kept(_follow(log, begun), raw)):
+                    followed, raw = itertools.tee(_follow(log, begun))
+                    for event in events(followed):
                         on_event(event)
         finally:
-            # it holds what providers say at their most talkative
+            # It holds the providers' debug output.
             log.unlink()
         return summary(raw, f"pulumi {arguments[0]}", begun.returncode, said)
 
 
 def _follow(log: Path, writer: subprocess.Popen[str]) -> Iterator[Mapping[str, Any]]:
-    """What a running command adds to its event log, with the time of now, until the command has ended."""
+    """The events that a running command appends to its log, stamped with the current time, until it ends."""
     with log.open() as lines:
         rest = ""
         while True:
@@ -169,30 +168,24 @@ def _follow(log: Path, writer: subprocess.Popen[str]) -> Iterator[Mapping[str, A
             time.sleep(0.1)
 
 
-def _kept(raw: Iterable[Mapping[str, Any]], into: list[Mapping[str, Any]]) -> Iterator[Mapping[str, Any]]:
-    for one in raw:
-        into.append(one)
-        yield one
-
-
 def events(raw: Iterable[Mapping[str, Any]]) -> Iterator[Event]:
     """The CLI's event log (apitype.EngineEvent) as the embedded engine's events."""
     begun: dict[str, float] = {}
     said: dict[str, str] = {}
-    for one in raw:
-        at = float(one.get("timestamp") or 0)
-        if found := one.get("resourcePreEvent"):
+    for event in raw:
+        at = float(event.get("timestamp") or 0)
+        if found := event.get("resourcePreEvent"):
             meta = found["metadata"]
-            # this one only says that the next two belong together
+            # A "replace" only announces the next two operations.
             if meta["op"] != "replace":
                 begun[meta["urn"]] = at
                 yield ResourceStarted(meta["op"], meta["urn"], meta["type"], meta["urn"].rpartition("::")[2], at)
-        elif (found := one.get("resOutputsEvent")) or (found := one.get(_FAILED)):
+        elif (found := event.get("resOutputsEvent")) or (found := event.get(_FAILED)):
             meta = found["metadata"]
             if meta["op"] != "replace":
-                error = said.get(meta["urn"], "failed") if _FAILED in one else ""
+                error = said.get(meta["urn"], "failed") if _FAILED in event else ""
                 yield ResourceFinished(meta["op"], meta["urn"], not error, error, at - begun.pop(meta["urn"], at))
-        elif (found := one.get("diagnosticEvent")) and not found.get("ephemeral"):
+        elif (found := event.get("diagnosticEvent")) and not found.get("ephemeral"):
             urn, text = found.get("urn") or "", (found.get("message") or "").strip()
             if found.get("severity") == "error":
                 said[urn] = text
@@ -204,21 +197,21 @@ def events(raw: Iterable[Mapping[str, Any]]) -> Iterator[Event]:
 
 
 def summary(raw: Iterable[Mapping[str, Any]], command: str, code: int, log: Path) -> Summary:
-    """The same log as the embedded engine's summary; `code` is the command's exit code, `log` has what it said."""
+    """The event log as the embedded engine's summary. `code` is the command's exit code, `log` has its output."""
     counts: dict[str, int] = {}
     steps: list[tuple[Any, str, Mapping[str, Any]]] = []
     failures: list[Failure] = []
     seconds = 0.0
-    for one in raw:
-        if found := one.get("resourcePreEvent"):
+    for item in raw:
+        if found := item.get("resourcePreEvent"):
             steps.append((found["metadata"]["op"], found["metadata"]["urn"], {}))
-        elif found := one.get("summaryEvent"):
+        elif found := item.get("summaryEvent"):
             counts = dict(found.get("resourceChanges") or {})
             seconds = float(found.get("durationSeconds") or 0)
-        elif (found := one.get("diagnosticEvent")) and found.get("severity") == "error":
+        elif (found := item.get("diagnosticEvent")) and found.get("severity") == "error":
             failures.append(Failure(found.get("urn") or "", (found.get("message") or "").strip()))
-    # what a resource's failure leads to is no failure of its own
-    failures = [one for one in failures if name_of(one.urn) and type_of(one.urn) != STACK_TYPE] or failures
+    # The stack's own error only repeats that a resource failed.
+    failures = [item for item in failures if name_of(item.urn) and type_of(item.urn) != STACK_TYPE] or failures
     if code and not failures:
-        failures.append(Failure("", f"{command} ended with exit code {code}; what it said: {log}"))
+        failures.append(Failure("", f"{command} ended with exit code {code}; its output: {log}"))
     return Summary(counts, tuple(steps), tuple(failures) if code else (), seconds)

@@ -1,4 +1,4 @@
-"""What of a stack file an engine is given."""
+"""The part of a stack file that an engine gets."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ from halab.components.variant import CONFIG_KEY, document, warnings
 
 
 def needed(file: Path) -> dict[str, Any]:
-    """The file without encrypted values, and without the salt that they are of: they are another project's, and so
-    may its passphrase be. Nothing of a file that cannot be read: a stack can be taken down without."""
+    """The file without encrypted values and their salt, which belong to another project and perhaps passphrase.
+
+    Empty for an unreadable file: a stack can be taken down without it.
+    """
     tree = _tree(file)
     if isinstance(config := tree.get("config"), dict) and CONFIG_KEY in config:
         config.pop("stack", None)  # an engine would read it in place of halab:stack

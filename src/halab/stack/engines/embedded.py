@@ -18,8 +18,6 @@ from halab.stack.workspace import Workspace
 
 
 class Embedded:
-    """halab's own engine."""
-
     name: Literal["cli", "embedded"] = "embedded"
 
     def __init__(

@@ -1,7 +1,7 @@
-"""States that halab 0.1.0 wrote, as the Pulumi CLI needs them.
+"""Migrates states of halab 0.1.0 for the Pulumi CLI.
 
-There a VM was replaced with its disk and seed, and the steps that name it as a member with all three, by `replaceWith`:
-of what it finds so, Pulumi deletes the first in no order, and the VM may go before the clusters are told.
+They replace a node's disk, seed and dependent steps through `replaceWith`. Pulumi deletes those in any order, so the
+node could be gone before its clusters are told.
 """
 
 from __future__ import annotations
@@ -12,23 +12,23 @@ from typing import Any
 from halab.labels import type_of
 
 _COMMAND, _NETWORK, _DOMAIN = "command:remote:Command", "libvirt:index/network:Network", "libvirt:index/domain:Domain"
-#: The property by which a step hangs on its members (components/bootstrap.py).
-_HANGS = "logging"
+#: The property by which a step depends on its members (components/bootstrap.py).
+_DEPENDS = "logging"
 
 
-def mend(resources: Iterable[dict[str, Any]]) -> bool:
-    """Writes down in a checkpoint's resources what today's program says of them; whether any was a former one."""
+def migrate(resources: Iterable[dict[str, Any]]) -> bool:
+    """Rewrite a checkpoint's resources as today's program declares them. Returns whether any changed."""
     changed = False
-    for one in resources:
-        named = one.get("replaceWith") or []
+    for resource in resources:
+        named = resource.get("replaceWith") or []
         networks = [urn for urn in named if type_of(urn) == _NETWORK]
         if named == networks:
             continue
         changed = True
-        one["replaceWith"] = networks
-        if one["type"] == _COMMAND:
+        resource["replaceWith"] = networks
+        if resource["type"] == _COMMAND:
             domains = sorted(urn for urn in named if type_of(urn) == _DOMAIN)
-            one["replaceOnChanges"] = [_HANGS]
-            one["propertyDependencies"] = {**(one.get("propertyDependencies") or {}), _HANGS: domains}
-            one["dependencies"] = sorted({*(one.get("dependencies") or []), *domains})
+            resource["replaceOnChanges"] = [_DEPENDS]
+            resource["propertyDependencies"] = {**(resource.get("propertyDependencies") or {}), _DEPENDS: domains}
+            resource["dependencies"] = sorted({*(resource.get("dependencies") or []), *domains})
     return changed

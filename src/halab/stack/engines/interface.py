@@ -1,4 +1,4 @@
-"""What both engines do for a stack."""
+"""The interface of both engines."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ class Runner(Protocol):
 
     def preview(self, on_event: OnEvent, target: Sequence[str] = (), replace: Sequence[str] = ()) -> Summary: ...
     def up(self, on_event: OnEvent, target: Sequence[str] = (), replace: Sequence[str] = ()) -> Summary:
-        """`target`: names or URN patterns to which the run is limited; `replace`: of what is replaced in any case."""
+        """`target`: names or URN patterns that limit the run; `replace`: resources to replace even if unchanged."""
         ...
 
     def refresh(self, on_event: OnEvent) -> Summary: ...
     def destroy(self, on_event: OnEvent) -> Summary: ...
     def cancel(self) -> None:
-        """Start nothing new; running operations go on to their end."""
+        """Start no new operation, and let the running ones finish."""
         ...
