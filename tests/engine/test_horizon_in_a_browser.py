@@ -86,7 +86,7 @@ def about(topology: Topology, secrets: Secrets, tmp_path: Path, limit: float = 1
     async def run(node: str, script: str) -> str:
         raise OSError(node)
 
-    return Context(topology, run, secrets, tmp_path / "ca.pem", limit=limit)
+    return Context(topology, run, secrets, tmp_path / "ca.pem", timeout=limit)
 
 
 def asked(topology: Topology, secrets: Secrets, tmp_path: Path) -> Finding:

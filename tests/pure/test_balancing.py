@@ -74,7 +74,7 @@ def ask(cloud: Topology, secrets: Secrets, monkeypatch: pytest.MonkeyPatch) -> A
         try:
             return await instances.balanced(user, "server", "mine")
         finally:
-            assert not await user.leave()
+            assert not await user.cleanup()
             assert not context.there
 
     monkeypatch.setattr("halab.verify.client._PAUSE", 0.0)

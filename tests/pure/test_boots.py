@@ -24,12 +24,12 @@ class Switch:
     still: set[str] = field(default_factory=set)
     broken: bool = False
 
-    def freeze(self, node: str) -> None:
+    def pause(self, node: str) -> None:
         if self.broken:
             raise HalabError("libvirt does not answer")
         self.still.add(node)
 
-    def thaw(self, node: str) -> None:
+    def resume(self, node: str) -> None:
         if self.broken:
             raise HalabError("libvirt does not answer")
         self.still.remove(node)

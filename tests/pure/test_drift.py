@@ -181,7 +181,7 @@ class Nodes:
     sick: Callable[[list[str]], list[str]] = lambda done: []
     done: list[str] = field(default_factory=list)
 
-    async def execute(self, node: str, script: str, limit: float) -> Outcome:
+    async def execute(self, node: str, script: str, timeout: float) -> Outcome:
         action = script.split()[2]
         self.done.append(f"{action} {node}")
         if action in ("put_back", "renew"):

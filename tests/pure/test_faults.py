@@ -267,7 +267,7 @@ def test_an_injection_that_fails_half_way_is_undone(cloud: StandIn) -> None:
     def refuse(node: str) -> None:
         raise HalabError("libvirt does not answer")
 
-    cloud.hypervisor.freeze = refuse
+    cloud.hypervisor.pause = refuse
     with pytest.raises(HalabError, match="libvirt"), Scenario(cloud) as run, run.inject(three_faults(cloud)):
         pytest.fail("the block must not run")
     assert cloud.hypervisor.done[2:] == UNDONE[1:]

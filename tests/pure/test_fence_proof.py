@@ -135,7 +135,7 @@ def test_never_more_than_one_member_is_away(collapsed: Topology) -> None:
 def test_each_cluster_proves_its_own_side_by_side_and_is_never_short_of_two_members() -> None:
     topology = derive(load(Path(__file__).parents[2], "segregated"))
     played = Played(topology)
-    proofs = asyncio.run(fence_proof.prove(topology, played.run, limit=5))
+    proofs = asyncio.run(fence_proof.prove(topology, played.run, timeout=5))
     assert [proof.problem for proof in proofs] == [""] * len(topology.nodes)
     assert sorted(played.fenced) == sorted(node.name for node in topology.nodes)
     assert played.most == 1
@@ -159,7 +159,7 @@ def test_no_more_vms_are_on_their_way_back_than_the_host_can_boot(abreast: int) 
         return await played.run(node, script)
 
     proofs = asyncio.run(
-        fence_proof.prove(topology, run, limit=20, abreast=abreast, done=lambda proof: away.discard(proof.node))
+        fence_proof.prove(topology, run, timeout=20, abreast=abreast, done=lambda proof: away.discard(proof.node))
     )
     assert [proof.problem for proof in proofs] == [""] * len(topology.nodes)
     assert most == abreast
@@ -190,13 +190,13 @@ def test_the_next_member_need_not_wait_for_what_systemd_starts_but_the_one_after
 def test_a_node_that_still_starts_its_units_is_not_back(collapsed: Topology) -> None:
     played = Played(collapsed)
     played.left = {"storage-1": 10_000}
-    (proof,) = asyncio.run(fence_proof.prove(collapsed, played.run, ["storage-1"], limit=1.0))
+    (proof,) = asyncio.run(fence_proof.prove(collapsed, played.run, ["storage-1"], timeout=1.0))
     assert "units still starting" in proof.problem
 
 
 def test_a_member_that_stays_away_keeps_the_others_from_being_fenced(collapsed: Topology) -> None:
     played = Played(collapsed, dead="controller-2")
-    proofs = {p.node: p for p in asyncio.run(fence_proof.prove(collapsed, played.run, limit=2.0))}
+    proofs = {p.node: p for p in asyncio.run(fence_proof.prove(collapsed, played.run, timeout=2.0))}
     assert "controller-1" not in played.fenced
     assert "controller-3" not in played.fenced
     assert "last seen: controller-2: no answer" in proofs["controller-2"].problem
@@ -224,7 +224,7 @@ def test_a_fencing_that_ends_no_boot_is_no_proof(collapsed: Topology) -> None:
     async def run(node: str, script: str) -> str:
         return "" if script.startswith("stonith_admin") else await played.run(node, script)
 
-    (proof,) = asyncio.run(fence_proof.prove(collapsed, run, ["storage-1"], limit=1.0))
+    (proof,) = asyncio.run(fence_proof.prove(collapsed, run, ["storage-1"], timeout=1.0))
     assert "it has not rebooted" in proof.problem
 
 
@@ -243,7 +243,7 @@ def test_of_a_disposable_cloud_no_service_has_to_be_back_and_no_cluster_loses_it
     topology = derive(load(Path(__file__).parents[2], stack))
     played = Played(topology, away=4)
     played.left = {node.name: 10_000 for node in topology.nodes}
-    proofs = asyncio.run(fence_proof.prove(topology, played.run, limit=5, disposable=True))
+    proofs = asyncio.run(fence_proof.prove(topology, played.run, timeout=5, disposable=True))
     assert [proof.problem for proof in proofs] == [""] * len(topology.nodes)
     assert sorted(played.fenced) == sorted(node.name for node in topology.nodes)
     assert played.most == 1
@@ -282,6 +282,6 @@ def test_a_member_of_a_disposable_cloud_that_does_not_join_again_is_not_back(col
         gone = "controller-2" in played.fenced and script == crm.COMMAND
         return answer.replace('"controller-2" type="member" online="true"', '"controller-2"') if gone else answer
 
-    proofs = {p.node: p for p in asyncio.run(fence_proof.prove(collapsed, run, limit=2.0, disposable=True))}
+    proofs = {p.node: p for p in asyncio.run(fence_proof.prove(collapsed, run, timeout=2.0, disposable=True))}
     assert "last seen: not back: controller-2 is OFFLINE" in proofs["controller-2"].problem
     assert "controller-3" not in played.fenced

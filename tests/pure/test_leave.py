@@ -120,7 +120,7 @@ class Remote:
 
     async def __aexit__(self, *ended: object) -> None: ...
 
-    async def run(self, node: str, script: str, limit: float) -> str:
+    async def run(self, node: str, script: str, timeout: float) -> str:
         assert node in self.nodes
         self.asked.append(node)
         if node == "controller-4":

@@ -35,11 +35,11 @@ class Nodes:
 
     async def __aexit__(self, *_: object) -> None: ...
 
-    async def run(self, node: str, script: str, *, limit: float) -> str:
+    async def run(self, node: str, script: str, *, timeout: float) -> str:
         await asyncio.sleep(0)
         assert "journalctl" in script
         if node == "controller-2":
-            raise RemoteError(node, f"no answer within {limit:.0f} s")
+            raise RemoteError(node, f"no answer within {timeout:.0f} s")
         return f"journal of {node}, password {self.secret}\n"
 
 

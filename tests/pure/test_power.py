@@ -31,9 +31,9 @@ def test_a_node_is_off_running_or_paused_and_has_another_id_after_a_restart(swit
     switch.on(NODE)
     first = switch.vms()[NODE]
     assert (first.runs, switch.port(NODE)) == (True, "port7")
-    switch.freeze(NODE)
+    switch.pause(NODE)
     assert switch.states()[NODE] == "paused"
-    switch.thaw(NODE)
+    switch.resume(NODE)
     switch.off(NODE)
     switch.off(NODE)
     assert switch.vms()[NODE].id == ""

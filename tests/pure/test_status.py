@@ -240,7 +240,7 @@ def test_only_halab_s_failure_records_are_cleared_through_the_first_member_with_
     assert len(crm.parse(seen["controller-3"]).failures) == 2
     cleared = []
 
-    async def execute(node: str, script: str, limit: float) -> SimpleNamespace:
+    async def execute(node: str, script: str, timeout: float) -> SimpleNamespace:
         if node not in seen:
             raise RemoteError(node, "no answer")
         if script != crm.COMMAND:

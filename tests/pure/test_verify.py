@@ -48,7 +48,9 @@ def context(topology: Topology, tmp_path: Path) -> Context:
 
     from datetime import datetime
 
-    return Context(topology, refuse, Secrets(b"s" * 32, datetime(2026, 1, 1)), tmp_path / "ca.pem", limit=0.1, lag=0.2)
+    return Context(
+        topology, refuse, Secrets(b"s" * 32, datetime(2026, 1, 1)), tmp_path / "ca.pem", timeout=0.1, lag=0.2
+    )
 
 
 def test_a_cloud_that_cannot_be_asked_fails_every_question_and_raises_nothing(
@@ -123,7 +125,7 @@ def test_a_request_without_an_answer_names_its_address_and_its_timeout(topology:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         port = silent.getsockname()[1]
         with pytest.raises(OSError, match=f"^GET 127.0.0.1:{port}/v3: no answer within 1 s$"):
-            asyncio.run(replace(context(topology, tmp_path), limit=0.6).http("GET", "127.0.0.1", port, "/v3?secret"))
+            asyncio.run(replace(context(topology, tmp_path), timeout=0.6).http("GET", "127.0.0.1", port, "/v3?secret"))
 
 
 def fencing_answers(topology: Topology, tmp_path: Path, foreign: str = "") -> list[Finding]:

@@ -103,6 +103,6 @@ def test_each_cookie_of_an_answer_is_kept(topology: Topology, tmp_path: Path) ->
 
     with HTTPServer(("127.0.0.1", 0), Answer) as server:
         Thread(target=server.handle_request, daemon=True).start()
-        context = Context(topology, nowhere, Secrets(b"s" * 32, datetime(2026, 1, 1)), tmp_path / "ca.pem", limit=10)
+        context = Context(topology, nowhere, Secrets(b"s" * 32, datetime(2026, 1, 1)), tmp_path / "ca.pem", timeout=10)
         answer = asyncio.run(context.http("GET", "127.0.0.1", server.server_port, "/"))
     assert answer.cookies == {"csrftoken": "a=b", "sessionid": "c:d"}

@@ -45,7 +45,7 @@ def hours(secrets: Secrets) -> Hours:
 def test_a_token_that_has_ended_is_replaced_and_the_request_made_again(hours: Hours) -> None:
     async def work() -> list[int]:
         user = User(hours)
-        return [(await user.ask(NOVA, "GET", "/servers")).status for _ in range(5)]
+        return [(await user.request(NOVA, "GET", "/servers")).status for _ in range(5)]
 
     assert asyncio.run(work()) == [200] * 5
     assert len(hours.given) > 1
@@ -54,7 +54,7 @@ def test_a_token_that_has_ended_is_replaced_and_the_request_made_again(hours: Ho
 def test_a_cloud_that_gives_no_token_refuses(hours: Hours) -> None:
     hours.closed.append(True)
     with pytest.raises(Refused, match="no token: the VIP answered 503"):
-        asyncio.run(User(hours).ask(NOVA, "GET", "/servers"))
+        asyncio.run(User(hours).request(NOVA, "GET", "/servers"))
 
 
 @pytest.mark.parametrize(
@@ -73,4 +73,4 @@ def test_a_list_is_read_to_its_last_page(link: dict[str, Any], hours: Hours) -> 
             return 200, last if path.endswith("/images?marker=1") else {"images": [{"name": "new", "id": "1"}], **link}
 
     user = User(Pages(hours.topology, hours.run, hours.secrets, hours.ca), "token")
-    assert asyncio.run(user.named(NOVA, "image", "old")) == "2"
+    assert asyncio.run(user.id_of(NOVA, "image", "old")) == "2"

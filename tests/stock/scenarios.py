@@ -155,9 +155,9 @@ def container() -> dict[str, Any]:
 
     seen["label"] = label(*pids("-f", f"^{PROFILED}"))
     seen["swap"] = next(Path("/sys/fs/cgroup/machine").glob("lxc-*/memory.swap.max")).read_text().strip()
-    cloud.power.freeze(node)
+    cloud.power.pause(node)
     seen["frozen by a fault"] = [cloud.power.vms()[node].state, ticks()]
-    cloud.power.thaw(node)
+    cloud.power.resume(node)
     with Site(cloud.workspace, cloud.choice, reporter(True)).live() as live:
         live.suspend([node])
         seen["frozen by a snapshot"] = [live.states()[node], ticks()]

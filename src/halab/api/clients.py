@@ -55,7 +55,7 @@ def mysql(connection: Connection, node: str | None, database: str | None, timeou
     if node:
         # As root on its unix socket, which needs no account and so works without a quorum.
         member = pymysql.connect(user="root", unix_socket=_SOCKET, ssl_disabled=True, defer_connect=True, **options)
-        member.connect(connection.wait(connection.remote.tunnel(node, _SOCKET, limit=timeout)))
+        member.connect(connection.wait(connection.remote.tunnel(node, _SOCKET, timeout=timeout)))
         return member
     password = hmac.new(connection.keys.secrets.seed, _ACCOUNT.encode(), "sha256").hexdigest()
     options |= {"user": _ACCOUNT, "password": password, "ssl_ca": str(connection.keys.ca), "ssl_verify_cert": True}

@@ -7,7 +7,7 @@ from halab.recover.command import Recovery
 from halab.screen.progress import Progress
 from halab.snapshot.command import SnapshotResult
 from halab.snapshot.store import Snapshot
-from halab.stack.power import Vm as PowerState
+from halab.stack.power import PowerState
 from halab.stack.remote import Outcome, RemoteError
 from halab.status import Health
 from halab.status import Report as Status

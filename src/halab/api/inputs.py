@@ -45,7 +45,9 @@ def folders(stack: str, project: Folder, state: Folder) -> tuple[Path, Path]:
         raise RefusedError(f"stack: {stack!r}: {STACK_NAME_RULE}")
     given = {name: os.fspath(path) for name, path in (("HALAB_PROJECT", project), ("HALAB_STATE", state)) if path}
     paths = settings.paths({**os.environ, **given})
-    if problems := settings.problems({**os.environ, **given, **paths}):
+    # A project that is named here need not have any stack file of its own.
+    exempt = {"HALAB_PROJECT": ""} if project and os.path.isdir(project) else {}
+    if problems := settings.problems({**os.environ, **given, **paths, **exempt}):
         raise RefusedError("\n".join(problems))
     root = Path(paths.get("HALAB_STATE") or state_folder())
     try:
@@ -68,9 +70,6 @@ def workspace(stack: str, name: str, changes: Mapping[str, object], project: Pat
     text = file.read_text(encoding="utf-8-sig") if file else Workspace.load(project, stack, state).text
     if name != stack and stack_file(project, name).exists():
         raise RefusedError(f"name: {name!r}: the project has a stack of that name; choose another")
-    if name != stack and os.geteuid() == 0 and described(stack, text.encode(), stack).hypervisor.uri == "auto":
-        # It has the template's addresses, so it needs a network namespace of its own.
-        changes = {"hypervisor.uri": "embedded", **changes}
     for key, value in changes.items():
         try:
             text = edit.put(text, ("config", CONFIG_KEY, *key.split(".")), value)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from halab.stack.connection import Connection
-from halab.stack.power import Vm
+from halab.stack.power import PowerState
 
 if TYPE_CHECKING:
     from halab.stack.remote import Outcome
@@ -32,9 +32,9 @@ class Node:
         Raises RemoteError if the node does not answer within `timeout` seconds, or with `check` if the script fails.
         """
         connection = self._connect()
-        return connection.wait(connection.remote.execute(self.name, script, limit=timeout, check=check))
+        return connection.wait(connection.remote.execute(self.name, script, timeout=timeout, check=check))
 
-    def power_state(self) -> Vm:
+    def power_state(self) -> PowerState:
         """The node as its hypervisor sees it."""
         return self._connect().power.vms()[self.name]
 
@@ -48,12 +48,12 @@ class Node:
 
     def pause(self) -> None:
         """Stop all of the node's processes; their memory and connections stay."""
-        self._connect().power.freeze(self.name)
+        self._connect().power.pause(self.name)
 
     def resume(self) -> None:
-        self._connect().power.thaw(self.name)
+        self._connect().power.resume(self.name)
 
     def set_link(self, *, up: bool) -> None:
         """Bring all of the node's network links up or down. They are up again after a restart."""
         with (connection := self._connect()).inside():
-            connection.power.link(self.name, up=up)
+            connection.power.set_link(self.name, up=up)

@@ -12,23 +12,25 @@ import sys
 import time
 from pathlib import Path
 
-from halab.stack import account, cloud
+from halab.stack import account
+from halab.stack.connection import network, running
+from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 from halab.verify.client import Rejected, get_token
 from halab.verify.context import Context
 
 
-def main(stack: str, limit: float) -> str:
+def main(stack: str, timeout: float) -> str:
     """Why keystone issued no token, or ""."""
     workspace = Workspace.load(Path(os.environ["HALAB_PROJECT"]), stack)
-    cloud.reach(workspace)
-    own = cloud.keys(workspace)
+    hypervisor, own = running(workspace), Keys.of(workspace)
 
     async def nowhere(node: str, script: str) -> str:
         raise AssertionError("a token needs no node")
 
-    context = Context(workspace.topology, nowhere, own.secrets, own.ca, limit=limit, login=account.login(workspace))
-    return asyncio.run(_ask(context, time.monotonic() + limit))
+    context = Context(workspace.topology, nowhere, own.secrets, own.ca, timeout=timeout, login=account.login(workspace))
+    with network(hypervisor):
+        return asyncio.run(_ask(context, time.monotonic() + timeout))
 
 
 async def _ask(context: Context, deadline: float) -> str:
@@ -40,7 +42,7 @@ async def _ask(context: Context, deadline: float) -> str:
             return str(error)
         except (OSError, ValueError) as error:
             if time.monotonic() > deadline:
-                return f"no token through the VIP within {context.limit:.0f} s; last: {error}"
+                return f"no token through the VIP within {context.timeout:.0f} s; last: {error}"
         await asyncio.sleep(0.25)
 
 

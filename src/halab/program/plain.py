@@ -155,7 +155,7 @@ class Update:
         power, started = Power(self.workspace.topology, self.choice.uri), []
         for node, state in stopped.items():
             try:
-                (power.thaw if state == "paused" else power.on)(node)
+                (power.resume if state == "paused" else power.on)(node)
                 started.append(node)
             except HalabError as error:
                 invocation.warn(f"{node} is {state} and did not start ({error}); pulumi up --refresh repairs it")

@@ -36,7 +36,7 @@ async def problems(connection: Connection) -> list[str]:
 async def checkpoint(connection: Connection) -> None:
     """Bring the files of the database members that answer up to date, since containers are restored by a boot."""
     members = connection.topology.running(Service.GALERA)
-    requests = (connection.remote.execute(node.name, _CHECKPOINT, limit=10.0) for node in members)
+    requests = (connection.remote.execute(node.name, _CHECKPOINT, timeout=10.0) for node in members)
     await asyncio.gather(*requests, return_exceptions=True)
 
 
@@ -45,7 +45,7 @@ async def _problem(cluster: Cluster, remote: Remote) -> str | None:
     reasons = []
     for member in cluster.members:
         try:
-            outcome = await remote.execute(member.name, crm.COMMAND, limit=_ANSWER)
+            outcome = await remote.execute(member.name, crm.COMMAND, timeout=_ANSWER)
             return _wrong(cluster, crm.parse(outcome.stdout))
         except RemoteError as error:
             reasons.append(str(error))
@@ -68,12 +68,12 @@ def _wrong(cluster: Cluster, state: crm.ClusterState) -> str | None:
 
 async def wait_for_quorum(connection: Connection) -> None:
     """Until every cluster is quorate with all its nodes online. Raises HalabError with what was seen last."""
-    limit = _timeout(len(connection.topology.nodes))
-    deadline = time.monotonic() + limit
+    timeout = _timeout(len(connection.topology.nodes))
+    deadline = time.monotonic() + timeout
     while wrong := await problems(connection):
         if time.monotonic() > deadline:
             raise HalabError(
-                f"waited {limit:.0f} s for all nodes to be online in a quorate cluster, saw: "
+                f"waited {timeout:.0f} s for all nodes to be online in a quorate cluster, saw: "
                 f"{'; '.join(wrong)}; see ./halab logs NODE"
             )
         await asyncio.sleep(0.5)
@@ -83,11 +83,11 @@ async def set_clocks(connection: Connection, nodes: Collection[str]) -> list[str
     """Give each node this host's time; returns the failures. Monotonic clocks, by which cluster, database and
     queue measure, went on from where they stopped; certificates, tokens and logs go by the time of day.
     """
-    limit, remote = _timeout(len(nodes)), connection.remote
+    timeout, remote = _timeout(len(nodes)), connection.remote
 
     async def set_clock(node: str) -> None:
-        await remote.dial(node, limit=limit)  # a login takes seconds, so the time is read after it
-        await remote.run(node, f"date -u -s @{time.time():.3f} >/dev/null", limit=limit)
+        await remote.dial(node, timeout=timeout)  # a login takes seconds, so the time is read after it
+        await remote.run(node, f"date -u -s @{time.time():.3f} >/dev/null", timeout=timeout)
 
     # The stack file may have lost some of the nodes, and with them their addresses.
     known = [node.name for node in connection.topology.nodes if node.name in nodes]

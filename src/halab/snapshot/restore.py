@@ -46,7 +46,7 @@ def returning(site: Site, snapshot: Snapshot, found: Manifest) -> Iterator[None]
 
 
 def checked(site: Site, snapshot: Snapshot) -> Manifest:
-    """The manifest of a snapshot that is intact, fits this host, and can be decrypted. Raises a HalabError otherwise."""
+    """The manifest of a snapshot that is intact, fits this host, and can be decrypted. Raises a HalabError if not."""
     workspace = site.workspace
     found = store.read(snapshot)
     if found.cloud != workspace.topology.stack.cloud:

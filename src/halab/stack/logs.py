@@ -58,7 +58,7 @@ def collect(workspace: Workspace, reporter: Reporter, lines: int = 2000) -> Logs
 
 async def _every_node(connection: Connection, lines: int) -> dict[str, str | BaseException]:
     names = [node.name for node in connection.topology.nodes]
-    requests = (connection.remote.run(name, _script(lines), limit=_TIMEOUT) for name in names)
+    requests = (connection.remote.run(name, _script(lines), timeout=_TIMEOUT) for name in names)
     return dict(zip(names, await asyncio.gather(*requests, return_exceptions=True), strict=True))
 
 

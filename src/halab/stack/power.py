@@ -24,7 +24,7 @@ _STATES = ("no state", "running", "idle", "paused", "in shutdown", "shut off", "
 
 
 @dataclass(frozen=True, slots=True)
-class Vm:
+class PowerState:
     """`id` changes whenever the node is powered on, and is "" while it is off. `state` is virsh's word, or "absent"."""
 
     id: str
@@ -44,19 +44,19 @@ class Power:
     def off(self, node: str) -> None:
         """Without a shutdown. Call it from the stack's network."""
         if self._containers:  # or the host's kernel would close its connections, which tells its peers
-            self.link(node, up=False)
+            self.set_link(node, up=False)
         self._change("powering off", node, switch_off)
 
     def on(self, node: str) -> None:
         self._change("powering on", node, lambda domain: domain.create())
 
-    def freeze(self, node: str) -> None:
+    def pause(self, node: str) -> None:
         self._change("pausing", node, lambda domain: set_paused(domain, paused=True))
 
-    def thaw(self, node: str) -> None:
+    def resume(self, node: str) -> None:
         self._change("resuming", node, lambda domain: set_paused(domain, paused=False))
 
-    def link(self, node: str, *, up: bool) -> None:
+    def set_link(self, node: str, *, up: bool) -> None:
         """Set all links of a running node. A container's are set at the bridges, so call it from their network."""
         state = "up" if up else "down"
 
@@ -79,17 +79,17 @@ class Power:
                 return port
         raise HalabError(f"{node} has no port at the bridge: it is off")
 
-    def vms(self) -> Mapping[str, Vm]:
+    def vms(self) -> Mapping[str, PowerState]:
         """By node."""
 
-        def read(libvirt: Any, name: str) -> Vm:
+        def read(libvirt: Any, name: str) -> PowerState:
             domain = libvirt.lookupByName(name)
             state = "paused" if paused(domain) else _STATES[domain.state()[0]]
-            return Vm(str(domain.ID()) if domain.ID() > 0 else "", state)
+            return PowerState(str(domain.ID()) if domain.ID() > 0 else "", state)
 
-        def read_all(libvirt: Any) -> dict[str, Vm]:
+        def read_all(libvirt: Any) -> dict[str, PowerState]:
             found = {n.name: find(partial(read, libvirt, n.domain), "VIR_ERR_NO_DOMAIN") for n in self._topology.nodes}
-            return {node: state or Vm("", "absent") for node, state in found.items()}
+            return {node: state or PowerState("", "absent") for node, state in found.items()}
 
         return self._call("listing the nodes", read_all)
 

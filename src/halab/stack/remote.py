@@ -70,25 +70,25 @@ class Remote(AbstractAsyncContextManager["Remote"]):
         """Add nodes."""
         self._addresses |= addresses
 
-    async def run(self, node: str, script: str, *, limit: float | None = None) -> str:
+    async def run(self, node: str, script: str, *, timeout: float | None = None) -> str:
         """The stdout of a script that has to succeed."""
-        return (await self.execute(node, script, limit=limit, check=True)).stdout
+        return (await self.execute(node, script, timeout=timeout, check=True)).stdout
 
-    async def dial(self, node: str, *, limit: float | None = None) -> None:
+    async def dial(self, node: str, *, timeout: float | None = None) -> None:
         """Log in, unless there is a connection."""
-        await self._within(node, self._connection(node), limit)
+        await self._within(node, self._connection(node), timeout)
 
-    async def execute(self, node: str, script: str, *, limit: float | None = None, check: bool = False) -> Outcome:
+    async def execute(self, node: str, script: str, *, timeout: float | None = None, check: bool = False) -> Outcome:
         """Run `bash -s` as root with the script on stdin. With `check`, a failing script raises RemoteError."""
-        done = await self._within(node, self._execute(node, script), limit)
+        done = await self._within(node, self._execute(node, script), timeout)
         if check and done.status:
             lines = (done.stderr.strip() or done.stdout.strip() or "no output").splitlines()
             raise RemoteError(node, f"exit {done.status}: {' | '.join(lines[-3:])}", done.status)
         return done
 
-    async def tunnel(self, node: str, path: str, *, limit: float | None = None) -> socket.socket:
+    async def tunnel(self, node: str, path: str, *, timeout: float | None = None) -> socket.socket:
         """A socket that is connected, as root, to the unix socket `path` of the node."""
-        ssh, far = await self._within(node, self._open(node, lambda ssh: ssh.open_unix_connection(path)), limit)
+        ssh, far = await self._within(node, self._open(node, lambda ssh: ssh.open_unix_connection(path)), timeout)
         ours, theirs = socket.socketpair()
         near = await asyncio.open_unix_connection(sock=ours)
 
@@ -100,12 +100,12 @@ class Remote(AbstractAsyncContextManager["Remote"]):
         task.add_done_callback(self._tunnels.discard)
         return theirs
 
-    async def _within(self, node: str, request: Awaitable[T], limit: float | None) -> T:
+    async def _within(self, node: str, request: Awaitable[T], timeout: float | None) -> T:
         try:
-            return await asyncio.wait_for(request, limit)
+            return await asyncio.wait_for(request, timeout)
         except TimeoutError:
             self._retire(node)
-            raise RemoteError(node, f"no answer within {limit or LOGIN_TIMEOUT:.0f} s") from None
+            raise RemoteError(node, f"no answer within {timeout or LOGIN_TIMEOUT:.0f} s") from None
         except asyncio.CancelledError:
             self._retire(node)  # the caller may have given up because the connection is dead
             raise

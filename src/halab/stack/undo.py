@@ -134,10 +134,10 @@ def _take(connection: Connection, undo: Undo) -> str:
                 power.on(undo.node)
                 return f"{undo.node} powered on"
             elif undo.action is Action.RESUME and vm.state == "paused":
-                power.thaw(undo.node)
+                power.resume(undo.node)
                 return f"{undo.node} resumed"
             elif undo.action is Action.LINK_UP and vm.id == undo.run:
-                power.link(undo.node, up=True)
+                power.set_link(undo.node, up=True)
                 return f"links of {undo.node} set up"
             elif undo.action is Action.PERSISTENT and not vm.id:
                 raise HalabError("the node is off")
@@ -154,7 +154,7 @@ def _run(connection: Connection, undo: Undo) -> None:
     deadline = time.monotonic() + (_EMULATED_TIMEOUT if connection.domain_type == EMULATED else _TIMEOUT)
     while True:
         try:
-            outcome = connection.wait(connection.remote.execute(undo.node, undo.script, limit=_TIMEOUT))
+            outcome = connection.wait(connection.remote.execute(undo.node, undo.script, timeout=_TIMEOUT))
         except RemoteError:
             if time.monotonic() > deadline:
                 raise

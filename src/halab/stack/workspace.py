@@ -14,11 +14,12 @@ from pathlib import Path
 
 from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
-from halab.components.variant import StackError, document, load, stack_file, standing
+from halab.components.variant import StackError, load, stack_file, standing
 from halab.components.variant.keys import STACK_NAME
 from halab.components.variant.loading import described
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import RefusedError
+from halab.project import NAME, name_of
 from halab.stack.record import FILE, UNTOUCHED, checkpoint, emptied, known_record
 from halab.stack.record import Record as Record
 from halab.stack.record import now as now
@@ -84,9 +85,7 @@ class Workspace:
 
     def claim(self) -> None:
         """Record the name of the Pulumi project, under which the engines keep the state. Raises RefusedError."""
-        name, known = "halab", self.checkpoint.parent.name
-        with suppress(OSError, ValueError, KeyError):
-            name = str(document.tree((self.project / "Pulumi.yaml").read_bytes())["name"])
+        name, known = name_of(self.project) or NAME, self.checkpoint.parent.name
         if name != known and self.made:
             raise RefusedError(f"{self.stack}: it was brought up by the Pulumi project {known}, and this is {name}")
         if name != known:

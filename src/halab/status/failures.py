@@ -37,11 +37,11 @@ async def clear(topology: Topology, cluster: Cluster, remote: Remote, choose: Ch
     """Through the first member that answers and has quorum."""
     for member in cluster.members:
         try:
-            state = crm.parse((await remote.execute(member.name, crm.COMMAND, limit=timeout)).stdout)
+            state = crm.parse((await remote.execute(member.name, crm.COMMAND, timeout=timeout)).stdout)
             if not state.quorum:
                 continue
             if records := choose(topology, cluster, state):
-                await remote.execute(member.name, _cleanup(records, timeout), limit=2 * timeout)
+                await remote.execute(member.name, _cleanup(records, timeout), timeout=2 * timeout)
         except (RemoteError, ValueError):
             continue
         return len(records)

@@ -53,7 +53,7 @@ class Boots(AbstractContextManager["Boots"]):
                 elif node in self._waiting:
                     # One that cannot be held boots beside the others.
                     with suppress(HalabError):
-                        self._power.freeze(node)
+                        self._power.pause(node)
                         self._held.add(node)
 
     def _booted(self, node: str) -> None:
@@ -66,7 +66,7 @@ class Boots(AbstractContextManager["Boots"]):
         if node in self._held:
             # One that is gone needs nothing; any other is still held at the end, and is tried again.
             with suppress(HalabError):
-                self._power.thaw(node)
+                self._power.resume(node)
                 self._held.remove(node)
 
     def __exit__(self, *error: object) -> None:

@@ -50,7 +50,7 @@ fi
 #: Between two looks at a cluster that recovers: a look costs an emulated guest half a second.
 _PAUSE = 3.0
 #: Seconds that the cluster has for turning one node off and on.
-_FENCE_LIMIT = 300
+_FENCE_TIMEOUT = 300
 #: Seconds that a node has for answering before anything is done to it.
 _PATIENCE = 180.0
 _T = TypeVar("_T")
@@ -110,12 +110,12 @@ async def prove(
     run: Run,
     nodes: Iterable[str] | None = None,
     *,
-    limit: float = 900.0,
+    timeout: float = 900.0,
     abreast: int | None = None,
     disposable: bool = False,
     done: Progress | None = None,
 ) -> list[Proof]:
-    """Fence `nodes` (default: all that can be) and wait, at most `limit` seconds for each, until they are back.
+    """Fence `nodes` (default: all that can be) and wait, at most `timeout` seconds for each, until they are back.
 
     Clusters work side by side, each by its own members, and never is more than one member of each away: what one does
     costs no other its quorum. `abreast`: how many VMs of all of them may be on their way back at once, all if None.
@@ -128,7 +128,7 @@ async def prove(
     slots = asyncio.Semaphore(abreast or len(topology.nodes))
     proofs = await asyncio.gather(
         *(
-            _Prover(topology, cluster, run, limit, slots, disposable, done or (lambda _: None)).prove(chosen)
+            _Prover(topology, cluster, run, timeout, slots, disposable, done or (lambda _: None)).prove(chosen)
             for cluster in topology.clusters
         )
     )
@@ -143,12 +143,12 @@ class _Prover:
         topology: Topology,
         cluster: Cluster,
         run: Run,
-        limit: float,
+        timeout: float,
         slots: asyncio.Semaphore,
         disposable: bool,
         done: Progress,
     ) -> None:
-        self._topology, self._cluster, self._run, self._limit = topology, cluster, run, limit
+        self._topology, self._cluster, self._run, self._timeout = topology, cluster, run, timeout
         self._slots, self._disposable, self._done = slots, disposable, done
 
     async def prove(self, chosen: frozenset[str]) -> list[Proof]:
@@ -226,7 +226,7 @@ class _Prover:
         self, node: Node, old: str, witness: str, before: crm.ClusterState, start: float, marks: _Marks
     ) -> None:
         seen = "no answer"
-        while time.monotonic() - start < self._limit:
+        while time.monotonic() - start < self._timeout:
             # a tenth of the time so far: a container is back in seconds
             await asyncio.sleep(min(_PAUSE, max(0.3, (time.monotonic() - start) / 10)))
             try:
@@ -245,7 +245,9 @@ class _Prover:
                 seen = f"{starting} units still starting"
             except _ERRORS as error:
                 seen = str(error)
-        raise ProofError(f"waited {self._limit:.0f} s for {node.name} to be back after its fencing; last seen: {seen}")
+        raise ProofError(
+            f"waited {self._timeout:.0f} s for {node.name} to be back after its fencing; last seen: {seen}"
+        )
 
     async def _patiently(self, ask: Callable[[str], Awaitable[_T]], node: str) -> _T:
         """A node that is just busy may miss one question; nothing has been done to it yet."""
@@ -254,7 +256,7 @@ class _Prover:
             try:
                 return await ask(node)
             except _ERRORS:
-                if time.monotonic() - start > min(_PATIENCE, self._limit):
+                if time.monotonic() - start > min(_PATIENCE, self._timeout):
                     raise
                 await asyncio.sleep(_PAUSE)
 
@@ -293,4 +295,4 @@ def lost(before: crm.ClusterState, after: crm.ClusterState, node: str) -> tuple[
 
 def _script(node: str) -> str:
     """stonith_admin ends when the cluster has turned the node off and on, or could not."""
-    return f"stonith_admin --reboot {shlex.quote(node)} --timeout {_FENCE_LIMIT} 2>&1"
+    return f"stonith_admin --reboot {shlex.quote(node)} --timeout {_FENCE_TIMEOUT} 2>&1"

@@ -124,8 +124,8 @@ async def _answer(remote: Remote, node: str, vm: str, checks: Iterable[str]) -> 
     if vm != "running":
         return Answer(problem=f"it is {vm}")
     try:
-        await remote.dial(node, limit=_LOGIN)
-        return parse((await remote.execute(node, script(checks), limit=_TIMEOUT)).stdout)
+        await remote.dial(node, timeout=_LOGIN)
+        return parse((await remote.execute(node, script(checks), timeout=_TIMEOUT)).stdout)
     except RemoteError as error:
         return Answer(problem=str(error).partition(": ")[2])
 

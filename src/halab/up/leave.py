@@ -73,7 +73,7 @@ def ahead(workspace: Workspace, touched: Change, reporter: Reporter) -> None:
         try:
             if units(topology, node):
                 with Connection(replace(workspace, topology=topology)) as connection:
-                    request = connection.remote.run(node.name, script(topology, node), limit=_TIMEOUT)
+                    request = connection.remote.run(node.name, script(topology, node), timeout=_TIMEOUT)
                     reporter.say(connection.wait(request).strip())
         except HalabError as error:
             reporter.warn(f"{node.name} is removed without stopping its services: {error}")

@@ -128,7 +128,7 @@ class Repair:
         node, script = step.node, f"set -- {step.action}\n{step.script()}"
         again = f"log: /var/log/halab/{step.name}.log; to continue: ./halab up --repair --stack {self._workspace.stack}"
         try:
-            done = await self._remote.execute(node, script, limit=_ACTION)
+            done = await self._remote.execute(node, script, timeout=_ACTION)
         except RemoteError as error:
             raise HalabError(f"repair: {error}; {again}") from None
         if done.status:

@@ -83,7 +83,7 @@ async def _resume_fencing(connection: Connection, node: Node, reporter: Reporter
     script = f"NODE={node.name} OFF={off}\n{_RESUME_FENCING.read_text()}"
     for member in (member.name for member in cluster.members if member.name != node.name):
         with suppress(RemoteError):
-            if await connection.remote.run(member, script, limit=_TIMEOUT):
+            if await connection.remote.run(member, script, timeout=_TIMEOUT):
                 reporter.say(f"fencing in cluster {cluster.name} was paused for {node.name}, and is on again")
             return
     again = f"./halab up --stack {connection.workspace.stack}"

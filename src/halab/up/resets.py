@@ -85,8 +85,8 @@ async def of_catalog(topology: Topology, remote: Remote) -> Resets:
 async def _first_answer(remote: Remote, nodes: Iterable[Node], script: str) -> str | None:
     for node in nodes:
         with suppress(RemoteError):
-            await remote.dial(node.name, limit=_LOGIN)
-            return await remote.run(node.name, script, limit=_ANSWER)
+            await remote.dial(node.name, timeout=_LOGIN)
+            return await remote.run(node.name, script, timeout=_ANSWER)
     return None
 
 

@@ -164,7 +164,7 @@ class _Up:
         power = Power(workspace.topology, uri)
         for node, state in power.states().items() if self.engine.name == "cli" else ():
             if state == "paused":  # Pulumi's libvirt plugin would try to start it, and fail
-                power.thaw(node)
+                power.resume(node)
                 self.reporter.say(f"{node} was paused, and is resumed")
         if options.refresh or consistency.differs(workspace, uri, power.states()):
             self.reporter.say("refreshing the state from libvirt")

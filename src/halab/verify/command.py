@@ -62,17 +62,17 @@ def run(
 def context(connection: Connection, settling: float = 0.0) -> Context:
     """What checks need of a connection. They have to run on its event loop."""
     workspace = connection.workspace
-    limit, lag = _EMULATED if connection.domain_type == nodes.EMULATED else _NATIVE
+    timeout, lag = _EMULATED if connection.domain_type == nodes.EMULATED else _NATIVE
     names: dict[str, frozenset[str]] = {}
     for step in workspace.plan.steps:
         names[step.node] = names.get(step.node, frozenset()).union(step.secrets)
     return Context(
         topology=workspace.topology,
-        run=partial(connection.remote.run, limit=limit),
+        run=partial(connection.remote.run, timeout=timeout),
         secrets=connection.keys.secrets,
         ca=connection.keys.ca,
         state=tuple(path for path in (workspace.engine_state, workspace.logs) if path.exists()),
-        limit=limit,
+        timeout=timeout,
         secret_names=names,
         containers=nodes.contained(workspace),
         lag=lag + settling,

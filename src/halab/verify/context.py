@@ -55,12 +55,10 @@ class Logins:
 
 @dataclass(frozen=True)
 class Context:
-    """`ca`: path of the stack's CA certificate; `state`: files on this host that must hold no secret in the clear.
+    """`ca`: the stack's CA certificate; `state`: files on this host that must hold no secret in the clear.
 
-    `limit`: seconds for one answer. An API that an emulated guest started anew loads the rest of itself with its first
-    question, a minute of that guest's time while all others are asked too; neutron took more than five for a router.
-    `lag`: seconds by which a member's view of its cluster may be behind.
-    `login`: see `account`. `health`: observes the cloud as `halab status` does.
+    `timeout`: seconds for one response; an emulated API can take minutes for its first. `lag`: seconds by which a
+    member's view of its cluster may be behind. `health`: observes the cloud as `halab status` does.
     """
 
     topology: Topology
@@ -68,7 +66,7 @@ class Context:
     secrets: Secrets
     ca: Path
     state: tuple[Path, ...] = ()
-    limit: float = 890.0
+    timeout: float = 890.0
     secret_names: Mapping[str, frozenset[str]] = field(default_factory=dict)
     containers: bool = False
     lag: float = 20.0
@@ -105,13 +103,13 @@ class Context:
         try:
             return await aside(lambda: self._http(method, host, port, path, body, dict(headers or {}), tls_name))
         except (OSError, http.client.HTTPException) as error:
-            why = f"no answer within {self.limit:.0f} s" if isinstance(error, TimeoutError) else reason(error)
+            why = f"no answer within {self.timeout:.0f} s" if isinstance(error, TimeoutError) else reason(error)
             raise OSError(f"{method} {host}:{port}{path.partition('?')[0]}: {why}") from error
 
     def _http(
         self, method: str, host: str, port: int, path: str, body: Any, headers: dict[str, str], tls_name: str | None
     ) -> Response:
-        connection = http.client.HTTPConnection(host, port, timeout=self.limit)
+        connection = http.client.HTTPConnection(host, port, timeout=self.timeout)
         if tls_name is not None:
             connection.connect()
             context = ssl.create_default_context(cafile=str(self.ca))

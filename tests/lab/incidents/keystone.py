@@ -20,7 +20,7 @@ from halab.components.services.openstack import GLANCE, KEYSTONE
 from halab.components.variant import Service
 from halab.labels import name_of
 from halab.stack import account
-from halab.up import catalog
+from halab.up import resets
 from tests.lab.cli import cli
 from tests.lab.cloud import sh
 
@@ -121,8 +121,9 @@ def connected(cloud: Cloud) -> Iterator[tuple[Client, ExitStack]]:
         yield client, undo
 
 
-def foreseen(cloud: Cloud) -> list[str] | None:
-    return cloud.connection.wait(catalog.resets(cloud.topology, cloud.connection.remote))
+def foreseen(cloud: Cloud) -> list[str]:
+    found = cloud.connection.wait(resets.of_catalog(cloud.topology, cloud.connection.remote))
+    return [*found.edits, *found.unknown]
 
 
 class TestKeystone:

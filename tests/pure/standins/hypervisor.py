@@ -14,7 +14,7 @@ from typing import Any
 from halab import Cloud
 from halab.components.topology import Topology
 from halab.components.variant import Service
-from halab.stack.power import Vm
+from halab.stack.power import PowerState
 from halab.stack.remote import Outcome
 from halab.stack.workspace import Workspace
 
@@ -31,34 +31,34 @@ class Hypervisor:
     def __init__(self, workspace: Workspace) -> None:
         self.workspace, self.topology, self.power, self.remote = workspace, workspace.topology, self, self
         self._ids, self.done = map(str, count(1)), list[str]()
-        self.nodes = {node.name: Vm(next(self._ids), "running") for node in self.topology.nodes}
+        self.nodes = {node.name: PowerState(next(self._ids), "running") for node in self.topology.nodes}
         self.answer: Callable[[str, str], str | None] = lambda node, script: None
 
-    def vms(self) -> dict[str, Vm]:
+    def vms(self) -> dict[str, PowerState]:
         return dict(self.nodes)
 
     def off(self, node: str) -> None:
-        self._change("off", node, Vm("", "shut off"))
+        self._change("off", node, PowerState("", "shut off"))
 
     def on(self, node: str) -> None:
-        self._change("on", node, Vm(next(self._ids), "running"))
+        self._change("on", node, PowerState(next(self._ids), "running"))
 
-    def freeze(self, node: str) -> None:
+    def pause(self, node: str) -> None:
         self._change("pause", node, replace(self.nodes[node], state="paused"))
 
-    def thaw(self, node: str) -> None:
+    def resume(self, node: str) -> None:
         self._change("resume", node, replace(self.nodes[node], state="running"))
 
-    def link(self, node: str, *, up: bool) -> None:
+    def set_link(self, node: str, *, up: bool) -> None:
         self._change("link up" if up else "link down", node, self.nodes[node])
 
     def port(self, node: str) -> str:
         return f"port-{node}"
 
     def fence(self, node: str) -> None:
-        self.nodes[node] = Vm(next(self._ids), "running")
+        self.nodes[node] = PowerState(next(self._ids), "running")
 
-    def _change(self, what: str, node: str, state: Vm) -> None:
+    def _change(self, what: str, node: str, state: PowerState) -> None:
         self.done.append(f"{what} {node}")
         self.nodes[node] = state
 

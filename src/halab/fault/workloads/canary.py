@@ -40,8 +40,10 @@ def canary(cloud: Cloud) -> Iterator[Canary]:
     user = User(context(connection))
 
     async def boot() -> Canary:
-        flavor = (await user.make(NOVA, "flavor", name=name, **SIZE))["id"]
-        await user.get(NOVA, "POST", f"/flavors/{flavor}/os-extra_specs", {"extra_specs": {"evacuable": "true"}})
+        flavor = (await user.create(NOVA, "flavor", name=name, **SIZE))["id"]
+        await user.request_json(
+            NOVA, "POST", f"/flavors/{flavor}/os-extra_specs", {"extra_specs": {"evacuable": "true"}}
+        )
         server, address = await instances.boot(user, name, flavorRef=flavor, availability_zone=f"nova:{host}")
         await instances.answering(user, server, address)
         return Canary(server, address)
@@ -54,7 +56,7 @@ def canary(cloud: Cloud) -> Iterator[Canary]:
         yield booted
     finally:
         with suppress(HalabError, OSError, ValueError):
-            cloud.connection.wait(user.leave())
+            cloud.connection.wait(user.cleanup())
 
 
 class CanaryRequests(Workload):

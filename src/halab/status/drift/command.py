@@ -50,9 +50,9 @@ async def ask(workspace: Workspace, remote: Remote, vms: Mapping[str, str]) -> d
         if vms[node.name] != "running":
             return f"the node is {vms[node.name]}"
         try:
-            await remote.dial(node.name, limit=_LOGIN)
+            await remote.dial(node.name, timeout=_LOGIN)
             script = facts.script(workspace.topology, workspace.plan, node)
-            done = await remote.execute(node.name, script, limit=_ANSWER)
+            done = await remote.execute(node.name, script, timeout=_ANSWER)
         except RemoteError as error:
             return str(error).partition(": ")[2]
         return facts.read(done.stdout) or f"its answer was cut short: {done.stderr.strip()[-200:] or 'no message'}"

@@ -25,17 +25,17 @@ _READ = 'tail -c "$length" "$export/volume-$volume" | tr -d "\\0"\n'
 async def _restored(user: User, name: str, word: str) -> Finding:
     """Whether a marker written to the first volume is on the restored one."""
     storage = user.context.topology.running(Service.NFS)[0].name
-    made = (await user.make(CINDER, "volume", size=_SIZE >> 30, name=name))["id"]
-    await user.status(CINDER, "volume", made, "available", _TASK)
+    made = (await user.create(CINDER, "volume", size=_SIZE >> 30, name=name))["id"]
+    await user.wait_for_status(CINDER, "volume", made, "available", _TASK)
     await user.context.run(
         storage, script(_WRITE, export=cinder_volume.EXPORT, volume=made, word=word, size=str(_SIZE))
     )
-    backup = (await user.make(CINDER, "backup", volume_id=made, name=name))["id"]
-    await user.status(CINDER, "backup", backup, "available", _COPY)
+    backup = (await user.create(CINDER, "backup", volume_id=made, name=name))["id"]
+    await user.wait_for_status(CINDER, "backup", backup, "available", _COPY)
     wanted = {"restore": {"name": name}}
-    other = (await user.get(CINDER, "POST", f"/backups/{backup}/restore", wanted))["restore"]["volume_id"]
-    user.made.append((CINDER, "DELETE", f"/volumes/{other}", None))
-    await user.status(CINDER, "volume", other, "available", _COPY)
+    other = (await user.request_json(CINDER, "POST", f"/backups/{backup}/restore", wanted))["restore"]["volume_id"]
+    user.undo.append((CINDER, "DELETE", f"/volumes/{other}", None))
+    await user.wait_for_status(CINDER, "volume", other, "available", _COPY)
     read = await user.context.run(
         storage, script(_READ, export=cinder_volume.EXPORT, volume=other, length=str(len(word)))
     )
@@ -53,7 +53,7 @@ async def backup(context: Context) -> list[Finding]:
     except Refused as error:
         found = Finding("cinder: a volume is restored from its backup", False, str(error))
     finally:
-        left = await user.leave()
+        left = await user.cleanup()
     return [found, cleaned_up("cinder: the test volumes and backup are removed", left)]
 
 

@@ -20,25 +20,25 @@ _METHOD = 'od -An -j35 -N1 -tu1 "$export/volume-$volume"\n'
 async def _secret(user: User, name: str) -> tuple[bool, str]:
     word = random.token_hex(16)
     wanted = {"name": name, "payload": word, "payload_content_type": "text/plain"}
-    made = await user.get(BARBICAN, "POST", "/v1/secrets", wanted)
+    made = await user.request_json(BARBICAN, "POST", "/v1/secrets", wanted)
     path = f"/v1/secrets/{made['secret_ref'].rpartition('/')[2]}"
-    user.made.append((BARBICAN, "DELETE", path, None))
+    user.undo.append((BARBICAN, "DELETE", path, None))
     # HAProxy takes the backends in turn.
     answers = [
-        await user.ask(BARBICAN, "GET", f"{path}/payload") for _ in user.context.topology.running(BARBICAN.service)
+        await user.request(BARBICAN, "GET", f"{path}/payload") for _ in user.context.topology.running(BARBICAN.service)
     ]
     right = sum(answer.body == word.encode() for answer in answers)
     return right == len(answers), f"{path}: {right} of {len(answers)} reads returned the stored secret"
 
 
 async def _volume(user: User, name: str) -> tuple[bool, str]:
-    kind = (await user.get(CINDER, "POST", "/types", {"volume_type": {"name": name}}))["volume_type"]["id"]
-    user.made.append((CINDER, "DELETE", f"/types/{kind}", None))
-    await user.get(CINDER, "POST", f"/types/{kind}/encryption", {"encryption": _LUKS})
-    volume = (await user.make(CINDER, "volume", size=1, name=name, volume_type=kind))["id"]
-    await user.status(CINDER, "volume", volume, "available", 600.0)
-    key = (await user.get(CINDER, "GET", f"/volumes/{volume}/encryption"))["encryption_key_id"]
-    await user.get(BARBICAN, "GET", f"/v1/secrets/{key}")
+    kind = (await user.request_json(CINDER, "POST", "/types", {"volume_type": {"name": name}}))["volume_type"]["id"]
+    user.undo.append((CINDER, "DELETE", f"/types/{kind}", None))
+    await user.request_json(CINDER, "POST", f"/types/{kind}/encryption", {"encryption": _LUKS})
+    volume = (await user.create(CINDER, "volume", size=1, name=name, volume_type=kind))["id"]
+    await user.wait_for_status(CINDER, "volume", volume, "available", 600.0)
+    key = (await user.request_json(CINDER, "GET", f"/volumes/{volume}/encryption"))["encryption_key_id"]
+    await user.request_json(BARBICAN, "GET", f"/v1/secrets/{key}")
     storage = user.context.topology.running(Service.NFS)[0].name
     luks = (await user.context.run(storage, script(_METHOD, export=cinder_volume.EXPORT, volume=volume))).strip() == "2"
     return luks, f"volume {volume}: its file is {'' if luks else 'not '}LUKS, its key is barbican's secret {key}"
@@ -59,7 +59,7 @@ async def keys(context: Context) -> list[Finding]:
             except Refused as error:
                 found.append(Finding(title, False, str(error)))
     finally:
-        left = await user.leave()
+        left = await user.cleanup()
     return [*found, cleaned_up("barbican: the test secret and volume are removed", left)]
 
 

@@ -95,12 +95,12 @@ def _key(context: Context) -> str:
 def _browse(context: Context, browser: Browser, name: str) -> str:
     """The title of the page that follows the login. Raises BrowserError."""
     browser.call("Page.navigate", url=f"https://{name}:{horizon.PORT}{horizon.LOGIN}")
-    browser.until("document.querySelector('input[name=password]') !== null", context.limit)
+    browser.until("document.querySelector('input[name=password]') !== null", context.timeout)
     for field, value in {"username": context.account.user, "password": context.account.password}.items():
         browser.run(f"document.querySelector('input[name={field}]').value = {json.dumps(value)}")
     browser.run("document.querySelector('input[name=password]').form.requestSubmit()")
     home = json.dumps(horizon.home(context.topology))
-    browser.until(f"location.pathname === {home} && document.readyState === 'complete'", context.limit)
+    browser.until(f"location.pathname === {home} && document.readyState === 'complete'", context.timeout)
     return str(browser.run("document.title"))
 
 

@@ -92,8 +92,8 @@ def _writer(context: Context) -> str:
                 password=context.secrets.value(secret),
                 ssl_ca=str(context.ca),
                 ssl_verify_cert=True,
-                connect_timeout=context.limit,
-                read_timeout=context.limit,
+                connect_timeout=context.timeout,
+                read_timeout=context.timeout,
             ) as connection,
             connection.cursor() as cursor,
         ):

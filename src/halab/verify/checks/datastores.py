@@ -57,15 +57,15 @@ async def workers(context: Context) -> list[Finding]:
 
 async def _registered(user: User, project: str, name: str) -> str:
     """Register a datastore with an image from glance, and return the names of the datastores on offer."""
-    image = await user.named(GLANCE, "image", cloud.GUEST)
+    image = await user.id_of(GLANCE, "image", cloud.GUEST)
     version = {"datastore_name": name, "name": name, "datastore_manager": "mariadb", "image": image, "active": True}
-    await user.get(TROVE, "POST", f"/{project}/mgmt/datastore-versions", {"version": version})
-    offered = {one["name"]: one for one in await user.every(TROVE, f"/{project}/datastores")}
+    await user.request_json(TROVE, "POST", f"/{project}/mgmt/datastore-versions", {"version": version})
+    offered = {one["name"]: one for one in await user.list_all(TROVE, f"/{project}/datastores")}
     if name not in offered:
         raise Refused(f"{name} was registered and is not among {', '.join(offered) or 'none'}")
-    user.made.append((TROVE, "DELETE", f"/{project}/datastores/{offered[name]['id']}", None))
+    user.undo.append((TROVE, "DELETE", f"/{project}/datastores/{offered[name]['id']}", None))
     for made in offered[name]["versions"]:
-        await user.get(TROVE, "DELETE", f"/{project}/mgmt/datastore-versions/{made['id']}")
+        await user.request_json(TROVE, "DELETE", f"/{project}/mgmt/datastore-versions/{made['id']}")
     return ", ".join(offered)
 
 
@@ -80,7 +80,7 @@ async def datastore(context: Context) -> list[Finding]:
     except Refused as error:
         problems.append(str(error))
         evidence = ""
-    problems += await user.leave()
+    problems += await user.cleanup()
     return [all_of("trove: a datastore is registered, offered, and removed", problems, evidence)]
 
 

@@ -26,24 +26,24 @@ async def boot(user: User, name: str, **values: Any) -> tuple[str, str]:
 
     The router is created while the server spawns, because each takes minutes under emulation.
     """
-    network = (await user.make(_NEUTRON, "network", name=name))["id"]
-    subnet = (await user.make(_NEUTRON, "subnet", network_id=network, ip_version=4, cidr="10.0.0.0/24"))["id"]
-    group = (await user.make(_NEUTRON, "security_group", name=name))["id"]
-    port = (await user.make(_NEUTRON, "port", network_id=network, security_groups=[group]))["id"]
+    network = (await user.create(_NEUTRON, "network", name=name))["id"]
+    subnet = (await user.create(_NEUTRON, "subnet", network_id=network, ip_version=4, cidr="10.0.0.0/24"))["id"]
+    group = (await user.create(_NEUTRON, "security_group", name=name))["id"]
+    port = (await user.create(_NEUTRON, "port", network_id=network, security_groups=[group]))["id"]
     wanted = {
-        "imageRef": await user.named(_GLANCE, "image", cloud.GUEST),
-        "flavorRef": await user.named(_NOVA, "flavor", cloud.GUEST),
+        "imageRef": await user.id_of(_GLANCE, "image", cloud.GUEST),
+        "flavorRef": await user.id_of(_NOVA, "flavor", cloud.GUEST),
         "networks": [{"port": port}],
     }
-    server = await user.make(_NOVA, "server", name=name, **wanted | values)
-    outer = await user.named(_NEUTRON, "network", cloud.OUTER)
-    router = (await user.make(_NEUTRON, "router", name=name, external_gateway_info={"network_id": outer}))["id"]
+    server = await user.create(_NOVA, "server", name=name, **wanted | values)
+    outer = await user.id_of(_NEUTRON, "network", cloud.OUTER)
+    router = (await user.create(_NEUTRON, "router", name=name, external_gateway_info={"network_id": outer}))["id"]
     interface = {"subnet_id": subnet}
-    await user.get(_NEUTRON, "PUT", f"/routers/{router}/add_router_interface", interface)
-    user.made.append((_NEUTRON, "PUT", f"/routers/{router}/remove_router_interface", interface))
-    floating = await user.make(_NEUTRON, "floatingip", floating_network_id=outer, port_id=port)
+    await user.request_json(_NEUTRON, "PUT", f"/routers/{router}/add_router_interface", interface)
+    user.undo.append((_NEUTRON, "PUT", f"/routers/{router}/remove_router_interface", interface))
+    floating = await user.create(_NEUTRON, "floatingip", floating_network_id=outer, port_id=port)
     for protocol in ("icmp", "tcp"):
-        await user.make(
+        await user.create(
             _NEUTRON,
             "security_group_rule",
             security_group_id=group,
@@ -65,7 +65,7 @@ async def says(context: Context, address: str, path: str) -> str:
 
 async def answering(user: User, server: str, address: str) -> str:
     """Wait until a new server answers, and return its boot id. Raises Refused."""
-    await user.status(_NOVA, "server", server, "ACTIVE", _BOOT)
+    await user.wait_for_status(_NOVA, "server", server, "ACTIVE", _BOOT)
     return await until(lambda: says(user.context, address, "/boot-id"), f"the boot id of {address}", _BOOT)
 
 
@@ -82,12 +82,12 @@ async def _reached(user: User, name: str, server: str, address: str) -> tuple[Fi
 
 async def _stored(user: User, server: str, address: str, boot_id: str) -> Finding:
     """Check that the instance's write to a volume reaches the storage node, and that the volume detaches."""
-    made = (await user.make(_CINDER, "volume", size=1))["id"]
-    await user.status(_CINDER, "volume", made, "available", _TASK)
+    made = (await user.create(_CINDER, "volume", size=1))["id"]
+    await user.wait_for_status(_CINDER, "volume", made, "available", _TASK)
     attachments = f"/servers/{server}/os-volume_attachments"
-    await user.get(_NOVA, "POST", attachments, {"volumeAttachment": {"volumeId": made}})
-    user.made.append((_NOVA, "DELETE", f"{attachments}/{made}", None))
-    await user.status(_CINDER, "volume", made, "in-use", _TASK)
+    await user.request_json(_NOVA, "POST", attachments, {"volumeAttachment": {"volumeId": made}})
+    user.undo.append((_NOVA, "DELETE", f"{attachments}/{made}", None))
+    await user.wait_for_status(_CINDER, "volume", made, "in-use", _TASK)
 
     async def written() -> bool:
         return await says(user.context, address, "/cgi-bin/disk") == boot_id
@@ -95,8 +95,8 @@ async def _stored(user: User, server: str, address: str, boot_id: str) -> Findin
     await until(written, "the instance to write to its volume", _TASK)
     storage = user.context.topology.running(Service.NFS)[0].name
     stored = await user.context.run(storage, script(_STORED, export=cinder_volume.EXPORT, volume=made))
-    await user.get(_NOVA, "DELETE", f"{attachments}/{made}")
-    await user.status(_CINDER, "volume", made, "available", _TASK)
+    await user.request_json(_NOVA, "DELETE", f"{attachments}/{made}")
+    await user.wait_for_status(_CINDER, "volume", made, "available", _TASK)
     evidence = f"volume {made}: attached, written, read on {storage}, detached"
     found = stored.strip("\0")
     problems = [] if found == boot_id else [f"volume {made}: {storage} has {found!r}, not the boot id {boot_id}"]
@@ -105,17 +105,19 @@ async def _stored(user: User, server: str, address: str, boot_id: str) -> Findin
 
 async def _shown(user: User, server: str) -> Finding:
     """Check the VNC console at the URL that nova returns."""
-    offered = await user.get(_NOVA, "POST", f"/servers/{server}/action", {"os-getVNCConsole": {"type": "novnc"}})
+    offered = await user.request_json(
+        _NOVA, "POST", f"/servers/{server}/action", {"os-getVNCConsole": {"type": "novnc"}}
+    )
     return await screen(user.context, offered["console"]["url"])
 
 
 async def _moved(user: User, server: str, address: str, boot_id: str) -> Finding:
     """Check that the instance keeps running through a live migration."""
     wanted = {"host": None, "block_migration": False, "disk_over_commit": False}
-    await user.get(_NOVA, "POST", f"/servers/{server}/action", {"os-migrateLive": wanted})
+    await user.request_json(_NOVA, "POST", f"/servers/{server}/action", {"os-migrateLive": wanted})
 
     async def arrived() -> Any:
-        moves = await user.every(_NOVA, f"/os-migrations?instance_uuid={server}", "migrations")
+        moves = await user.list_all(_NOVA, f"/os-migrations?instance_uuid={server}", "migrations")
         if any(move["status"] in ("error", "failed") for move in moves):
             raise Refused(f"the instance stays on {moves[0]['source_compute']}: its migration failed")
         return next((move for move in moves if move["status"] == "completed"), None)
@@ -128,26 +130,26 @@ async def _moved(user: User, server: str, address: str, boot_id: str) -> Finding
 
 async def balanced(user: User, server: str, boot_id: str) -> Finding:
     """Check that the server answers through the floating IP of a load balancer."""
-    (port,) = await user.every(_NEUTRON, f"/ports?device_id={server}")
+    (port,) = await user.list_all(_NEUTRON, f"/ports?device_id={server}")
     (place,) = port["fixed_ips"]
     member = {"address": place["ip_address"], "protocol_port": 80}
     # A pool that is created together with its load balancer needs a name.
     pool = {"name": "verify", "protocol": "TCP", "lb_algorithm": "SOURCE_IP_PORT", "members": [member]}
     listener = {"protocol": "TCP", "protocol_port": 80, "default_pool": pool}
     wanted = {"vip_subnet_id": place["subnet_id"], "listeners": [listener]}
-    made = (await user.get(_OCTAVIA, "POST", "/loadbalancers", {"loadbalancer": wanted}))["loadbalancer"]
+    made = (await user.request_json(_OCTAVIA, "POST", "/loadbalancers", {"loadbalancer": wanted}))["loadbalancer"]
     path = f"/loadbalancers/{made['id']}"
-    user.made.append((_OCTAVIA, "DELETE", f"{path}?cascade=true", None))
+    user.undo.append((_OCTAVIA, "DELETE", f"{path}?cascade=true", None))
 
     async def active() -> bool:
-        status = (await user.get(_OCTAVIA, "GET", path))["loadbalancer"]["provisioning_status"]
+        status = (await user.request_json(_OCTAVIA, "GET", path))["loadbalancer"]["provisioning_status"]
         if status == "ERROR":
             raise Refused(f"the load balancer failed: {path}")
         return bool(status == "ACTIVE")
 
     await until(active, "the load balancer to be ACTIVE", _TASK)
-    outer = await user.named(_NEUTRON, "network", cloud.OUTER)
-    floating = await user.make(_NEUTRON, "floatingip", floating_network_id=outer, port_id=made["vip_port_id"])
+    outer = await user.id_of(_NEUTRON, "network", cloud.OUTER)
+    floating = await user.create(_NEUTRON, "floatingip", floating_network_id=outer, port_id=made["vip_port_id"])
     address = floating["floating_ip_address"]
     answer = await until(lambda: says(user.context, address, "/boot-id"), f"the boot id of {address}", _TASK)
     evidence = f"{address} → {made['vip_address']} → {place['ip_address']}: boot id {answer}"
@@ -174,7 +176,7 @@ async def instance(context: Context) -> list[Finding]:
     except Refused as error:
         found.append(Finding("nova and cinder: an instance with a volume", False, str(error)))
     finally:
-        left = await user.leave()
+        left = await user.cleanup()
     return [*found, cleaned_up("nova and cinder: the test instance and volume are removed", left)]
 
 

@@ -47,14 +47,14 @@ async def stored(context: Context) -> list[Finding]:
     container = f"/AUTH_{project}/verify-{random.token_hex(4)}"
     path, content = f"{container}/object", random.token_bytes(262_144)
     want = hashlib.sha256(content).hexdigest()
-    made = await user.ask(SWIFT, "PUT", container)
+    made = await user.request(SWIFT, "PUT", container)
     try:
-        sent = await user.ask(SWIFT, "PUT", path, content)
-        got = await user.ask(SWIFT, "GET", path)
+        sent = await user.request(SWIFT, "PUT", path, content)
+        got = await user.request(SWIFT, "GET", path)
         holders, others = await _settled(context, path, want)
     finally:
-        gone = [(await user.ask(SWIFT, "DELETE", one)).status for one in (path, container)]
-    left = (await user.ask(SWIFT, "GET", path)).status
+        gone = [(await user.request(SWIFT, "DELETE", one)).status for one in (path, container)]
+    left = (await user.request(SWIFT, "GET", path)).status
     same = got.status == 200 and hashlib.sha256(got.body).hexdigest() == want
     evidence = (
         f"container: HTTP {made.status}; upload of {len(content)} bytes: {sent.status}; download: {got.status}; "

@@ -24,7 +24,7 @@ async def engines(context: Context) -> list[Finding]:
     if not nodes:
         return []
     user, project = await admin(context)
-    services = await user.every(HEAT, f"/{project}/services")
+    services = await user.list_all(HEAT, f"/{project}/services")
     up = {one["host"] for one in services if one["status"] == "up"}
     problems = [f"{node.name}: no engine is up" for node in nodes if node.name not in up]
     return [all_of("heat: an engine on every node", problems, f"up on {', '.join(sorted(up))}")]
@@ -58,7 +58,7 @@ async def _heard(user: User, path: str, word: str) -> str:
     """Send a word to the stack's URL, and return the stack's output."""
 
     async def seen() -> dict[str, Any]:
-        found = (await user.get(HEAT, "GET", path))["stack"]
+        found = (await user.request_json(HEAT, "GET", path))["stack"]
         if found["stack_status"] == "CREATE_FAILED":
             raise Refused(f"the stack failed: {found['stack_status_reason']}")
         return {
@@ -97,7 +97,7 @@ async def stack(context: Context) -> list[Finding]:
     (user, project), name, word = await admin(context), f"verify-{random.token_hex(4)}", random.token_hex(8)
     check = "heat: a stack is created and receives a signal"
     wanted = {"stack_name": name, "template": template(context.topology), "timeout_mins": int(_TASK) // 60}
-    made = (await user.get(HEAT, "POST", f"/{project}/stacks", wanted))["stack"]
+    made = (await user.request_json(HEAT, "POST", f"/{project}/stacks", wanted))["stack"]
     path = f"/{project}/stacks/{name}/{made['id']}"
     try:
         heard = await _heard(user, path, word)
@@ -105,10 +105,10 @@ async def stack(context: Context) -> list[Finding]:
     except Refused as error:
         found = Finding(check, False, str(error))
     finally:
-        await user.ask(HEAT, "DELETE", path)
+        await user.request(HEAT, "DELETE", path)
 
     async def gone() -> bool:
-        return bool((await user.get(HEAT, "GET", path))["stack"]["stack_status"] == "DELETE_COMPLETE")
+        return bool((await user.request_json(HEAT, "GET", path))["stack"]["stack_status"] == "DELETE_COMPLETE")
 
     try:
         await until(gone, "the stack to be deleted", _TASK)

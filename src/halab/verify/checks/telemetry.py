@@ -19,7 +19,7 @@ async def _measured(user: User, image: str, size: int) -> Finding:
     """Check that the image's size travels from glance through ceilometer to gnocchi."""
 
     async def seen() -> list[list[Any]]:
-        answer = await user.ask(GNOCCHI, "GET", f"/resource/image/{image}/metric/image.size/measures?refresh=true")
+        answer = await user.request(GNOCCHI, "GET", f"/resource/image/{image}/metric/image.size/measures?refresh=true")
         return list(answer.json()) if answer.status == 200 else []
 
     measures = await until(seen, "gnocchi to have the image's size", _TASK)
@@ -41,11 +41,11 @@ async def _alarmed(user: User, image: str) -> Finding:
     }
     kind = "gnocchi_resources_threshold"
     wanted = {"name": f"verify-{image}", "type": kind, f"{kind}_rule": rule}
-    made = (await user.get(AODH, "POST", "/alarms", wanted))["alarm_id"]
-    user.made.append((AODH, "DELETE", f"/alarms/{made}", None))
+    made = (await user.request_json(AODH, "POST", "/alarms", wanted))["alarm_id"]
+    user.undo.append((AODH, "DELETE", f"/alarms/{made}", None))
 
     async def gone_off() -> bool:
-        return bool(await user.get(AODH, "GET", f"/alarms/{made}/state") == "alarm")
+        return bool(await user.request_json(AODH, "GET", f"/alarms/{made}/state") == "alarm")
 
     check = "aodh: an alarm on the metric fires"
     try:
@@ -63,16 +63,16 @@ async def metric(context: Context) -> list[Finding]:
     content, found = random.token_bytes(65_536), list[Finding]()
     raw = {"container_format": "bare", "disk_format": "raw"}
     try:
-        made = await user.get(GLANCE, "POST", "/images", {"name": f"verify-{random.token_hex(4)}", **raw})
-        user.made.append((GLANCE, "DELETE", f"/images/{made['id']}", None))
-        await user.ask(GLANCE, "PUT", f"/images/{made['id']}/file", content)
+        made = await user.request_json(GLANCE, "POST", "/images", {"name": f"verify-{random.token_hex(4)}", **raw})
+        user.undo.append((GLANCE, "DELETE", f"/images/{made['id']}", None))
+        await user.request(GLANCE, "PUT", f"/images/{made['id']}/file", content)
         found.append(await _measured(user, made["id"], len(content)))
         if context.topology.running(Service.AODH):
             found.append(await _alarmed(user, made["id"]))
     except Refused as error:
         found.append(Finding("telemetry: a metric of a new image, and an alarm", False, str(error)))
     finally:
-        left = await user.leave()
+        left = await user.cleanup()
     return [*found, cleaned_up("telemetry: the test image and alarm are removed", left)]
 
 

@@ -44,9 +44,9 @@ def _look(context: Context, url: str) -> str:
         origin=Origin(f"https://{page.netloc}"),
         subprotocols=[Subprotocol("binary")],
         proxy=None,
-        open_timeout=context.limit,
+        open_timeout=context.timeout,
     ) as socket:
-        read = _reader(socket, context.limit)
+        read = _reader(socket, context.timeout)
         if (version := read(12)) != _VERSION:
             raise ValueError(f"VNC sent the unexpected greeting {version!r}")
         socket.send(_VERSION)

@@ -161,12 +161,12 @@ async def _guest(user: User) -> Guest | None:
     """In a stack with instances: the standard image and flavor (components/services/cloud.py), and a new network."""
     if not user.context.topology.running(Service.COMPUTE):
         return None
-    network = await user.make(openstack.NEUTRON, "network", name=f"tempest-{random.token_hex(4)}", shared=True)
-    await user.make(openstack.NEUTRON, "subnet", network_id=network["id"], ip_version=4, cidr="10.0.0.0/24")
+    network = await user.create(openstack.NEUTRON, "network", name=f"tempest-{random.token_hex(4)}", shared=True)
+    await user.create(openstack.NEUTRON, "subnet", network_id=network["id"], ip_version=4, cidr="10.0.0.0/24")
     return Guest(
-        image=await user.named(openstack.GLANCE, "image", cloud.GUEST),
-        flavor=await user.named(openstack.NOVA, "flavor", cloud.GUEST),
-        network=await user.named(openstack.NEUTRON, "network", cloud.OUTER),
+        image=await user.id_of(openstack.GLANCE, "image", cloud.GUEST),
+        flavor=await user.id_of(openstack.NOVA, "flavor", cloud.GUEST),
+        network=await user.id_of(openstack.NEUTRON, "network", cloud.OUTER),
         own=network["name"],
     )
 
@@ -174,7 +174,7 @@ async def _guest(user: User) -> Guest | None:
 async def _extensions(user: User) -> list[str]:
     if not user.context.topology.running(Service.NEUTRON):
         return []
-    return [one["alias"] for one in await user.every(openstack.NEUTRON, "/extensions")]
+    return [one["alias"] for one in await user.list_all(openstack.NEUTRON, "/extensions")]
 
 
 async def _run(
@@ -234,7 +234,7 @@ def smoke(tree: Path, log: Path, tests: str, on_result: Callable[[Result], None]
         try:
             results, code = await _run(user, tree, log, tests, on_result)
         finally:
-            left = await user.leave()
+            left = await user.cleanup()
         found = findings(context.topology, results, log, some=tests != ".")
         if left:
             found.append(Finding("tempest: the test network is removed", False, "; ".join(left)))
