@@ -1,0 +1,46 @@
+"""The catalog's faults on live clouds: which cloud has each, and what every run must show."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from halab import Cloud
+from halab.components.topology import derive
+from halab.components.variant import load
+from halab.fault import store
+from halab.fault.catalog import FAULTS, find
+from halab.project import ROOT
+from halab.stack import undo
+from tests.lab.cli import cli
+from tests.lab.cloud import sh
+
+_COLLAPSED = derive(load(ROOT, "collapsed"))
+#: Each fault is in exactly one of these: test_faults.py, test_lost_compute.py and test_emulated.py run them.
+IN_CONTAINERS = [entry.name for entry in FAULTS if not entry.why_not(_COLLAPSED, "lxc")]
+WITH_INSTANCES = [entry.name for entry in FAULTS if entry.lacking(_COLLAPSED)]
+ON_VMS = [entry.name for entry in FAULTS if entry.name not in IN_CONTAINERS + WITH_INSTANCES]
+_LEFT_BEHIND = (
+    "{ systemctl list-units --all; ls /run /var/lib; cibadmin --query --scope configuration; } 2>&1 |"
+    " grep -E 'halab-fault|halab-rpc|stonith-action|value=.Stopped'; :"
+)
+
+
+def outages(result: Any) -> dict[str, float]:
+    return {name: probe["outage"] for name, probe in result["probes"].items()}
+
+
+def survives(cloud: Cloud, name: str, timeout: int = 600) -> Any:
+    """Run the fault, which must pass every check and leave nothing behind. Returns the result."""
+    cloud.wait_healthy(timeout)
+    result = cli(cloud).json("fault", "run", name, "--no-restore", "--limit", str(timeout))
+    figures = ", ".join(f"{probe} {seconds:.1f}" for probe, seconds in outages(result).items())
+    print(f"[lab] {name}: seconds out: {figures}; healthy after {result['well']} s; stuck: {result['stuck']}")
+    assert (result["verdict"], result["lost"]) == ("pass", 0)
+    assert all(probe["asked"] for probe in result["probes"].values())
+    assert len(store.load(Path(result["history"]))["database"].ok) == result["acknowledged"] > 0
+    if find(name).lasts is None and cloud.topology.clusters:
+        assert set(result["victims"]) <= result["fenced"].keys()
+    assert not undo.pending(cloud.workspace)
+    assert [left for node in cloud.nodes if (left := sh(cloud, node.name, _LEFT_BEHIND))] == []
+    return result

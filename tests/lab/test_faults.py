@@ -1,0 +1,31 @@
+"""Every fault of the catalog that the default cloud can have in containers."""
+
+from __future__ import annotations
+
+import pytest
+
+from halab import Cloud
+from tests.lab.catalog import IN_CONTAINERS, outages, survives
+from tests.lab.cli import LIMIT
+from tests.lab.cloud import own_cloud
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
+#: For each fault that clients must notice, a probe that does. Otherwise the fault may have done nothing.
+NOTICED = {
+    **dict.fromkeys(("vip-owner-off", "network-cut", "freeze", "all-off", "all-reset", "network-lossy"), "ping"),
+    **dict.fromkeys(("member-off", "database-kill", "partition", "proxy-hang", "vip-owner-lost"), "database"),
+    **dict.fromkeys(("queue-kill", "queue-restart"), "message"),
+}
+
+
+@pytest.mark.parametrize("name", IN_CONTAINERS)
+def test_the_catalog_s_fault_is_survived(cloud: Cloud, name: str) -> None:
+    result = survives(cloud, name)
+    if name in NOTICED:
+        assert result["probes"][NOTICED[name]]["failures"] > 0
+    if name in ("member-off", "corosync-kill"):
+        assert list(result["fenced"]) == result["victims"]
+        assert "database writer" not in result["held"][result["victims"][0]]
+    if name == "vip-owner-lost":
+        assert min(result["fenced"].values()) >= 180, "the victim stayed off"
+        assert outages(result)["rpc"] > 3 * outages(result)["message"], "only a real call shows oslo.messaging's hang"
