@@ -13,6 +13,7 @@ from tests.lab.incidents.drift import TestDrift
 from tests.lab.incidents.health import TestHealth
 from tests.lab.incidents.keystone import TestKeystone
 from tests.lab.incidents.proxy import TestProxy
+from tests.lab.incidents.scenarios import TestScenarios
 from tests.lab.incidents.stock import TestStock
 from tests.lab.incidents.verify import TestVerify
 
@@ -23,6 +24,7 @@ __all__ = [
     "TestKeystone",
     "TestNoFalseSuccessAndNoLoss",
     "TestProxy",
+    "TestScenarios",
     "TestStock",
     "TestVerify",
 ]

@@ -8,6 +8,7 @@ from halab import Cloud
 from halab.components.services.cloud import GUEST
 from halab.components.variant import Service
 from halab.host.waiting import wait_for
+from tests.lab.catalog import WITH_INSTANCES, survives
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh
 from tests.lab.incidents.health import follow, members, status
@@ -85,12 +86,10 @@ def test_status_names_an_instance_whose_evacuation_failed_until_it_is_deleted(cl
     cloud.wait_healthy(300)
 
 
-def test_an_instance_answers_on_the_other_compute_after_its_own_was_switched_off(cloud: Cloud) -> None:
-    cut, result = cli(cloud).json("fault", "run", "storage-cut", "compute-off", "--no-restore", "--limit", "600")[
-        "results"
-    ]
-    assert "NFS" in cut["limitation"]
-    assert not result["limitation"]
-    assert list(result["fenced"]) == result["victims"]
-    assert result["probes"]["instance"]["outage"] > 0
-    assert result["lost"] == 0
+@pytest.mark.parametrize("name", WITH_INSTANCES)
+def test_the_catalog_s_fault_is_survived(cloud: Cloud, name: str) -> None:
+    result = survives(cloud, name, 900)
+    assert {"port", "volume", "server", "instance"} <= result["probes"].keys()
+    assert ("NFS" in result["limitation"]) is (name == "storage-cut")
+    if result["fenced"]:
+        assert result["probes"]["instance"]["outage"] > 0

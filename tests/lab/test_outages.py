@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 import yaml
 
 from halab import Cloud
+from tests.lab.catalog import survives
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import down, own_cloud, sh
 from tests.lab.incidents.data import follow
@@ -33,6 +36,20 @@ def test_up_fails_without_a_database_and_recover_brings_it_back_without_state_fi
     cloud.wait_healthy(300)
     assert sh(cloud, MEMBERS[0], HISTORY) == history
     assert newest in sh(cloud, MEMBERS[0], "mysql -N -e 'SHOW DATABASES'").split()
+
+
+def test_a_partition_gives_a_vip_two_owners_and_the_verdict_fail(cloud: Cloud) -> None:
+    said = cli(cloud).run("fault", "run", "partition", "--no-restore", "--json", "--limit", "400", code=1)
+    result, _ = json.JSONDecoder().raw_decode(said)
+    print(result["problem"])
+    assert (result["verdict"], result["lost"]) == ("fail", 0)
+    assert [check["check"] for check in result["checks"] if not check["ok"]] == ["no VIP has two owners"]
+    assert result["victims"][0] in result["problem"]
+
+
+@pytest.mark.parametrize("name", ["all-reset", "freeze"])
+def test_an_operator_repairs_what_no_cluster_does(cloud: Cloud, name: str) -> None:
+    assert survives(cloud, name)["hands"]
 
 
 def test_a_cloud_that_was_worked_on_does_not_become_a_golden_one(cloud: Cloud) -> None:

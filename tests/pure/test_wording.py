@@ -13,12 +13,6 @@ from halab.cli.app import run
 from tests.released import observe
 
 ROOT = Path(__file__).parents[2]
-#: Files and help pages that still have idioms. Remove an entry when its texts are reworded, and add none.
-PENDING = (
-    *("fault/", "dashboard/rehearsal.py", "cli/fault.py", "cli/snapshot.py", "snapshot/save.py"),
-    *("up/fencing.py", "up/graph.py", "stack/consistency.py", "stack/power.py"),
-)
-PENDING_HELP = ("halab", "halab snapshot", "halab snapshot restore", "halab snapshot rm")
 #: Each private idiom, and the word to write instead.
 IDIOMS = {
     r"\b(is|are|was|were|be|been|not|all|stays?|again) well\b(?!-)|\bwell again\b": "healthy",
@@ -61,7 +55,6 @@ def test_no_message_uses_a_private_idiom() -> None:
     found = [
         f"{file.relative_to(ROOT)}:{line}: {idiom}"
         for file in files
-        if not str(file.relative_to(ROOT)).removeprefix("src/halab/").startswith(PENDING)
         for line, text in messages(file.read_text())
         for idiom in idioms(text)
     ]
@@ -76,4 +69,4 @@ def test_a_help_page_has_no_idiom_and_shows_no_type_for_a_flag(
     page = " ".join(capsys.readouterr().out.replace("│", "").split())
     assert "--help" in page
     assert "<bool>" not in page
-    assert command in PENDING_HELP or idioms(page) == []
+    assert idioms(page) == []

@@ -222,7 +222,7 @@ FAULTS = (
     Entry(
         "all-off",
         "hard power-off of every node of the cloud's clusters, and power-on in random order",
-        "Pacemaker brings the cloud back, or else ./halab recover does; no write is lost",
+        "Pacemaker restarts the services, or else ./halab recover does; no write is lost",
         _all_off,
         _all_back,
         in_containers="containers lose no unsynced write when they are powered off",
@@ -231,7 +231,7 @@ FAULTS = (
     Entry(
         "all-reset",
         "as all-off, but every node syncs its disk first",
-        "Pacemaker brings the cloud back, or else ./halab recover does",
+        "Pacemaker restarts the services, or else ./halab recover does",
         lambda targets, chance: _all_off(targets, chance, synced=True),
         _all_back,
         cold_start=True,
