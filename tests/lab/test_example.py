@@ -18,12 +18,12 @@ from tests.lab.trial import hand_on
 
 pytestmark = pytest.mark.timeout(LIMIT)
 EXAMPLE = ROOT / "examples/test_writer_partition.py"
-#: The clouds of other lab tests run beside the example's.
-OVERCOMMIT = """
+#: Adds options of `up` to every test. All runs overcommit, because the clouds of other lab tests run beside them.
+CONFTEST = """
 import pytest
 
 def pytest_itemcollected(item):
-    item.add_marker(pytest.mark.halab(overcommit=True), append=False)
+    item.add_marker(pytest.mark.halab(overcommit=True, {}), append=False)
 """
 SECOND = """
 def test_keystone_answers(cloud):
@@ -45,7 +45,7 @@ def run(folder: Path) -> Iterator[Callable[..., str]]:
     (folder / "lab").mkdir()
     hand_on(state_folder(), folder / "state")
     shutil.copy(EXAMPLE, folder / "lab")
-    (folder / "lab/conftest.py").write_text(OVERCOMMIT)
+    (folder / "lab/conftest.py").write_text(CONFTEST.format(""))
     yield partial(python, "-m", "pytest")
     left = [stack.name for stack in folder.glob("state/stacks/[!.]*")]
     for stack in left:
@@ -54,7 +54,8 @@ def run(folder: Path) -> Iterator[Callable[..., str]]:
 
 
 @pytest.mark.thorough
-def test_the_example_passes_under_xdist(run: Callable[..., str]) -> None:
+def test_the_example_passes_under_xdist(run: Callable[..., str], folder: Path) -> None:
+    (folder / "lab/conftest.py").write_text(CONFTEST.format("golden=False, fence_proof=False"))
     assert " 1 passed" in run("-n", "2")
 
 
