@@ -287,7 +287,7 @@ ENTERS = f"""
 import socket, sys
 from pathlib import Path
 from halab.embedded.hypervisor import Hypervisor
-Hypervisor("entered", Path(sys.argv[1])).enter()
+Hypervisor("entered", Path(sys.argv[1])).enter_thread()
 for address in ("{ADDRESS}", "127.0.0.1"):
     with socket.create_server((address, 0)) as server, socket.create_connection(server.getsockname()):
         print(address)
@@ -327,7 +327,7 @@ def test_a_process_left_in_the_network_namespace_is_reported(stack: Callable[[st
 
 def test_a_stack_that_does_not_run_cannot_be_entered(stack: Callable[[str], Hypervisor]) -> None:
     with pytest.raises(HypervisorError, match="hypervisor of stack absent is not running"):
-        stack("absent").enter()
+        stack("absent").enter_thread()
 
 
 GUEST = "198.18.70.11"

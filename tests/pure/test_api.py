@@ -162,11 +162,22 @@ def test_a_failed_start_removes_a_new_cloud_but_no_kept_or_older_one(
         assert host.running == left
 
 
+def test_a_block_takes_down_a_cloud_that_it_started_again_but_not_somebody_else_s_successor(host: Host) -> None:
+    with host.up("mine") as cloud:
+        cloud.down()
+        cloud.update()
+    assert host.running == []
+    with host.up("mine") as cloud:
+        Cloud(host.built[0]).down()
+        host.up("mine")
+    assert host.running == ["mine"]
+
+
 def test_a_failed_start_names_its_cause_and_saves_the_nodes_logs(host: Host) -> None:
     host.outcome = Summary({}, (), (Failure("", "no luck"),), 0.0)
     with pytest.raises(halab.UpError, match="the program: no luck") as caught:
         host.up("mine")
-    folder = Path(caught.value.__notes__[0].removeprefix("the logs are in "))
+    folder = Path(caught.value.__notes__[0].removeprefix("the logs are in ").partition(";")[0])
     assert (folder / "nodes" / "controller-1.log").read_text() == "its journal\n"
 
 

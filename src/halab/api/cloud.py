@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack
+from uuid import uuid4
 
 from halab.api import inputs
 from halab.api.inputs import Folder, translated
@@ -18,7 +19,9 @@ from halab.components.variant import Service, stack_file
 from halab.errors import HalabError, RefusedError
 from halab.screen.progress import Callback, Progress, Reporter
 from halab.stack.connection import Connection
-from halab.stack.workspace import DERIVED, Workspace
+from halab.stack.record import CREATOR
+from halab.stack.workspace import DERIVED, Workspace, write_text
+from halab.up.options import UpOptions
 
 if TYPE_CHECKING:
     from openstack.connection import Connection as OpenStack
@@ -65,7 +68,7 @@ class Cloud(AbstractContextManager["Cloud"]):
         """Use `Cloud.up` or `Cloud.attach`."""
         self._workspace, self._reporter = workspace, reporter or Callback(None)
         self._opened: Connection | None = None
-        self._opening, self._owned = threading.Lock(), False
+        self._opening, self._token = threading.RLock(), ""
         #: How many faults scenarios have injected through this handle.
         self.injections = 0
         #: For a fork: the restore that created it.
@@ -91,11 +94,13 @@ class Cloud(AbstractContextManager["Cloud"]):
         Unless `keep`, a new cloud is taken down if its start fails, and at the end of a `with` block.
         `progress` gets the lines of this and of later operations, from any thread, and must not use the cloud.
         """
+        from halab.up import up
+
         name = stack if name is None else name
         workspace = inputs.workspace(stack, name, set or {}, *inputs.folders(name, project, state))
         cloud = cls(workspace, Callback(progress))
-        with cloud._starting(keep) as admitted:
-            cloud._up(workspace, options, admitted)
+        with cloud._starting(keep):
+            up.run(workspace, UpOptions(**options), cloud._reporter, cloud._claim).require()
         return cloud
 
     @classmethod
@@ -110,7 +115,9 @@ class Cloud(AbstractContextManager["Cloud"]):
     @translated()
     def update(self, **options: Unpack[UpArguments]) -> UpResult:
         """Run `up` again: start what is off, and apply changes of the stack file. Raises UpError if that fails."""
-        return self._up(self._desired(), options, lambda: None)
+        from halab.up import up
+
+        return up.run(self._desired(), UpOptions(**options), self._reporter, self._claim).require()
 
     @translated()
     def down(self, *, verbose: bool = False) -> DownResult:
@@ -129,6 +136,7 @@ class Cloud(AbstractContextManager["Cloud"]):
         if opened:
             opened.close()
 
+    @translated()
     def __exit__(self, *error: object) -> None:
         self.close()
         if self._owned:
@@ -232,8 +240,8 @@ class Cloud(AbstractContextManager["Cloud"]):
         """Replace the cloud by a snapshot, also after `down`. "golden" is the cloud as its first `up` left it."""
         from halab.snapshot import command
 
-        workspace = self._desired()
-        return command.restore(workspace, command.find(workspace, name), self._reporter, overcommit=overcommit)
+        snapshot = command.find(workspace := self._desired(), name)
+        return command.restore(workspace, snapshot, self._reporter, overcommit=overcommit, first=self._claim)
 
     @translated()
     def fork(
@@ -244,8 +252,8 @@ class Cloud(AbstractContextManager["Cloud"]):
 
         workspace, source = fork.plan(self._desired(), name, snapshot, file=file)
         cloud = Cloud(workspace, self._reporter)
-        with cloud._starting(keep) as admitted:
-            cloud.source = fork.run(workspace, source, self._reporter, overcommit=overcommit, began=admitted)
+        with cloud._starting(keep):
+            cloud.source = fork.run(workspace, source, self._reporter, overcommit=overcommit, began=cloud._claim)
         return cloud
 
     @translated()
@@ -259,12 +267,10 @@ class Cloud(AbstractContextManager["Cloud"]):
         confirm: Callable[[], bool] | None = None,
     ) -> UpResult:
         """Rebuild a node with an empty disk, unless that would lose a quorum or data. `confirm` follows the preview."""
-        from halab.up import options, replace, report
+        from halab.up import replace
 
-        chosen, ask = options.UpOptions(engine=engine, verify=verify), confirm or (lambda: True)
-        if not (result := replace.run(self._desired(), str(node), chosen, self._reporter, discard_data, ask)).ok:
-            raise report.UpError(result)
-        return result
+        options, ask = UpOptions(engine=engine, verify=verify), confirm or (lambda: True)
+        return replace.run(self._desired(), str(node), options, self._reporter, discard_data, ask).require()
 
     @translated()
     def recover(self, *, trust: Node | str | None = None, dry_run: bool = False) -> Recovery:
@@ -274,6 +280,7 @@ class Cloud(AbstractContextManager["Cloud"]):
         command.check(self._deployed(), str(trust or ""))
         return command.run(self._connect(), self._reporter, trust=str(trust or ""), dry_run=dry_run)
 
+    @translated()
     def openstack(self, *, timeout: float = 60.0) -> OpenStack:
         """An openstacksdk connection as admin, for any thread. It ignores the host's proxies and OS_* variables."""
         from halab.api import clients
@@ -310,9 +317,9 @@ class Cloud(AbstractContextManager["Cloud"]):
 
     @translated()
     def _connect(self) -> Connection:
-        if (opened := self._opened) and opened.obsolete:
-            self.close()
         with self._opening:
+            if self._opened and self._opened.obsolete:
+                self.close()
             self._opened = self._opened or Connection(self._deployed())
             self._opened.refresh()
             return self._opened
@@ -334,43 +341,29 @@ class Cloud(AbstractContextManager["Cloud"]):
             return self._deployed()
         return Workspace.load(workspace.project, self.name, workspace.state)
 
-    def _up(self, workspace: Workspace, options: UpArguments, admitted: Callable[[], None]) -> UpResult:
-        from halab.up import report, up
-        from halab.up.options import UpOptions
+    def _claim(self) -> None:
+        """Called under the stack's lock, where it is certain whether this handle is creating the cloud."""
+        if self._token and self._workspace.record() is None and not self._workspace.made:
+            write_text(self._workspace.paths.root / CREATOR, self._token)
 
-        if not (result := up.run(workspace, UpOptions(**options), self._reporter, admitted)).ok:
-            raise report.UpError(result)
-        return result
+    @property
+    def _owned(self) -> bool:
+        file = self._workspace.paths.root / CREATOR
+        return os.path.exists(file) and file.read_text() == self._token
 
     @contextmanager
-    def _starting(self, keep: bool) -> Iterator[Callable[[], None]]:
-        """Yields the function to call under the stack's lock, where it is certain whether the cloud is a new one."""
-        from halab.up.report import UpError
-
-        def admitted() -> None:
-            self._owned = not keep and self._workspace.record() is None and not self._workspace.made
-
+    def _starting(self, keep: bool) -> Iterator[None]:
+        self._token, folder = "" if keep else uuid4().hex, self._workspace.logs.with_name(f"{self.name}.failed")
         try:
-            try:
-                yield admitted
-            except UpError as error:
-                if error.result.built.summary.cancelled:
-                    raise KeyboardInterrupt from None
-                raise
+            yield
         except BaseException as error:
-            if self._owned:
-                self._clean_up(error)
-            raise
-
-    def _clean_up(self, error: BaseException) -> None:
-        folder = self._workspace.logs.with_name(f"{self.name}.failed")
-        if isinstance(error, HalabError):
-            with suppress(HalabError):
+            if self._owned and isinstance(error, HalabError):
                 shutil.rmtree(folder, ignore_errors=True)
-                self.logs(folder)
-                error.add_note(f"the logs are in {folder}")
-        try:
-            self.down()
-            error.add_note(f"{self.name} was taken down again; keep=True would have kept it")
-        except HalabError as failure:
-            error.add_note(f"{failure}; run ./halab down --stack {self.name}")
+                with suppress(HalabError):
+                    self.logs(folder)
+                    error.add_note(f"the logs are in {folder}; with keep=True the cloud would have stayed")
+            try:
+                self.__exit__()
+            except HalabError as failure:
+                error.add_note(f"{failure}; run ./halab down --stack {self.name}")
+            raise

@@ -34,7 +34,10 @@ _COMMANDS = (
     *("compare", "env", "ssh", "console", "logs", "doctor", "graph", "bench", "test", "plugin"),
 )
 for name in _COMMANDS:
-    import_module(f"halab.cli.{name}").register(app)
+    if hasattr(module := import_module(f"halab.cli.{name}"), "register"):
+        module.register(app)
+    else:
+        app.command(name, help=module.HELP, epilog=module.EPILOG)(getattr(module, name))
 app.add_typer(snapshot.app, name="snapshot")
 app.add_typer(fault.app, name="fault")
 app.add_typer(image.app, name="image")

@@ -23,10 +23,6 @@ EPILOG = """Examples:
 ./halab console controller-1 --log          its output so far; also works if the node is off"""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("console", help=HELP, epilog=EPILOG)(console)
-
-
 def console(
     node: Annotated[str, typer.Argument(metavar="NODE", help="A node's name (./halab status lists them).")],
     log: Annotated[bool, typer.Option("--log", help="Print the console's log instead.")] = False,

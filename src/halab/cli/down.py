@@ -5,8 +5,6 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING
 
-import typer
-
 from halab.cli import options
 from halab.errors import DONE, FAILED
 
@@ -29,10 +27,6 @@ EPILOG = """Examples:
 
 The last lines list the checks for leftovers: domains, volumes, pools, networks, bridges, namespaces, mounts, leases,
 processes, keys. Anything left is listed and the exit code is 1."""
-
-
-def register(app: typer.Typer) -> None:
-    app.command("down", help=HELP, epilog=EPILOG)(down)
 
 
 def down(

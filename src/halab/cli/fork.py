@@ -28,10 +28,6 @@ EPILOG = """Examples:
 It writes stacks/Pulumi.mine.yaml; ./halab new makes a stack with its own addresses."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("fork", help=HELP, epilog=EPILOG)(fork)
-
-
 def fork(
     origin: Annotated[str, typer.Argument(metavar="STACK", help="The stack to copy.")],
     name: Annotated[str, typer.Argument(metavar="NAME", help="The name of the new stack.")],

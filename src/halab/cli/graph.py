@@ -31,10 +31,6 @@ EPILOG = """Examples:
 All pictures except that of times need Graphviz's dot (./halab doctor)."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("graph", help=HELP, epilog=EPILOG)(graph)
-
-
 def graph(
     kind: Annotated[Literal["topology", "steps", "constraints", "times"], typer.Option(help="Draw this.")] = "topology",
     constraints: Annotated[bool, typer.Option("--constraints", help="Draw the constraints, as --kind does.")] = False,

@@ -30,10 +30,6 @@ EPILOG = """Examples:
 ./halab logs --bundle halab-logs.tar.gz     runs, nodes, consoles and hypervisor; no secret in it"""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("logs", help=HELP, epilog=EPILOG)(logs)
-
-
 def logs(
     node: Annotated[str | None, typer.Argument(metavar="NODE", help="A node's name.")] = None,
     bundle: Annotated[Path | None, options.output("Write a .tar.gz of everything there.")] = None,

@@ -29,10 +29,6 @@ After an edit of a stack file or a recipe, the last part shows which steps would
 configuration (CIB) as a text diff."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("preview", help=HELP, epilog=EPILOG)(preview)
-
-
 def preview(
     stack: options.Stack = options.DEFAULT_STACK,
     model: Annotated[bool, typer.Option("--model", help="Show only nodes and steps.")] = False,

@@ -37,10 +37,6 @@ EPILOG = """Examples:
 ./halab prune --json | jq .chosen"""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("prune", help=HELP, epilog=EPILOG)(prune)
-
-
 def prune(
     older_than: Annotated[
         str, typer.Option(metavar="AGE", help="Select stacks older than this: 90m, 12h, 7d, 2w.")

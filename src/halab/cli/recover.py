@@ -35,10 +35,6 @@ EPILOG = """Examples:
 Exit code 1 when a member did not start, nothing could be decided, or the cloud does not serve afterwards."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("recover", help=HELP, epilog=EPILOG)(recover)
-
-
 def recover(
     stack: options.Stack = options.DEFAULT_STACK,
     trust: Annotated[

@@ -33,10 +33,6 @@ EPILOG = """Examples:
 Exit code 2 when a quorum or data would be lost; nothing was done then. ./halab up continues an interrupted replace."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("replace", help=HELP, epilog=EPILOG)(replace)
-
-
 def replace(
     node: Annotated[list[str], typer.Argument(metavar="NODE", help="Names of nodes (./halab status lists them).")],
     stack: options.Stack = options.DEFAULT_STACK,
@@ -62,7 +58,7 @@ def replace(
             confirm = None if yes or several else partial(_confirmed, name)
             try:
                 result = cloud.replace(name, engine=engine, verify=verify, discard_data=discard, confirm=confirm)
-            except report.UpError as error:
+            except (report.UpError, report.UpInterrupt) as error:
                 result, code = error.result, FAILED
             except HalabError as error:
                 if not several:

@@ -25,10 +25,6 @@ EPILOG = """Examples:
 The exit code is that of the command."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("ssh", help=HELP, epilog=EPILOG)(ssh)
-
-
 def ssh(
     node: Annotated[
         str | None, typer.Argument(metavar="NODE", help="A node's name (./halab status lists them).")

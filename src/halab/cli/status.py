@@ -32,10 +32,6 @@ watch --color -n 5 ./halab status
 Exit code 1 when the cloud is not healthy; with --drift, when something differs or a node cannot be compared."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("status", help=HELP, epilog=EPILOG)(status)
-
-
 def status(
     stack: options.Stack = options.DEFAULT_STACK,
     drift: Annotated[bool, typer.Option("--drift", help="List what was changed on the nodes since up.")] = False,

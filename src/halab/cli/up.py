@@ -42,10 +42,6 @@ EPILOG = """Examples:
 Ctrl-C once lets running steps finish and stops; twice aborts them. Logs: ./halab logs."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("up", help=HELP, epilog=EPILOG)(up)
-
-
 def up(
     stack: options.Stack = options.DEFAULT_STACK,
     engine: Annotated[
@@ -106,7 +102,7 @@ def up(
             golden=keep,
             fresh=fresh,
         )
-    except report.UpError as error:
+    except (report.UpError, report.UpInterrupt) as error:
         result = error.result
     report.show(result, options.reporter(as_json).console, every_step=every_step, advice=not as_json)
     if as_json:

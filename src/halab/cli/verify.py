@@ -40,10 +40,6 @@ EPILOG = """Examples:
 Exit code 1 when a check fails; the evidence says what was seen, and the last lines name the next command."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("verify", help=HELP, epilog=EPILOG)(verify)
-
-
 def verify(
     stack: options.Stack = options.DEFAULT_STACK,
     only: Annotated[

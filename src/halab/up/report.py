@@ -108,6 +108,20 @@ class UpResult:
         """Whether the program had anything to do."""
         return self.built.times is not None
 
+    def require(self) -> UpResult:
+        """Raises unless it is `ok`."""
+        if not self.ok:
+            raise (UpInterrupt if self.built.summary.cancelled else UpError)(self)
+        return self
+
+
+class UpInterrupt(KeyboardInterrupt):
+    """Ctrl-C has stopped the engine."""
+
+    def __init__(self, result: UpResult) -> None:
+        self.result = result
+        super().__init__(result.stack)
+
 
 class UpError(HalabError):
     """An `up` or a `replace` ran and did not end with a working cloud."""

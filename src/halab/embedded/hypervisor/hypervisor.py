@@ -19,7 +19,6 @@ from halab.embedded.hypervisor.fence import Fence, FenceConfig
 from halab.embedded.hypervisor.leftovers import drop_groups, files, mounts
 from halab.embedded.hypervisor.links import links
 from halab.embedded.hypervisor.namespaces import (
-    enter_network,
     hold,
     in_network,
     inside,
@@ -165,15 +164,8 @@ class Hypervisor:
     def processes(self) -> list[Process]:
         return stack_processes(self.paths.run)
 
-    def enter(self) -> None:
-        """Move the calling process into the stack's network namespace, where the guests' addresses are reachable.
-
-        To be called while the process has a single thread. Raises HypervisorError when the stack does not run.
-        """
-        enter_network(self.holder())
-
     def enter_thread(self) -> None:
-        """The same for the calling thread alone, and the threads that it starts afterwards."""
+        """Move the calling thread, and the threads that it starts later, into the stack's network namespace."""
         move_thread(self.holder())
 
     def inside(self) -> list[str]:

@@ -62,18 +62,6 @@ def tail(log: Path, lines: int = 3) -> str:
     return f"{' | '.join(found[-lines:]) or 'nothing logged'} (log: {log})"
 
 
-def enter_network(process: Process) -> None:
-    """Move the calling process into the network namespace of `process`.
-
-    setns(2) moves one thread, and threads started later follow it: call this while there is only one.
-    Raises HypervisorError when there are more, or without the right to (CAP_SYS_ADMIN).
-    """
-    threads = len(os.listdir("/proc/self/task"))
-    if threads > 1:
-        raise HypervisorError(f"enter() must come before any thread is started: this process already has {threads}")
-    move_thread(process)
-
-
 def move_thread(process: Process) -> None:
     """Move the calling thread alone into the network namespace of `process`. Raises HypervisorError."""
     namespace = open_network(process.pid)
