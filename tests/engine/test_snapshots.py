@@ -15,12 +15,14 @@ import sys
 import tempfile
 import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import libvirt  # type: ignore[import-untyped]
 import libvirt_qemu  # type: ignore[import-untyped]
 import pytest
 
+from halab import Cloud
 from halab.embedded.providers.libvirt.host import Host
 from halab.host.waiting import wait_for
 from halab.snapshot import disks, store
@@ -311,3 +313,24 @@ def test_what_there_is_is_listed_and_what_nobody_used_is_pruned(tiny: Counting) 
     assert tiny.halab("snapshot", "prune", "--older-than", "0m", "--named", "--yes").returncode == 0
     assert store.every(tiny.state) == []
     assert counting_on(tiny, tiny.counts()), "its disks' layers are the cloud's too"
+
+
+def test_a_handle_cuts_a_vm_s_link_powers_it_off_and_restores_it_from_another_thread(
+    tiny: Counting, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def link() -> str:
+        mac = tiny.virsh("domiflist", f"halab-tiny-{NODES[0]}").split()[-1]
+        return tiny.virsh("domif-getlink", f"halab-tiny-{NODES[0]}", mac).split()[-1]
+
+    monkeypatch.setenv("PULUMI_CONFIG_PASSPHRASE", "tiny")
+    with Cloud.attach("tiny", project=tiny.project, state=tiny.state) as cloud, ThreadPoolExecutor(1) as thread:
+        node = cloud.node(NODES[0])
+        thread.submit(cloud.snapshot, "handled", as_it_is=True).result()
+        for up, state in ((False, "down"), (True, "up")):
+            node.set_link(up=up)
+            assert link() == state
+        node.power_off()
+        assert tiny.running() == NODES[1:]
+        thread.submit(cloud.restore, "handled").result()
+        assert node.power_state().runs
+        cloud.delete_snapshot("handled")
