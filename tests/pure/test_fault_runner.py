@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
@@ -36,6 +37,11 @@ def test_a_request_that_hangs_delays_no_other_and_keeps_the_probe_from_being_ste
         assert not runner.steady(0.0, 0.01)
         answer.set()
         assert wait_for(lambda: runner.steady(0.0, 0.01), 60)
+
+
+def test_a_probe_is_steady_although_later_requests_always_overtake_earlier_ones() -> None:
+    with running(lambda n: time.sleep(n % 2 / 2), Pace(0.02, 0.02, 600)) as (runner, _):
+        assert wait_for(lambda: runner.steady(0.0, 0.1), 20)
 
 
 def test_a_timeout_is_recorded_once_as_unknown_and_hanging_requests_are_bounded() -> None:

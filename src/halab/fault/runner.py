@@ -115,10 +115,10 @@ class Runner:
             self._thread.join()
 
     def steady(self, since: float, seconds: float = QUIET) -> bool:
-        """Whether the requests of at least `seconds` since that time have all succeeded, up to the latest answer."""
+        """Whether all requests of `seconds` have succeeded, since that time and since the last failure."""
         with self._changed:
-            overtaken = any(start < self.last_success for start in self._pending.values())
-            return not overtaken and self.last_success - max(since, self._last_failure) >= seconds
+            answered_until = min([self.last_success, *self._pending.values()])
+            return answered_until - max(since, self._last_failure) >= seconds
 
     def _schedule(self) -> None:
         numbers, last, timeout = count(1), -math.inf, self._pace.timeout
