@@ -1,7 +1,5 @@
 """No project that keystone has acknowledged is lost when the database's writer is partitioned. Run it with pytest."""
 
-from typing import Any
-
 import pytest
 
 from halab import Cloud
@@ -10,7 +8,7 @@ from halab.fault import History, Scenario, Verdict, Workload, checkers, faults, 
 
 class Projects(Workload):
     def setup(self, cloud: Cloud) -> None:
-        self.identity: Any = cloud.openstack().identity  # openstacksdk types it as API v2 or v3
+        self.identity = cloud.openstack().identity
 
     def invoke(self, n: int) -> object:  # a timeout is recorded as unknown
         return self.identity.create_project(name=f"p{n}").id

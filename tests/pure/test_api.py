@@ -20,12 +20,14 @@ import pytest
 import halab
 from halab import Cloud, HalabError, RefusedError, children
 from halab.admission import admission
+from halab.cli import app
 from halab.embedded.engine.events import Failure, Summary
 from halab.screen.progress import Callback, Reporter
 from halab.stack import engines, hypervisors
 from halab.stack.connection import Connection
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
+from halab.status import command as status
 from halab.up import down, up
 from halab.up.options import UpOptions
 from halab.up.report import Accepted, Built
@@ -270,3 +272,21 @@ def test_a_project_of_another_name_has_its_state_found_removed_and_kept_from_oth
         cloud.update()
     cloud.down()
     assert not file.exists()
+
+
+def test_a_refused_login_is_not_remembered_after_a_restore(host: Host) -> None:
+    host.up("mine")
+    before, seed = status._identity(host.built[0]), host.built[0].paths.keys / "seed.json"
+    assert status._identity(host.built[0]) == before
+    os.utime(seed, (0, 1))  # a restore writes it
+    assert status._identity(host.built[0]) != before
+
+
+def test_the_command_line_removes_the_snapshot_of_a_stack_that_has_no_file(
+    host: Host, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HALAB_STATE", str(host.state))
+    (folder := host.state / "snapshots" / "demo" / "one").mkdir(parents=True)
+    (folder / "manifest.json").write_text("{}")
+    assert [app.run(["snapshot", "rm", "one", "--stack", "demo"]) for _ in range(2)] == [0, 2]
+    assert not folder.exists()

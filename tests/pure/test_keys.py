@@ -64,18 +64,6 @@ def test_files_that_are_right_are_left_alone_and_wrong_ones_mended(state: Path, 
     assert keys.ca.read_text() == keys.secrets.ca_pem
 
 
-def test_removal_leaves_nothing_but_what_is_not_theirs(state: Path, collapsed: Topology) -> None:
-    keys = Keys.create("collapsed", state)
-    keys.write_files(collapsed)
-    keys.remove()
-    assert not keys.folder.exists()
-    keys = Keys.create("collapsed", state)
-    (keys.folder / "fence_xvm.key").write_text("another's")
-    keys.remove()
-    assert [path.name for path in keys.folder.iterdir()] == ["fence_xvm.key"]
-    keys.remove()
-
-
 @pytest.mark.parametrize("text", ["", "{}", '{"seed": "xyz", "made": "2026-01-01"}', '{"seed": "00", "made": "soon"}'])
 def test_a_damaged_seed_is_said_to_be_damaged(state: Path, text: str) -> None:
     keys = Keys.create("mine", state)

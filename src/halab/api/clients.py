@@ -6,7 +6,7 @@ import hmac
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import pymysql
 import yaml
@@ -18,7 +18,18 @@ from halab.errors import HalabError
 from halab.stack.connection import Connection
 
 if TYPE_CHECKING:
-    from openstack.connection import Connection as OpenStack
+    from openstack.block_storage.v3._proxy import Proxy as BlockStorage
+    from openstack.connection import Connection as Sdk
+    from openstack.identity.v3._proxy import Proxy as Identity
+    from openstack.image.v2._proxy import Proxy as Image
+
+    class OpenStack(Sdk):
+        """openstacksdk types these services as unions of all their API versions. A cloud has only the newest."""
+
+        identity: Identity
+        image: Image
+        block_storage: BlockStorage
+
 
 #: The database account for connections through the VIP. It is created on first use.
 _ACCOUNT = "halab_admin"
@@ -30,7 +41,7 @@ def openstack(connect: Callable[[], Connection], timeout: float) -> OpenStack:
     import requests
     from keystoneauth1.identity import v3
     from keystoneauth1.session import Session, TCPKeepAliveAdapter
-    from openstack.connection import Connection as OpenStack
+    from openstack.connection import Connection as Sdk
 
     class Inside(TCPKeepAliveAdapter):
         def send(self, *arguments: Any, **options: Any) -> requests.Response:
@@ -45,7 +56,7 @@ def openstack(connect: Callable[[], Connection], timeout: float) -> OpenStack:
     document = clients.documents(connection.topology, str(keys.ca), keys.secrets.value(keystone.ADMIN))[clients.CLOUDS]
     (cloud,) = yaml.safe_load(document)["clouds"].values()
     session = Session(v3.Password(**cloud["auth"]), session=http, verify=cloud["cacert"], timeout=timeout)
-    return OpenStack(session=session, region_name=cloud["region_name"], interface=cloud["interface"])
+    return cast("OpenStack", Sdk(session=session, region_name=cloud["region_name"], interface=cloud["interface"]))
 
 
 def mysql(connection: Connection, node: str | None, database: str | None, timeout: float) -> pymysql.Connection[Any]:

@@ -24,10 +24,10 @@ from halab.stack.workspace import DERIVED, Workspace, write_text
 from halab.up.options import UpOptions
 
 if TYPE_CHECKING:
-    from openstack.connection import Connection as OpenStack
     from pymysql import Connection as MySql
     from pymysql.cursors import Cursor
 
+    from halab.api.clients import OpenStack
     from halab.recover.command import Recovery
     from halab.snapshot.command import SnapshotResult
     from halab.snapshot.store import Snapshot

@@ -13,6 +13,7 @@ from halab import project
 from halab.cli import options
 from halab.cli.down import take_down
 from halab.components.variant import StackError
+from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE, FAILED, HalabError
 from halab.screen.text import counted
 
@@ -74,11 +75,9 @@ def prune(
 
 def _chosen(seconds: int, *, files: bool) -> list[Row]:
     from halab.admission import ages, survey
-    from halab.embedded.hypervisor.paths import state_folder
 
-    rows = {
-        row.name: row for row in survey.survey(project.current(), state_folder()) if row.state == str(state_folder())
-    }
+    state = state_folder()
+    rows = {row.name: row for row in survey.survey(project.current(), state) if row.state == str(state)}
     aged = [
         ages.Aged(
             row.name,

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import os
 from typing import Annotated
 
 import typer
 
 from halab.cli import options
+from halab.components.variant import StackError
+from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE, FAILED
 from halab.screen.text import size
 
@@ -70,7 +73,6 @@ def restore(
 @app.command("list")
 def listing(as_json: options.Json = False) -> None:
     """List all snapshots of this host, with their sizes."""
-    from halab.embedded.hypervisor.paths import state_folder
     from halab.snapshot import display
 
     display.listing(state_folder(), as_json=as_json)
@@ -88,7 +90,14 @@ def show(name: Name, stack: options.Stack = options.DEFAULT_STACK, as_json: opti
 @app.command("rm")
 def remove(name: Name, stack: options.Stack = options.DEFAULT_STACK) -> None:
     """Remove a snapshot. A cloud that was restored from it keeps running."""
-    freed = options.cloud(options.workspace(stack)).delete_snapshot(name)
+    try:
+        freed = options.cloud(options.workspace(stack)).delete_snapshot(name)
+    except StackError:  # snapshots outlive a stack that Python started without a file
+        if not (name.startswith("golden-") or os.path.isdir(state_folder() / "snapshots" / stack / name)):
+            raise
+        from halab.snapshot import store
+
+        freed = store.remove(store.find(state_folder(), stack, name))
     print(f"{name} is removed: {size(freed)} of disk freed")
 
 
@@ -101,7 +110,6 @@ def prune(
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Remove what is shown.")] = False,
 ) -> None:
     """List unused golden snapshots and partial snapshots; with --yes, remove them."""
-    from halab.embedded.hypervisor.paths import state_folder
     from halab.snapshot import display
 
     display.prune(state_folder(), older_than, yes=yes, named=named)

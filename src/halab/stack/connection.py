@@ -69,7 +69,7 @@ class Connection(AbstractContextManager["Connection"]):
         from halab.stack.remote import Remote  # asyncssh is slow to import
 
         hypervisor = running(workspace)
-        self.workspace, self._stamps = workspace, _stamps(workspace)
+        self.workspace, self._stamps = workspace, stamps(workspace)
         self.uri = hypervisor.uri if hypervisor else (workspace.record() or Record()).hypervisor
         self.domain_type = nodes.expected(workspace)
         self.keys = Keys.of(workspace)
@@ -89,7 +89,7 @@ class Connection(AbstractContextManager["Connection"]):
     @property
     def obsolete(self) -> bool:
         """Whether it is closed, or the cloud was taken down or its hypervisor restarted since it was opened."""
-        if self._loop.is_closed() or not _stamps(self.workspace)[0]:
+        if self._loop.is_closed() or not stamps(self.workspace)[0]:
             return True
         try:
             return self._holder is not None and os.stat(f"/proc/{self._holder.pid}/ns/net").st_ino != self._holder.netns
@@ -125,14 +125,14 @@ class Connection(AbstractContextManager["Connection"]):
 
     def refresh(self) -> None:
         """Follow an `up` that added or removed nodes, and a restore, after which the cloud may have other keys."""
-        if (stamps := _stamps(self.workspace)) == self._stamps:
+        if (current := stamps(self.workspace)) == self._stamps:
             return
         self.workspace = self.workspace.as_it_stands()
         self.keys, self.power = Keys.of(self.workspace), Power(self.topology, self.uri)
         self.remote.meet({node.name: str(node.ip) for node in self.topology.nodes})
-        if stamps[0] != self._stamps[0]:
+        if current[0] != self._stamps[0]:
             self._loop.call_soon_threadsafe(self.remote.reset)
-        self._stamps = stamps
+        self._stamps = current
 
     def close(self) -> None:
         if self._loop.is_closed():
@@ -159,7 +159,7 @@ class Connection(AbstractContextManager["Connection"]):
         await self.remote.__aexit__()
 
 
-def _stamps(workspace: Workspace) -> list[int]:
+def stamps(workspace: Workspace) -> list[int]:
     """When the seed of the keys and the description were last written; 0 for a missing file."""
     files = (workspace.paths.keys / "seed.json", workspace.description)
     return [file.stat().st_mtime_ns if os.path.exists(file) else 0 for file in files]

@@ -17,7 +17,7 @@ from halab.errors import RefusedError, again
 from halab.provider import ProviderError
 from halab.stack import nodes
 from halab.stack.claims import EMBEDDED as EMBEDDED
-from halab.stack.workspace import Workspace
+from halab.stack.workspace import Record, Workspace
 
 if TYPE_CHECKING:
     from halab.embedded.providers.libvirt.host import Host
@@ -75,18 +75,10 @@ def choose(workspace: Workspace, *, containers: bool = True) -> Choice:
 
     `containers`: whether its nodes may be containers, which need the embedded hypervisor.
     """
-    record = workspace.record()
-    asked = workspace.topology.stack.hypervisor.uri
-    if record and record.hypervisor:
-        if record.hypervisor == EMBEDDED:
-            return _embedded(workspace, "the stack is up on it")
-        return Choice(False, record.hypervisor, "the stack is up on it")
-    if asked == "embedded":
-        return _embedded(workspace, "the stack file says so")
-    if asked == "system":
-        return Choice(False, SYSTEM, "the stack file says so")
-    if asked != "auto":
-        return Choice(False, asked, "the stack file says so")
+    recorded = (workspace.record() or Record()).hypervisor
+    if (at := recorded or workspace.topology.stack.hypervisor.uri) != "auto":
+        why = "the stack is up on it" if recorded else "the stack file says so"
+        return _embedded(workspace, why) if at == EMBEDDED else Choice(False, SYSTEM if at == "system" else at, why)
     if containers and nodes.expected(workspace) == nodes.CONTAINERS:
         return _embedded(workspace, "containers need it")
     if any(Path(path).exists() for path in SOCKETS) and answers(SYSTEM):

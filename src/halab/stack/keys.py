@@ -103,10 +103,3 @@ class Keys:
         for path, text in {self.client: client, self.known_hosts: "".join(known), self.ca: ca}.items():
             if not (path.exists() and path.read_text() == text and path.stat().st_mode & 0o777 == 0o600):
                 write_text(path, text)
-
-    def remove(self) -> None:
-        """Delete the files of the keys, and the folder if it is then empty."""
-        for path in (self.client, self.known_hosts, self.ca, self.folder / _SEED):
-            path.unlink(missing_ok=True)
-        if self.folder.is_dir() and not any(self.folder.iterdir()):
-            self.folder.rmdir()

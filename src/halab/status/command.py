@@ -6,11 +6,10 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Mapping
 from functools import partial
-from pathlib import Path
 
 from halab.errors import HalabError
 from halab.stack import account, nodes
-from halab.stack.connection import Connection
+from halab.stack.connection import Connection, stamps
 from halab.stack.keys import Keys
 from halab.stack.remote import Remote
 from halab.stack.workspace import Workspace
@@ -28,9 +27,14 @@ LASTING = (
     *(Reason.RESOURCE_MISSING, Reason.LOGIN_REFUSED, Reason.INSTANCE_STRANDED),
 )
 _GRACE = 30.0
-#: What the last poll of this process has left, by the folder of the stack.
-_SESSIONS: defaultdict[Path, Session] = defaultdict(Session)
-_ANSWERS: dict[Path, Mapping[str, NodeAnswer]] = {}
+#: This process's token and last answers for each cloud, by `_identity`.
+_SESSIONS: defaultdict[object, Session] = defaultdict(Session)
+_ANSWERS: dict[object, Mapping[str, NodeAnswer]] = {}
+
+
+def _identity(workspace: Workspace) -> object:
+    """It changes when the cloud is restored or rebuilt, which invalidates tokens and refused logins."""
+    return workspace.paths.root, stamps(workspace)[0]
 
 
 async def poll(connection: Connection) -> tuple[Mapping[str, NodeAnswer], Report]:
@@ -40,12 +44,12 @@ async def poll(connection: Connection) -> tuple[Mapping[str, NodeAnswer], Report
 
 async def ask(workspace: Workspace, remote: Remote, vms: Mapping[str, str]) -> tuple[Mapping[str, NodeAnswer], Report]:
     """One poll: what each node answered, and what it means. `vms`: libvirt's state of each node."""
-    topology, folder = workspace.topology, workspace.paths.root
-    timeout = stretched(usual_timeout(workspace), _ANSWERS.get(folder, {}).values())
+    topology, cloud = workspace.topology, _identity(workspace)
+    timeout = stretched(usual_timeout(workspace), _ANSWERS.get(cloud, {}).values())
     running = tuple(node for node in topology.nodes if vms.get(node.name) == "running")
-    apis = Apis(topology, running, _SESSIONS[folder], lambda: account.login(workspace), timeout)
+    apis = Apis(topology, running, _SESSIONS[cloud], lambda: account.login(workspace), timeout)
     answers, shared = await Poll(topology, remote, Keys.of(workspace), vms, timeout).collect(apis)
-    _ANSWERS[folder], record = answers, workspace.record()
+    _ANSWERS[cloud], record = answers, workspace.record()
     proofs = record.fenced if record else {}
     return answers, assess.report(topology, answers, proofs, shared, containers=nodes.contained(workspace))
 
@@ -61,7 +65,7 @@ async def until_healthy(workspace: Workspace, timeout: float = 600.0) -> None:
     Raises HalabError with what was seen last; early if waiting cannot help.
     """
     running, changing = {node.name: "running" for node in workspace.topology.nodes}, 0.0
-    _SESSIONS[workspace.paths.root].forget_refusal()
+    _SESSIONS[_identity(workspace)].forget_refusal()
     async with Remote.of(workspace) as remote:
         async for poll in pacing.rounds(partial(ask, workspace, remote, running), timeout):
             if (report := poll.report).healthy:

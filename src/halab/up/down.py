@@ -22,7 +22,6 @@ from halab.snapshot.store import Snapshot
 from halab.stack import claims, engines, hypervisors, intent, nodes, objects
 from halab.stack.deployed import Deployed
 from halab.stack.destroyed import is_destroyed
-from halab.stack.keys import Keys, KeysError
 from halab.stack.objects import Owner
 from halab.stack.record import FILE, IMAGES
 from halab.stack.workspace import DESCRIPTION, Workspace
@@ -175,11 +174,7 @@ def _drop_snapshots(workspace: Workspace, at: str, reporter: Reporter, *, sweep:
 
 def _forget(workspace: Workspace) -> None:
     """Delete keys, state and record; also the passphrase once no stack has a state."""
-    try:
-        if keys := Keys.load(workspace.stack, workspace.state):
-            keys.remove()
-    except KeysError:
-        shutil.rmtree(workspace.paths.keys, ignore_errors=True)
+    shutil.rmtree(workspace.paths.keys, ignore_errors=True)
     pulumi, project = workspace.engine_state / ".pulumi", workspace.checkpoint.parent.name
     for path in pulumi.glob(f"*/{project}/{workspace.stack}.*"):
         path.unlink()
