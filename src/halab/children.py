@@ -54,7 +54,7 @@ def daemons() -> dict[str, str]:
     return {"PATH": search(), "LC_ALL": "C.UTF-8"}
 
 
-def apart(what: str) -> list[str]:
+def detached(what: str) -> list[str]:
     """A prefix that moves a daemon out of its caller's systemd unit, so that it outlives it. Only root can do that."""
     if os.geteuid() != 0 or not Path("/run/systemd/system").is_dir() or shutil.which("systemd-run") is None:
         return []

@@ -130,7 +130,7 @@ def test_another_stack_that_is_up_there_is_in_the_way_and_told_once(
     networks = f"    networks: {{cloud: {mine.topology.cloud.cidr}}}\n"
     other.note(hypervisor=host.uri)
     other.description.write_text(described + networks)
-    bridge = Workspace.standing(ROOT, "other", mine.state).topology.cloud.bridge
+    bridge = Workspace.deployed(ROOT, "other", mine.state).topology.cloud.bridge
     cloud = mine.topology.cloud
     define_network(connection, "halab-other-cloud", bridge, f"<ip address='{cloud.host.ip}' prefix='22'/>")
     assert clashes(mine, host) == (f"networks.cloud: '{cloud.cidr}': overlaps {cloud.cidr} of stack other",)

@@ -119,7 +119,7 @@ def released(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) ->
         (project / part).symlink_to(ROOT / part)
     shutil.copy(ORIGIN / f"state/stacks/{STACK}/stack.yaml", project / f"stacks/Pulumi.{STACK}.yaml")
     monkeypatch.setenv("HALAB_CACHE", str(ORIGIN / "cache"))
-    yield Workspace.standing(project, STACK, ORIGIN / "state"), request.param[1]
+    yield Workspace.deployed(project, STACK, ORIGIN / "state"), request.param[1]
     shutil.rmtree(ORIGIN)
 
 

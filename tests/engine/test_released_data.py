@@ -44,7 +44,7 @@ def workspace(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -
         for variable, path in (("PROJECT", folder), ("STATE", folder / "state"), ("CACHE", folder / "cache")):
             monkeypatch.setenv(f"HALAB_{variable}", str(path))
         monkeypatch.setattr(hypervisors, "SOCKETS", ())
-        yield Workspace.standing(folder, STACK, folder / "state")
+        yield Workspace.deployed(folder, STACK, folder / "state")
 
 
 def stored(file: Path) -> Any:

@@ -37,7 +37,7 @@ class Cli:
 
     @property
     def workspace(self) -> Workspace:
-        return Workspace.standing(self.folder / "p", self.stack, self.folder / "s")
+        return Workspace.deployed(self.folder / "p", self.stack, self.folder / "s")
 
     @property
     def hypervisor(self) -> Hypervisor:

@@ -96,7 +96,7 @@ def test_an_old_cloud_is_pruned_whatever_todays_rules_say_of_its_file(project: P
 def test_what_a_cloud_was_made_from_counts_and_not_what_its_file_has_become(project: Path) -> None:
     stand(project, {"roles": {"controller": {"count": 2}, "compute": {"count": 4}}, "timers": {"token": 500}})
     (project / "stacks" / "Pulumi.mine.yaml").write_text("config: [")
-    stack = Workspace.standing(project, "mine").topology.stack
+    stack = Workspace.deployed(project, "mine").topology.stack
     counts = {spec.role: spec.count for spec in stack.roles}
     assert counts == {Role.CONTROLLER: 2, Role.COMPUTE: 4, Role.STORAGE: 1, Role.GATEWAY: 1}
     assert stack.timers.token == 500

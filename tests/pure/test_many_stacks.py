@@ -488,7 +488,7 @@ def test_of_two_that_come_up_at_once_the_second_sees_what_the_first_will_take(
     record = first.record()
     assert record is not None
     assert (record.hypervisor, record.owner) == (EMBEDDED, capacity.user())
-    assert Workspace.standing(project, "collapsed").topology == first.topology
+    assert Workspace.deployed(project, "collapsed").topology == first.topology
 
 
 def test_what_was_let_in_is_not_asked_again_while_it_runs_but_growth_is(

@@ -137,7 +137,7 @@ def test_no_fault_begins_while_another_command_changes_the_stack(
     begun: list[Any] = []
     monkeypatch.setattr(experiment, "_run", lambda *_: begun.append("fault"))
     monkeypatch.setattr(experiment, "_restore", lambda *_: begun.append("restore"))
-    with admission.alone(mine):
+    with admission.locked(mine):
         assert run(["fault", "run", "vip-owner-off", "--stack", "mine"]) == 2
         assert f"locked by pid {os.getpid()}" in capsys.readouterr().err
     assert begun == []

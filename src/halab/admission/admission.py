@@ -134,7 +134,7 @@ def admitted(
         with _one_at_a_time(workspace.up_lock.parent):
             refuse(workspace, at, emulated, overcommit=overcommit)
             anew = is_destroyed(workspace)
-            until_the_end.enter_context(alone(workspace))
+            until_the_end.enter_context(locked(workspace))
             first()
             before = workspace.description.read_text() if workspace.description.exists() else ""
             _note(workspace, at, engine, anew=anew, claim=True)
@@ -158,7 +158,7 @@ def by_hand(workspace: Workspace, described: object, at: str, check: Callable[[]
         with _one_at_a_time(workspace.up_lock.parent):
             check()
             anew = is_destroyed(workspace)
-            until_the_end.enter_context(alone(workspace))
+            until_the_end.enter_context(locked(workspace))
             _note(workspace, at, "cli", anew=anew)
             workspace.mark_touched()
             write_text(workspace.description, yaml.safe_dump({"config": {CONFIG_KEY: described}}, sort_keys=False))
@@ -169,7 +169,7 @@ def by_hand(workspace: Workspace, described: object, at: str, check: Callable[[]
 
 
 @contextmanager
-def alone(workspace: Workspace) -> Iterator[None]:
+def locked(workspace: Workspace) -> Iterator[None]:
     """No other command changes the stack. Raises LockedError while one does, or a fault that this one is no part of."""
     with _locked(workspace.up_lock):
         if not held_above(workspace.fault_lock):

@@ -68,7 +68,7 @@ class Known:
     def workspace(self) -> Workspace | None:
         """As it was last brought up, else by its file; None when neither can be read any more."""
         with suppress(StackError, HypervisorError):
-            return Workspace.standing(self.project, self.name, self.state)
+            return Workspace.deployed(self.project, self.name, self.state)
         return None
 
     @property

@@ -120,4 +120,4 @@ def _age(one: Known, now: datetime) -> float | None:
 def workspace(project: Path, row: Row) -> Workspace:
     """Raises StackError when nothing is known any more of what the stack is, NewerError for a newer halab's."""
     refuse_newer(Path(row.state), row.name)
-    return Workspace.standing(project, row.name, Path(row.state))
+    return Workspace.deployed(project, row.name, Path(row.state))

@@ -108,7 +108,7 @@ class Cloud(AbstractContextManager["Cloud"]):
     def attach(cls, stack: str, *, project: Folder = None, state: Folder = None, progress: OnProgress = None) -> Cloud:
         """Open a cloud that is up. `project` and `state` default to $HALAB_PROJECT and $HALAB_STATE."""
         folder, root = inputs.folders(stack, project, state)
-        cloud = cls(Workspace.standing(folder, stack, root), Callback(progress))
+        cloud = cls(Workspace.deployed(folder, stack, root), Callback(progress))
         cloud._connect()
         return cloud
 
@@ -330,7 +330,7 @@ class Cloud(AbstractContextManager["Cloud"]):
         return connection
 
     def _deployed(self) -> Workspace:
-        return self._workspace.as_it_stands() if self._workspace.description.exists() else self._workspace
+        return self._workspace.as_deployed() if self._workspace.description.exists() else self._workspace
 
     def _desired(self) -> Workspace:
         """The stack as its file describes it now; as it is deployed if the file is gone."""

@@ -30,7 +30,7 @@ def console(
     force: Annotated[bool, typer.Option("--force", help="Disconnect the console's current user.")] = False,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
-    found = options.standing(stack)
+    found = options.deployed(stack)
     from halab.stack.console import run
 
     return run(found, node, log=log, lines=lines, force=force)

@@ -35,7 +35,7 @@ def dashboard(
     ] = 0,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
-    found = options.standing(stack)
+    found = options.deployed(stack)
     from halab.dashboard.command import run
 
     return run(found, port)
@@ -43,7 +43,7 @@ def dashboard(
 
 def feed(stack: options.Stack = options.DEFAULT_STACK) -> int:
     """What a dashboard shows, as lines of JSON on stdout."""
-    found = options.standing(stack)
+    found = options.deployed(stack)
     from halab.dashboard.feed import run
 
     return run(found)

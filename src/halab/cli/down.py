@@ -34,7 +34,7 @@ def down(
     verbose: options.Verbose = False,
     as_json: options.Json = False,
 ) -> int:
-    result = take_down(options.standing(stack), verbose=verbose, as_json=as_json)
+    result = take_down(options.deployed(stack), verbose=verbose, as_json=as_json)
     if as_json:
         kept = [snapshot.name for snapshot in result.kept]
         document = {"stack": stack, "left": result.left, "not_ours": result.not_ours, "kept": kept}

@@ -42,7 +42,7 @@ def env(
 ) -> int:
     if command and format_:
         raise typer.BadParameter("prints a document, and runs no COMMAND", param_hint="--format")
-    found = options.standing(stack)
+    found = options.deployed(stack)
     from halab.stack.env import run
 
     return run(found, format_, tuple(command or ()))

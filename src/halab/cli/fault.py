@@ -54,7 +54,7 @@ def run(
     """Inject a fault and measure until the cloud is healthy again; the result is stored for ./halab compare.
 
     Several faults run in turn on the same cloud, until one of them fails."""
-    found = options.standing(stack)
+    found = options.deployed(stack)
     from halab.fault.command import run
     from halab.fault.experiment import Options
 
@@ -78,4 +78,4 @@ def watch(
     from halab.fault.command import watch
     from halab.fault.experiment import Options
 
-    return watch(options.standing(stack), command, Options(restore="", timeout=limit), as_json=as_json)
+    return watch(options.deployed(stack), command, Options(restore="", timeout=limit), as_json=as_json)

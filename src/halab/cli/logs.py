@@ -36,7 +36,7 @@ def logs(
     lines: Annotated[int, typer.Option("--lines", "-n", min=1, help="Print this many lines of each log.")] = 100,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> None:
-    found = options.standing(stack)
+    found = options.deployed(stack)
     if node and bundle:
         raise RefusedError("NODE and --bundle: a bundle has the logs of all nodes; leave one of the two out")
     if bundle:

@@ -78,7 +78,7 @@ def _placed() -> Iterator[None]:
         raise RefusedError(str(error)) from None
 
 
-def standing(stack: str) -> Workspace:
+def deployed(stack: str) -> Workspace:
     """The stack as it was last brought up, whatever became of its file.
 
     Raises StackError for one that is unknown, RefusedError for one that is a newer halab's.
@@ -87,7 +87,7 @@ def standing(stack: str) -> Workspace:
     from halab.stack.workspace import Workspace
 
     with _placed():
-        found = Workspace.standing(project.current(), stack)
+        found = Workspace.deployed(project.current(), stack)
         refuse_newer(found.state, stack)
         return found
 

@@ -45,7 +45,7 @@ def recover(
     ] = False,
     as_json: options.Json = False,
 ) -> int:
-    with options.cloud(options.standing(stack), as_json) as cloud:
+    with options.cloud(options.deployed(stack), as_json) as cloud:
         done = cloud.recover(trust=trust, dry_run=dry_run)
     if as_json:
         document = {

@@ -47,7 +47,7 @@ def save(
     as_json: options.Json = False,
 ) -> None:
     """Save the cloud of a stack; it keeps running."""
-    with options.cloud(options.standing(stack), as_json) as cloud:
+    with options.cloud(options.deployed(stack), as_json) as cloud:
         from halab.snapshot import display
 
         display.result(cloud.snapshot(name, as_it_is=as_it_is), "is saved as", as_json)

@@ -32,7 +32,7 @@ def ssh(
     command: Annotated[list[str] | None, typer.Argument(metavar="COMMAND")] = None,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> None:
-    found = options.standing(stack)
+    found = options.deployed(stack)
     from halab.stack.ssh import run
 
     run(found, node, tuple(command or ()))

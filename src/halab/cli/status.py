@@ -37,7 +37,7 @@ def status(
     drift: Annotated[bool, typer.Option("--drift", help="List what was changed on the nodes since up.")] = False,
     as_json: options.Json = False,
 ) -> int:
-    found = options.standing(stack)
+    found = options.deployed(stack)
     if drift:
         from halab.status.drift.command import run
 

@@ -52,7 +52,7 @@ def verify(
     ] = None,
     as_json: options.Json = False,
 ) -> int:
-    with options.cloud(options.standing(stack), as_json) as cloud:
+    with options.cloud(options.deployed(stack), as_json) as cloud:
         report = cloud.verify(only=only or (), tempest=tests or tempest)
     if junit:
         report.write_junit(junit)

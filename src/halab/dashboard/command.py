@@ -107,7 +107,7 @@ class Board:
         while not self._ended.is_set():
             try:
                 # It may have been taken down and brought up from another description.
-                self._workspace = self._workspace.as_it_stands()
+                self._workspace = self._workspace.as_deployed()
                 self._drawing = _draw(self._workspace)
                 feed.follow(self._workspace, lambda line: self._watched.take(line, time.monotonic()), self._ended)
             except (HalabError, StackError) as error:

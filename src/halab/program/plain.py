@@ -84,7 +84,7 @@ class Update:
             self._refuse_losses(keys)
 
     def _refuse_losses(self, keys: Keys) -> None:
-        topology, before = self.workspace.topology, self.workspace.as_it_stands().topology
+        topology, before = self.workspace.topology, self.workspace.as_deployed().topology
         wanted = definition.epochs(topology, self.images, keys.secrets, self.domain_type)
         change = impact.between(self.deployed.epochs, wanted)
         losses, override = impact.losses(before, topology, change), invocation.consent_command(topology, wanted)

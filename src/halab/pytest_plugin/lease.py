@@ -44,7 +44,7 @@ class _Record:
 
     @property
     def workspace(self) -> Workspace:
-        return Workspace.standing(Path(self.project), self.name, Path(self.state))
+        return Workspace.deployed(Path(self.project), self.name, Path(self.state))
 
 
 class Lease:

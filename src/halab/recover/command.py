@@ -55,7 +55,7 @@ def check(workspace: Workspace, trust: str) -> None:
 def run(connection: Connection, reporter: Reporter, *, trust: str, dry_run: bool) -> Recovery:
     if not dry_run:
         connection.workspace.mark_touched()
-    with nullcontext() if dry_run else admission.alone(connection.workspace):
+    with nullcontext() if dry_run else admission.locked(connection.workspace):
         return connection.wait(_run(connection, reporter, trust, dry_run))
 
 
@@ -102,7 +102,7 @@ def _advice(report: Report, databases: Sequence[recover.Database], *, refused: b
     """The next command where that of `status` would not help, or would be this one again; otherwise ""."""
     again = f"./halab recover --stack {report.stack}"
     if refused:
-        if dry_run and any(one.member and one.position is None and not one.problem for one in databases):
+        if dry_run and any(member.member and member.position is None and not member.problem for member in databases):
             return f"{again} (reading a waiting member's seqno stops its MariaDB)"
         if report.reason is Reason.NODE_OFF:
             return f"./halab up --stack {report.stack} (starts the nodes that are off; else recover --trust NODE)"

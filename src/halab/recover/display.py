@@ -33,21 +33,21 @@ def seen_table(seen: Seen) -> Table:
     return shown
 
 
-def _database(one: Database) -> str:
-    if not one.member:
+def _database(member: Database) -> str:
+    if not member.member:
         return "was never in the cluster"
-    at = f"history {one.uuid or 'none'} at {'?' if one.position is None else one.position}"
-    if one.component:
-        return f"{one.component}, {one.state}; {at}"
-    return at + ("; the last to leave" if one.last else "")
+    at = f"history {member.uuid or 'none'} at {'?' if member.position is None else member.position}"
+    if member.component:
+        return f"{member.component}, {member.state}; {at}"
+    return at + ("; the last to leave" if member.last else "")
 
 
-def _queue(one: Queue) -> str:
-    if one.listens or one.pauses:
-        return "runs" if one.listens else "pauses without a majority"
-    if not one.members:
+def _queue(member: Queue) -> str:
+    if member.listens or member.pauses:
+        return "runs" if member.listens else "pauses without a majority"
+    if not member.members:
         return "was never in the cluster"
-    return f"stopped no later than {', '.join(sorted(one.later))}" if one.later else "was the last to stop"
+    return f"stopped no later than {', '.join(sorted(member.later))}" if member.later else "was the last to stop"
 
 
 def awaited(topology: Topology, report: Report) -> list[str]:

@@ -36,7 +36,7 @@ def save(workspace: Workspace, name: str, reporter: Reporter, *, as_it_is: bool)
     if workspace.record() is None:
         raise RefusedError(f"{workspace.stack}: not up; ./halab up --stack {workspace.stack}")
     site = Site(workspace, hypervisors.choose(workspace), reporter)
-    with admission.alone(workspace):
+    with admission.locked(workspace):
         site.start()
         settle(site)
         made = save_cloud(site, snapshot, as_it_is=as_it_is)

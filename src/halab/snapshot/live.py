@@ -1,4 +1,4 @@
-"""The VMs of one cloud on one libvirtd: suspended, saved, brought back and resumed all together."""
+"""The libvirt objects of one cloud. Its nodes are suspended, saved, restored and resumed all together."""
 
 from __future__ import annotations
 
@@ -37,8 +37,8 @@ _FORMAT = "image_format"
 
 
 class Live:
-    """`prefix`: what the names of the cloud's libvirt objects start with; `paths`: the stack's folders when its
-    hypervisor is the embedded one, whose pool is elsewhere than it thinks; None on a system's libvirtd.
+    """`prefix`: of the names of the cloud's libvirt objects. `paths`: the stack's folders on the embedded hypervisor,
+    whose pool has another path inside its namespace; None on a system libvirtd.
     """
 
     def __init__(self, host: Host, prefix: str, paths: Paths | None) -> None:
@@ -149,9 +149,9 @@ class Live:
         return bool(self._connection.getLibVersion() >= _SPARSE_SINCE)
 
     def abandon_jobs(self) -> None:
-        """End the saving that a dead process or a dead libvirtd began; a VM whose save is not whole stays as it was.
+        """Abort the saves of a dead process or libvirtd; a VM whose save is incomplete stays as it was.
 
-        After it a libvirtd that was started anew knows which VMs live. Raises HalabError when it does not let go.
+        Raises HalabError if libvirt does not end them.
         """
         libvirt = self._libvirt
 
@@ -187,7 +187,7 @@ class Live:
     # Making it what a snapshot says.
 
     def clear(self, kept: Iterable[str]) -> None:
-        """No VM of the cloud runs any more, and those not in `kept` are not even defined."""
+        """Power off all nodes, and undefine those that are not in `kept`."""
         domains = self.domains()
         self.each("switching off", domains, lambda _, domain: switch_off(domain))
         for node in domains.keys() - set(kept):

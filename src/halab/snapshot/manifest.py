@@ -1,4 +1,4 @@
-"""What a snapshot says of itself: what it holds, of what cloud, and the checksum of every file."""
+"""A snapshot's manifest: its cloud, its contents, and the checksum of every file."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ _ZEROS = bytes(_BLOCK)
 
 
 class DamagedError(HalabError):
-    """A snapshot that is not what was saved."""
+    """A snapshot whose files differ from the saved ones."""
 
 
 class NewerSnapshotError(DamagedError):
-    """A snapshot of a newer halab: whole, most likely, but not for this one."""
+    """A snapshot in the format of a newer halab."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -83,7 +83,7 @@ def _apply(site: Site, snapshot: Snapshot, found: Manifest) -> None:
             _objects(site, live, snapshot.folder, found)
             config = _state(site, snapshot.folder, found)
             # as it was saved, which its file may not say any more
-            site.workspace = workspace.as_it_stands()
+            site.workspace = workspace.as_deployed()
         if found.containers:
             with site.step(f"{len(nodes)} containers started"):
                 live.start(nodes)
@@ -123,8 +123,8 @@ def _objects(site: Site, live: Live, folder: Path, found: Manifest) -> None:
             at_once.submit(live.define_networks, found.networks, site.prefix),
             at_once.submit(live.define_domains, {node: guest.xml for node, guest in found.guests.items()}),
         ]
-    for one in begun:
-        one.result()
+    for future in begun:
+        future.result()
     if fresh:
         # qemu walks through it as an unprivileged user
         pool.chmod(0o711)
@@ -137,7 +137,7 @@ def _state(site: Site, folder: Path, found: Manifest) -> FenceConfig | None:
     loaded = state.put_back(
         workspace, folder, state.Names(found.stack, found.root, found.record.get("project", "halab"))
     )
-    pinned.adopt(workspace.as_it_stands(), containers=found.containers)
+    pinned.adopt(workspace.as_deployed(), containers=found.containers)
     saved = {
         key: value for key, value in found.record.items() if key in ("engine", "fenced", "verified", "built", "nodes")
     }

@@ -1,4 +1,4 @@
-"""The engine's state of a snapshot, and what it becomes in the stack that gets the cloud."""
+"""The engine's state in a snapshot, and its rewriting for the stack that restores it."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _LAB, _FENCING = "halab:lab:Lab", "fencing"
 
 @dataclass(frozen=True, slots=True)
 class Names:
-    """What a state says of the stack it is of: its name, and the folder in which its hypervisor and keys are."""
+    """The names of a stack that occur in its state: its own, its folder, and its Pulumi project's."""
 
     stack: str
     root: str
@@ -90,12 +90,12 @@ def fencing(loaded: Loaded) -> str | None:
 def rewritten(loaded: Loaded, was: Names, now: Names) -> Loaded:
     """The same cloud's state as that of another stack. Pure."""
     return Loaded(
-        tuple(_resource(one, was, now) for one in loaded.resources),
-        tuple((kind, _resource(one, was, now)) for kind, one in loaded.pending),
+        tuple(_resource(resource, was, now) for resource in loaded.resources),
+        tuple((kind, _resource(resource, was, now)) for kind, resource in loaded.pending),
     )
 
 
-def _resource(one: Resource, was: Names, now: Names) -> Resource:
+def _resource(resource: Resource, was: Names, now: Names) -> Resource:
     def urn(text: str) -> str:
         return _urn(text, was, now)
 
@@ -106,16 +106,16 @@ def _resource(one: Resource, was: Names, now: Names) -> Resource:
         return _value(tree, lambda text: _text(text, was, now), urn)
 
     return replace(
-        one,
-        urn=urn(one.urn),
-        inputs=value(one.inputs),
-        outputs=value(one.outputs),
-        parent=urn(one.parent),
-        provider=provider(one.provider),
-        dependencies=tuple(map(urn, one.dependencies)),
-        property_dependencies={key: tuple(map(urn, urns)) for key, urns in one.property_dependencies.items()},
-        deleted_with=urn(one.deleted_with),
-        replace_with=tuple(map(urn, one.replace_with)),
+        resource,
+        urn=urn(resource.urn),
+        inputs=value(resource.inputs),
+        outputs=value(resource.outputs),
+        parent=urn(resource.parent),
+        provider=provider(resource.provider),
+        dependencies=tuple(map(urn, resource.dependencies)),
+        property_dependencies={key: tuple(map(urn, urns)) for key, urns in resource.property_dependencies.items()},
+        deleted_with=urn(resource.deleted_with),
+        replace_with=tuple(map(urn, resource.replace_with)),
     )
 
 

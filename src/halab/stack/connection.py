@@ -127,7 +127,7 @@ class Connection(AbstractContextManager["Connection"]):
         """Follow an `up` that added or removed nodes, and a restore, after which the cloud may have other keys."""
         if (current := stamps(self.workspace)) == self._stamps:
             return
-        self.workspace = self.workspace.as_it_stands()
+        self.workspace = self.workspace.as_deployed()
         self.keys, self.power = Keys.of(self.workspace), Power(self.topology, self.uri)
         self.remote.meet({node.name: str(node.ip) for node in self.topology.nodes})
         if current[0] != self._stamps[0]:

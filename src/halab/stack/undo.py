@@ -188,5 +188,5 @@ def _load(file: Path) -> list[Undo]:
 
 
 if __name__ == "__main__":
-    with closing(Connection(Workspace.standing(Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3])))) as opened:
+    with closing(Connection(Workspace.deployed(Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3])))) as opened:
         replay(opened)

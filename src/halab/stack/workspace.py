@@ -47,7 +47,7 @@ class Workspace:
         return cls(project, derive(load(project, stack)), folder)
 
     @classmethod
-    def standing(cls, project: Path, stack: str, state: Path | None = None) -> Workspace:
+    def deployed(cls, project: Path, stack: str, state: Path | None = None) -> Workspace:
         """The stack as it is deployed, even if today's rules refuse its description; otherwise as its file describes
         it.
 
@@ -64,9 +64,9 @@ class Workspace:
                 raise
             return cls(project, derive(found), folder)
 
-    def as_it_stands(self) -> Workspace:
+    def as_deployed(self) -> Workspace:
         """The same stack as it is deployed now."""
-        return Workspace.standing(self.project, self.stack, self.state)
+        return Workspace.deployed(self.project, self.stack, self.state)
 
     @property
     def stack(self) -> str:

@@ -1,4 +1,4 @@
-"""Wait for a cloud whose nodes or services have just been started, and tell what became of it."""
+"""Wait for a cloud whose nodes or services have just been started, and summarise its health."""
 
 from __future__ import annotations
 

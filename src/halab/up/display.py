@@ -1,4 +1,4 @@
-"""A run while it goes: a live screen on a terminal, else one line per finished step; every event to a log file."""
+"""Shows a running engine: live on a terminal, otherwise a line per finished step. Every event is logged."""
 
 from __future__ import annotations
 

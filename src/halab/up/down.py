@@ -79,7 +79,7 @@ def take_down(workspace: Workspace, reporter: Reporter, *, verbose: bool = False
     owner = Owner.of(workspace)
     by_cli = record is not None and record.engine == "cli"
     elsewhere = by_cli and not workspace.checkpoint.exists() and not is_destroyed(workspace)
-    with admission.alone(workspace):
+    with admission.locked(workspace):
         problems = _take_down(workspace, uri, owner, reporter, verbose)
     if elsewhere:
         forget = f"pulumi stack rm --force --preserve-config {workspace.stack}"

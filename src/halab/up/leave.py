@@ -1,6 +1,6 @@
-"""What a node stops before its VM goes, so that nobody has to find out that it is gone.
+"""Stops a node's services before the node is deleted, so that its peers need no timeout to notice.
 
-Pacemaker's own services are not among it: its cluster has them stop, by standby.
+Pacemaker's own services are not among them: standby stops those.
 """
 
 from __future__ import annotations

@@ -109,7 +109,7 @@ def show_changes(workspace: Workspace, summary: Summary, console: Console) -> No
 
 
 def _losses(workspace: Workspace, change: impact.Change) -> list[str]:
-    return impact.losses(workspace.as_it_stands().topology, workspace.topology, change)
+    return impact.losses(workspace.as_deployed().topology, workspace.topology, change)
 
 
 def document(workspace: Workspace, summary: Summary | None) -> dict[str, Any]:

@@ -69,7 +69,7 @@ def run(
 
 
 def _losses(workspace: Workspace, node: Node, reporter: Reporter) -> list[str]:
-    """The data that only this node holds, a line each."""
+    """A line for each piece of data that only this node holds."""
     alone = impact.lonely(workspace.topology, node.name)
     return [*([alone] if alone else []), *holdings.tell(workspace, [node.name], reporter).lost]
 
@@ -99,10 +99,9 @@ def refusals(topology: Topology, node: Node, report: Report) -> list[str]:
 
 
 def working(topology: Topology, report: Report) -> dict[str, frozenset[str]]:
-    """Who has a vote that counts now, by cluster's or service's name. A cluster that lacks a member is not well as a
-    whole, while its members may well be."""
+    """The voters that count now, by the name of their cluster or service."""
     online = frozenset(line.name for line in report.nodes if line.cluster == "online")
-    found = {cluster.name: online & {one.name for one in cluster.members} for cluster in topology.clusters}
+    found = {cluster.name: online & {member.name for member in cluster.members} for cluster in topology.clusters}
     found[Service.OVN] = report.serving(Service.OVN)
     for vote, service in TIE_BREAKERS.items():
         found[service] = report.serving(service) | report.serving(vote)

@@ -35,7 +35,7 @@ _UNANSWERED = "awaited an SSH login"
 
 @dataclass(frozen=True, slots=True)
 class Built:
-    """What one run of the program did; `times` and `log` are None when there was nothing to do."""
+    """The result of one run of the program; `times` and `log` are None if there was nothing to do."""
 
     summary: Summary
     times: RunTimes | None
@@ -43,7 +43,7 @@ class Built:
 
 
 class Parts:
-    """What an up does one after the other, and how long each took, in seconds."""
+    """The phases of an up, with the seconds of each."""
 
     def __init__(self) -> None:
         self.seconds: dict[str, float] = {}
@@ -173,7 +173,7 @@ def show(result: UpResult, console: Console, *, every_step: bool = False, advice
 
 
 def note_times(workspace: Workspace, found: RunTimes, accelerator: str, parts: Parts, *, ok: bool) -> None:
-    """Writes what this up took; one that did every step and is `ok` also for the comparison with others."""
+    """Record the times of this up; those of a complete and successful one also for `compare`."""
     noted = {**found.as_json(), "parts": _rounded(parts.seconds)}
     write_json(workspace.times, noted)
     if ok and whole(noted, workspace.plan.by_name):

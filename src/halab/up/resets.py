@@ -50,7 +50,9 @@ def foresee(workspace: Workspace, planned: Summary) -> Resets:
     """For the steps that `planned` runs again."""
     topology = workspace.topology
     again = {name_of(urn) for op, urn, _ in planned.steps if op in ("update", "replace")}
-    clusters = [one for one in topology.clusters if on(pacemaker.RECIPE, "push", one.members[0].name) in again]
+    clusters = [
+        cluster for cluster in topology.clusters if on(pacemaker.RECIPE, "push", cluster.members[0].name) in again
+    ]
     if not clusters and not writes_catalog(again):
         return Resets()
 

@@ -64,9 +64,7 @@ def run(
     if options.doctor and not hypervisor.embedded:
         sharing.require(workspace, hypervisor.uri, engine.name)
     reporter.say(f"{engine}\n{hypervisor}\n{kind}")
-    before = replace(
-        workspace, topology=workspace.as_it_stands().topology if workspace.record() else workspace.topology
-    )
+    before = replace(workspace, topology=workspace.as_deployed().topology if workspace.record() else workspace.topology)
     emulated, overcommit = kind.domain_type == nodes.EMULATED, options.overcommit
     with admission.admitted(workspace, hypervisor.name, engine.name, emulated, overcommit=overcommit, first=admitted):
         workspace.note(nodes=kind.why)

@@ -151,7 +151,7 @@ def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None
     # VMs have it from libvirtd: a thread of theirs that wakes, which is hundreds of times a second, does not push
     # another VM's off its core. Emulation that loses its caches so often needs a third more processor time (sched(7)).
     command = [
-        *children.apart(f"{program} of {paths.stack}"),
+        *children.detached(f"{program} of {paths.stack}"),
         "bash",
         "-c",
         _KEEP_LOCKED,
