@@ -66,7 +66,7 @@ class Network:
 
 @dataclass(frozen=True, slots=True)
 class Nic:
-    """A network card; `network` is the key of the network it is on."""
+    """A NIC; `network` is the key of the network it is on."""
 
     network: str
     mac: str

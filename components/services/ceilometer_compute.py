@@ -35,7 +35,7 @@ def files(topology: Topology, node: Node) -> tuple[File, ...]:
         File(ceilometer.CONFIG, config, "root", CEILOMETER.user, 0o640),
         ceilometer.polling(_METERS),
         ceilometer.PROGRAM,
-        openstack.worker(CEILOMETER, Service.CEILOMETER_COMPUTE, command, alone=True, needs=ovn.METADATA_AGENT),
+        openstack.worker(CEILOMETER, Service.CEILOMETER_COMPUTE, command, independent=True, needs=ovn.METADATA_AGENT),
     )
 
 

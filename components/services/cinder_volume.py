@@ -65,7 +65,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             # cinder-backup, which may be the first on a node to mount it, is told the options that are named here.
             File(_SHARES, f"{storage.name}:{EXPORT} -o {nfs.MOUNT_OPTIONS}\n", "root", CINDER.user, 0o640),
             *wait.files,
-            openstack.worker(CINDER, "cinder-volume", command, alone=True, before=wait.command),
+            openstack.worker(CINDER, "cinder-volume", command, independent=True, before=wait.command),
         )
         for node in nodes
     }

@@ -130,7 +130,7 @@ wsrep_provider_options = "{options}"
 """
 
 
-def _turns(topology: Topology, first: Node) -> list[tuple[Node, ...]]:
+def _start_groups(topology: Topology, first: Node) -> list[tuple[Node, ...]]:
     """Who starts together, and with other files restarts: the first alone, then as many as leave the others a majority.
 
     Members that leave at once, even in order, may leave the last ones without a primary component.
@@ -178,7 +178,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     )
     start: tuple[Step, ...] = ()
     if not managed:
-        turns = _turns(topology, first)
+        turns = _start_groups(topology, first)
         before = {node.name: turns[index - 1] for index, turn in enumerate(turns) if index for node in turn}
         start = tuple(
             Step(

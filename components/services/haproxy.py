@@ -164,19 +164,21 @@ def _servers(topology: Topology, listener: Listener, nodes: Iterable[Node], opti
 
 def config(topology: Topology) -> str:
     """haproxy.cfg, the same on every node; every proxy is named after its service."""
-    here = (one for one in listeners(topology) if one not in _apart(topology))
+    here = (one for one in listeners(topology) if one not in _self_registering(topology))
     return "\n".join([_HEAD, HEALTH, *(_proxy(topology, listener) for listener in here)])
 
 
-def _apart(topology: Topology) -> tuple[Listener, ...]:
-    return tuple(one for one in listeners(topology) if one.mode == "http" and openstack.apart(topology, one.service))
+def _self_registering(topology: Topology) -> tuple[Listener, ...]:
+    return tuple(
+        one for one in listeners(topology) if one.mode == "http" and openstack.registers_itself(topology, one.service)
+    )
 
 
 def _enter(topology: Topology, ready: Step, env: Mapping[str, str]) -> Iterator[Step]:
     """`enter@N` and `enter-later@N`, as far as there is something to take in."""
-    apart = _apart(topology)
+    dynamic = _self_registering(topology)
     for entry, name in _ENTRIES.items():
-        entering = [one for one in apart if openstack.entry(one.service) == entry]
+        entering = [one for one in dynamic if openstack.entry(one.service) == entry]
         services = {openstack.started_by(one.service) for one in entering}
         up = {f"{service}.start@{node.name}" for service in services for node in topology.running(service)}
         text = "\n".join(_proxy(topology, listener) for listener in entering)
@@ -202,8 +204,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         File("/etc/systemd/system/haproxy.service.d/halab.conf", _PROMPT_STOP),
     )
     env = {"CERTIFICATE": CERTIFICATE, "ENTERED": ENTERED}
-    apart = _apart(topology)
-    if apart:
+    dynamic = _self_registering(topology)
+    if dynamic:
         files += (File("/etc/default/haproxy", f'EXTRAOPTS="-S /run/haproxy-master.sock -f {ENTERED}"\n'),)
     # The certificate comes as a secret, whose change alone runs nothing again.
     certified = " ".join(map(str, topology.certified))
@@ -228,7 +230,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         action="ready",
         env={
             "FRONTS": " ".join(
-                f"{topology.vip(one.service).ip}/{one.port}" for one in listeners(topology) if one not in apart
+                f"{topology.vip(one.service).ip}/{one.port}" for one in listeners(topology) if one not in dynamic
             )
         },
         after=frozenset(waits),

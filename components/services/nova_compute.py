@@ -145,7 +145,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
             NOVA,
             Service.COMPUTE,
             command,
-            alone=True,
+            independent=True,
             before=wait.command,
             umask="0022",
             needs=needs,

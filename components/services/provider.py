@@ -60,13 +60,13 @@ def forwarding(topology: Topology, node: Node) -> str:
     return rules
 
 
-def _unless_card(command: str) -> str:
-    """A container has a card of that name in the VLAN's place."""
+def _unless_nic(command: str) -> str:
+    """A container has a NIC of that name in the VLAN's place."""
     return f"/bin/sh -c 'systemd-detect-virt --quiet --container || {command}'"
 
 
 def _commands(topology: Topology, node: Node) -> Iterator[str]:
-    yield _unless_card(f"ip link add link eth0 name {INTERFACE} type vlan id {_VLAN}")
+    yield _unless_nic(f"ip link add link eth0 name {INTERFACE} type vlan id {_VLAN}")
     if node == gateway(topology):
         yield f"/sbin/ip address replace {router(topology)}/{network(topology).prefixlen} dev {INTERFACE}"
         yield "/sbin/sysctl -q -w net.ipv4.conf.eth1.proxy_arp=1 net.ipv4.neigh.eth1.proxy_delay=0"
@@ -84,7 +84,7 @@ Wants=networking.service
 [Service]
 Type=oneshot
 RemainAfterExit=yes
-{commands}ExecStop={_unless_card(f"ip link delete {INTERFACE}")}
+{commands}ExecStop={_unless_nic(f"ip link delete {INTERFACE}")}
 
 [Install]
 WantedBy=multi-user.target

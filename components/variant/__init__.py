@@ -4,14 +4,14 @@
 `parse` and `load` report every mistake of a file at once, one line each: line, key, value, rule, what would be right.
 """
 
-from halab.components.variant.loading import load, stack_file, standing, warnings
+from halab.components.variant.loading import load, load_deployed, stack_file, warnings
 from halab.components.variant.model import (
-    ALONE,
     CARRIES,
     HOMES,
     MANAGEABLE,
     OPENABLE,
     PROXIED,
+    SINGLETONS,
     TIERS,
     CacheScope,
     Evacuees,
@@ -33,13 +33,13 @@ from halab.components.variant.problems import StackError
 from halab.components.variant.reading import CONFIG_KEY, parse
 
 __all__ = [
-    "ALONE",
     "CARRIES",
     "CONFIG_KEY",
     "HOMES",
     "MANAGEABLE",
     "OPENABLE",
     "PROXIED",
+    "SINGLETONS",
     "TIERS",
     "CacheScope",
     "Evacuees",
@@ -58,8 +58,8 @@ __all__ = [
     "VipManager",
     "image",
     "load",
+    "load_deployed",
     "parse",
     "stack_file",
-    "standing",
     "warnings",
 ]

@@ -69,7 +69,7 @@ def warnings(data: bytes, source: str) -> list[str]:
     return [f"{source}:{problem.line}: {problem}" for problem in _lookalikes(document.read(data))]
 
 
-def standing(name: str, file: Path) -> Stack | None:
+def load_deployed(name: str, file: Path) -> Stack | None:
     """The stack of a cloud that is there, from the file that it was made from: what today's rules say of that does not
     count. None for what describes no cloud."""
     if not STACK_NAME.fullmatch(name):

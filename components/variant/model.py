@@ -123,7 +123,7 @@ def image(role: Role, services: Iterable[Service]) -> str:
 
 
 MANAGEABLE = tuple(service for service in Service if service.facts.managed)
-ALONE = frozenset(service for service in Service if service.facts.alone)
+SINGLETONS = frozenset(service for service in Service if service.facts.singleton)
 PROXIED = tuple(service for service in Service if service.facts.proxied)
 #: What the outside can be let speak with: pages and APIs, over TLS.
 OPENABLE = tuple(service for service in PROXIED if service is not Service.GALERA)

@@ -19,9 +19,9 @@ class Facts:
     packages: str
     #: MiB that it has in use on an idle node (PSS; memcached's and Galera's buffers as they are configured).
     memory: int
-    #: Pacemaker has a resource for it; if `alone`, that is ready on each of its nodes and at work on one.
+    #: Pacemaker has a resource for it; a `singleton` is installed on each of its nodes and runs on one.
     managed: bool = False
-    alone: bool = False
+    singleton: bool = False
     #: Clients reach it through HAProxy.
     proxied: bool = False
     #: Computes that serve APIs can run it.
@@ -108,7 +108,7 @@ class Service(StrEnum):
         "cinder-volume",
         145,
         managed=True,
-        alone=True,
+        singleton=True,
         on_computes=True,
         needs={"cinder": "it serves cinder's requests", "nfs": "cinder keeps its volumes there"},
     )
@@ -129,7 +129,7 @@ class Service(StrEnum):
         needs={"nova": "it runs nova's instances"},
     )
     EVACUATOR = Facts(
-        "evacuator", _CORE, "", 15, managed=True, alone=True, needs={"nova-compute": "it moves their instances"}
+        "evacuator", _CORE, "", 15, managed=True, singleton=True, needs={"nova-compute": "it moves their instances"}
     )
     HORIZON = Facts("horizon", _FULL, "openstack-dashboard", 115, managed=True, proxied=True)
     CONSOLE = Facts(

@@ -33,7 +33,7 @@ ran(json.loads(sys.argv[2]), sys.argv[3], sys.argv[4])
 
 def as_on_a_node(folder: Path) -> None:
     (folder / "etc").mkdir(exist_ok=True)
-    session.ALONE = session.ALONE.replace("/etc/halab", str(folder / "etc"))
+    session.SESSION_GUARD = session.SESSION_GUARD.replace("/etc/halab", str(folder / "etc"))
     session.NOTES = str(folder / "session.")
 
 
@@ -49,7 +49,7 @@ def ran(connection: Props, name: str, command: str) -> str:
 
 @pytest.fixture
 def connection(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Props]:
-    monkeypatch.setattr(session, "ALONE", session.ALONE)
+    monkeypatch.setattr(session, "SESSION_GUARD", session.SESSION_GUARD)
     monkeypatch.setattr(session, "NOTES", session.NOTES)
     as_on_a_node(tmp_path)
     (tmp_path / "sshd").mkdir()

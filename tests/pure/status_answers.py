@@ -9,7 +9,7 @@ from pathlib import Path
 from halab.components.cluster import fencing
 from halab.components.services import APIS
 from halab.components.topology import Topology, derive
-from halab.components.variant import ALONE, Membership, Service, load
+from halab.components.variant import SINGLETONS, Membership, Service, load
 from halab.status.answers import NodeAnswer, Reply
 from halab.status.script import MOUNTS, UNITS
 
@@ -41,7 +41,9 @@ def crm_mon(topology: Topology, *, index: int = 0, offline: str = "", quorum: bo
 
     def instances(service: Service) -> str:
         names = [one.name for one in members if service in one.services]
-        return "".join(resource(service, f"x:{service}", name) for name in names[: 1 if service in ALONE else None])
+        return "".join(
+            resource(service, f"x:{service}", name) for name in names[: 1 if service in SINGLETONS else None]
+        )
 
     members = [member for member in cluster.members if member.name != offline]
     managed = sorted({service for member in members for service in member.services if topology.managed(service)})
@@ -73,7 +75,7 @@ def healthy(topology: Topology) -> dict[str, NodeAnswer]:
     answers = {}
     clusters = [cluster.name for cluster in topology.clusters]
     for node in topology.nodes:
-        idle = {service for service in node.services if service in ALONE and node != topology.running(service)[0]}
+        idle = {service for service in node.services if service in SINGLETONS and node != topology.running(service)[0]}
         units = "".join(f"{u} {'inactive' if s in idle else 'active'}\n" for s in node.services for u in UNITS[s])
         held = [str(vip.ip) for vip in topology.vips if node.name == vip.nodes[:2][-1]]
         said = {"up": "100", "addresses": "\n".join((str(node.ip), *held)), "units": units, "failed": ""}

@@ -9,7 +9,7 @@ from halab.components.topology import Topology, derive
 from halab.components.variant import Variant, load
 from halab.embedded.engine.events import Op, PropertyDiff, ResourceFinished
 from halab.errors import HalabError
-from halab.up.boots import Boots, turns
+from halab.up.boots import Boots, boot_order
 from tests.pure.conftest import PROJECT
 
 STEP = "urn:pulumi:x::halab::halab:command:Stage$command:remote:Command::machine.ready@{}"
@@ -41,7 +41,7 @@ def done(urn: str, node: str, *, ok: bool = True) -> ResourceFinished:
 
 def test_the_database_boots_before_what_serves_nobody(collapsed: Topology) -> None:
     steps: Steps = [("create", STEP.format(node.name), {}) for node in collapsed.nodes]
-    order = turns(plan(collapsed), steps)
+    order = boot_order(plan(collapsed), steps)
     assert sorted(order) == sorted(node.name for node in collapsed.nodes)
     assert set(order[:3]) == {"controller-1", "controller-2", "controller-3"}
 
@@ -49,7 +49,7 @@ def test_the_database_boots_before_what_serves_nobody(collapsed: Topology) -> No
 def test_only_what_a_run_makes_has_a_turn() -> None:
     segregated = derive(load(PROJECT, Variant.SEGREGATED))
     steps: Steps = [("same", STEP.format("database-1"), {}), ("create-replacement", STEP.format("messaging-1"), {})]
-    assert turns(plan(segregated), steps) == ["messaging-1"]
+    assert boot_order(plan(segregated), steps) == ["messaging-1"]
 
 
 def test_a_vm_stands_still_until_one_before_it_is_ready() -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.admission.impact import Change, change, lonely, quorum, short_of_votes, too_many, words
+from halab.admission.impact import Change, change, quorum, short_of_votes, sole_copy, too_many, words
 from halab.components.topology import Topology, derive
 from halab.components.variant import load, parse
 from tests.pure.test_scale import example
@@ -116,8 +116,8 @@ def test_the_only_node_of_a_service_is_missed(collapsed: Topology) -> None:
     assert words(collapsed, Change(rebuilt=("storage-1",))) == [
         "nfs: only storage-1 runs it, so it is unavailable meanwhile, and the images of glance are deleted"
     ]
-    assert lonely(collapsed, "storage-1") == "storage-1 alone holds the images of glance (nfs)"
-    assert lonely(collapsed, "controller-1") == ""
+    assert sole_copy(collapsed, "storage-1") == "storage-1 alone holds the images of glance (nfs)"
+    assert sole_copy(collapsed, "controller-1") == ""
 
 
 def test_steps_that_run_again_are_told_by_service_with_its_vip(collapsed: Topology) -> None:

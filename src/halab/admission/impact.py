@@ -79,7 +79,7 @@ def words(topology: Topology, change: Change, owners: Mapping[str, str] | None =
     return [
         *(line for cluster in topology.clusters for line in _cluster(cluster, change)),
         *(line for service in _VOTING for line in _votes(topology, service, change)),
-        *_alone(topology, change),
+        *_single_instances(topology, change),
         *_vips(topology, change, owners),
         *_again(topology, change),
     ]
@@ -118,7 +118,7 @@ def too_many(topology: Topology, change: Change) -> list[str]:
 def losses(before: Topology, after: Topology, change: Change) -> list[str]:
     """Why the change needs the user's consent, a line each: quorums that it breaks, and data that it deletes."""
     emptied = (node.name for node in before.nodes if node.name in change.emptied)
-    data = [f"{held}, which would be deleted" for node in emptied if (held := lonely(before, node))]
+    data = [f"{held}, which would be deleted" for node in emptied if (held := sole_copy(before, node))]
     return [*too_many(after, change), *data]
 
 
@@ -139,7 +139,7 @@ def refusal(before: Topology, after: Topology, change: Change, override: str) ->
 
 def one_by_one(topology: Topology, change: Change) -> str:
     """The command that rebuilds the same nodes one after the other, "" where none is that may be."""
-    names = [node.name for node in topology.nodes if node.name in change.rebuilt and not lonely(topology, node.name)]
+    names = [node.name for node in topology.nodes if node.name in change.rebuilt and not sole_copy(topology, node.name)]
     return f"./halab replace {' '.join(names)} --stack {topology.stack.name}" if names else ""
 
 
@@ -198,7 +198,7 @@ def _group(what: str, voters: Sequence[str], keepers: int, gone: Sequence[str], 
         )
 
 
-def _alone(topology: Topology, change: Change) -> Iterator[str]:
+def _single_instances(topology: Topology, change: Change) -> Iterator[str]:
     for node in topology.nodes:
         if node.name not in change.rebuilt:
             continue
@@ -238,7 +238,7 @@ def _again(topology: Topology, change: Change) -> Iterator[str]:
         yield f"{stage}: {done} again" + (f" on {_and(nodes)}" if nodes else "") + (f" (VIP {vip})" if vip else "")
 
 
-def lonely(topology: Topology, node: str) -> str:
+def sole_copy(topology: Topology, node: str) -> str:
     """Why a node's disk must not be thrown away, "" if it may: what it holds, nobody else does."""
     for service in topology.node(node).services:
         if service in _KEEPERS and len(topology.running(service)) == 1:
@@ -257,7 +257,7 @@ def short_of_votes(topology: Topology, node: str, healthy: Mapping[str, frozense
     ]
     for service in (*_VOTING, Service.OVN):
         voters = [voter.name for voter in topology.voters(service)]
-        if node in voters and not (service in _KEEPERS and len(voters) == 1):  # `lonely` names that case
+        if node in voters and not (service in _KEEPERS and len(voters) == 1):  # `sole_copy` names that case
             groups.append((str(service), str(service), voters))
     for what, key, voters in groups:
         left = healthy.get(key, frozenset()) & set(voters) - {node}

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from halab.components.variant import standing
+from halab.components.variant import load_deployed
 from halab.embedded.engine import checkpoint, values
 from halab.embedded.engine.checkpoint import Loaded, Sealer, Store
 from halab.embedded.engine.cipher import Cipher
@@ -70,7 +70,7 @@ def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
     seed = workspace.paths.keys / "seed.json"
     write_text(seed, (folder / SEED).read_text())
     seed.parent.chmod(0o700)
-    if was.stack == now.stack and standing(now.stack, folder / DESCRIPTION) != workspace.topology.stack:
+    if was.stack == now.stack and load_deployed(now.stack, folder / DESCRIPTION) != workspace.topology.stack:
         write_text(workspace.description, (folder / DESCRIPTION).read_text())
     else:
         workspace.describe()

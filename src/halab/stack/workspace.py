@@ -14,7 +14,7 @@ from pathlib import Path
 
 from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
-from halab.components.variant import StackError, load, stack_file, standing
+from halab.components.variant import StackError, load, load_deployed, stack_file
 from halab.components.variant.keys import STACK_NAME
 from halab.components.variant.loading import described
 from halab.embedded.hypervisor.paths import Paths, state_folder
@@ -54,13 +54,13 @@ class Workspace:
         Raises StackError if there is neither a cloud nor a file.
         """
         folder = state or state_folder()
-        if found := standing(stack, file := Paths.of(stack, folder).root / DESCRIPTION):
+        if found := load_deployed(stack, file := Paths.of(stack, folder).root / DESCRIPTION):
             return cls(project, derive(found), folder, _derived(file))
         try:
             return cls(project, derive(load(project, stack)), folder)
         except StackError:
             there = known_record(folder, stack) or checkpoint(folder, stack).exists()
-            if not there or not (found := standing(stack, stack_file(project, stack))):
+            if not there or not (found := load_deployed(stack, stack_file(project, stack))):
                 raise
             return cls(project, derive(found), folder)
 

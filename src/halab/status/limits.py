@@ -52,10 +52,10 @@ def _limits(topology: Topology) -> Iterator[Limit]:
     if topology.stack.vips.manager is VipManager.KEEPALIVED:
         text = "during a network partition, a load balancer on each side holds the VIPs"
         yield Limit("VRRP partition", text, _KEEPALIVED, "Keepalived and network partitions")
-    alone = [s for s in (Service.GALERA, Service.RABBITMQ) if topology.running(s) and not topology.managed(s)]
-    if alone:
+    unmanaged = [s for s in (Service.GALERA, Service.RABBITMQ) if topology.running(s) and not topology.managed(s)]
+    if unmanaged:
         text = (
-            f"after all members of {' and '.join(alone)} have stopped, run ./halab recover --stack "
+            f"after all members of {' and '.join(unmanaged)} have stopped, run ./halab recover --stack "
             f"{topology.stack.name}"
         )
         yield Limit("full restart", text, _KEEPALIVED, "Manual recovery after a full cluster restart")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from halab.components.topology import TIE_BREAKERS, Topology
-from halab.components.variant import ALONE, Service
+from halab.components.variant import SINGLETONS, Service
 from halab.status import crm, proxies
 from halab.status.answers import CloudAnswer, NodeAnswer
 from halab.status.members import Evidence
@@ -31,7 +31,7 @@ def service_line(
     )
     health, note = _health(members), ""
     reason = min((one.reason for one in members if one.reason), key=list(Reason).index, default=None)
-    if service in ALONE:
+    if service in SINGLETONS:
         members, health, reason, note = _singleton(members, health, reason)
     elif service is Service.GALERA:
         statuses = [answers[one.node].pairs("galera") for one in members]

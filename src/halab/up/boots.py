@@ -17,7 +17,7 @@ from halab.stack.power import Power
 _MADE: frozenset[Op] = frozenset({"create", "create-replacement"})
 
 
-def turns(plan: StepGraph, steps: Iterable[tuple[Op, str, PropertyDiff]]) -> list[str]:
+def boot_order(plan: StepGraph, steps: Iterable[tuple[Op, str, PropertyDiff]]) -> list[str]:
     """The nodes that a run will make and wait for, that one first which most steps wait for.
 
     `steps`: what the run's preview decided, as in `Summary.steps`.

@@ -109,7 +109,7 @@ async def _ask(connection: Connection, going: Collection[str]) -> Holdings:
         return dict(zip(asked, await asyncio.gather(*answers), strict=True))
 
     answers = await everyone()
-    if any(item.check != "rabbitmq" for node in going for item in _alone(node, going, answers)):
+    if any(item.check != "rabbitmq" for node in going for item in _only_copies(node, going, answers)):
         # A copy that was on its way during the first request has arrived by the second.
         later = await everyone()
         answers |= {
@@ -169,11 +169,11 @@ def judge(topology: Topology, going: Collection[str], answers: Mapping[str, Answ
             unasked.append(
                 f"{node} could not be asked about {', '.join(sorted(silent))} ({why}); data that only it holds is lost"
             )
-        lost += _lines(node, _alone(node, going, answers))
+        lost += _lines(node, _only_copies(node, going, answers))
     return Holdings(tuple(lost), tuple(unasked))
 
 
-def _alone(node: str, going: Collection[str], answers: Mapping[str, Answer]) -> Iterator[Item]:
+def _only_copies(node: str, going: Collection[str], answers: Mapping[str, Answer]) -> Iterator[Item]:
     staying = [answer for name, answer in answers.items() if name not in going]
     copies = {_identity(item) for answer in staying for item in answer.items}
     keys_compared = any("keystone" in answer.answered for answer in staying)

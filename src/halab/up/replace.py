@@ -70,8 +70,8 @@ def run(
 
 def _losses(workspace: Workspace, node: Node, reporter: Reporter) -> list[str]:
     """A line for each piece of data that only this node holds."""
-    alone = impact.lonely(workspace.topology, node.name)
-    return [*([alone] if alone else []), *holdings.tell(workspace, [node.name], reporter).lost]
+    held = impact.sole_copy(workspace.topology, node.name)
+    return [*([held] if held else []), *holdings.tell(workspace, [node.name], reporter).lost]
 
 
 async def _resume_fencing(connection: Connection, node: Node, reporter: Reporter) -> None:

@@ -26,7 +26,7 @@ from halab.stack.workspace import DERIVED, Record, Workspace, now, write_json
 from halab.status.drift import command as drift
 from halab.up import holdings, leave, repair, resets
 from halab.up.acceptance import accept
-from halab.up.boots import Boots, turns
+from halab.up.boots import Boots, boot_order
 from halab.up.display import RunDisplay
 from halab.up.options import UpOptions
 from halab.up.progress import Progress, work
@@ -209,7 +209,7 @@ class _Up:
         workspace.note(built="", verified="")
         log = workspace.new_log("up")
         display = RunDisplay(f"up {workspace.stack}", progress, self.reporter, log, verbose=options.verbose)
-        order = turns(workspace.plan, planned.steps) if self.domain_type == nodes.EMULATED else []
+        order = boot_order(workspace.plan, planned.steps) if self.domain_type == nodes.EMULATED else []
         boots = Boots(power, order, cores + 1)
 
         def feed(event: Event) -> None:

@@ -67,11 +67,11 @@ class Operations(Run):
                 if self._delete_ahead(entry):
                     spared.append(entry)
         except EngineError:
-            self._bring_back(spared)
+            self._restore_spared(spared)
             raise
         return self._create(decision)
 
-    def _bring_back(self, spared: Sequence[Entry]) -> None:
+    def _restore_spared(self, spared: Sequence[Entry]) -> None:
         """What was to go down with another resource is still there when that one was not deleted after all."""
         for entry in reversed(spared):
             if self.journal.holds(entry.was.deleted_with):

@@ -163,8 +163,8 @@ class Fence:
     def start(self, prefix: Sequence[str]) -> None:
         """(Re)start the daemon from the files `configure` wrote; returns when it listens on its bridge."""
         self.stop()
-        apart = children.detached(f"fencing of {self.paths.stack}")
-        command = [*apart, *prefix, "setsid", "--fork", "fence_virtd", "-F", "-f", str(self.config_file)]
+        detached = children.detached(f"fencing of {self.paths.stack}")
+        command = [*detached, *prefix, "setsid", "--fork", "fence_virtd", "-F", "-f", str(self.config_file)]
         command += ["-p", str(self.paths.fence / "pid")]
         with self.log.open("wb") as out:
             self.log.chmod(0o600)

@@ -35,8 +35,8 @@ def hold(paths: Paths, neighbour: Process | None, *, kvm: bool, gid: int, lock: 
     """
     before = in_network(neighbour) if neighbour else []
     fresh = [] if neighbour else ["--net"]
-    apart = children.detached(f"namespaces of {paths.stack}")
-    command = [*apart, *before, "unshare", "--mount", "--propagation", "slave", *fresh, "--", str(SETUP)]
+    detached = children.detached(f"namespaces of {paths.stack}")
+    command = [*detached, *before, "unshare", "--mount", "--propagation", "slave", *fresh, "--", str(SETUP)]
     log = paths.log / "namespace.log"
     environment = {
         **children.daemons(),

@@ -20,7 +20,7 @@ MARK = b"halab-session:"
 ANNOUNCE = "echo halab-session:$$ >&2\n"
 END_SESSION = (Path(__file__).parent / "end_session.sh").read_bytes()
 NOTES = "/run/halab-session."
-ALONE = (Path(__file__).parent / "alone.sh").read_text()
+SESSION_GUARD = (Path(__file__).parent / "session_guard.sh").read_text()
 
 
 class Session(asyncssh.SSHClientSession[bytes]):
@@ -82,7 +82,7 @@ class Session(asyncssh.SSHClientSession[bytes]):
 def session_guard(urn: str) -> str:
     """The lines of shell that go before a command for it to be the only one of its URN on its host."""
     note = f"{NOTES}{hashlib.sha256(urn.encode()).hexdigest()[:16]}"
-    return f"halab_at={note}\nhalab_end={shlex.quote(END_SESSION.decode())}\n{ALONE}"
+    return f"halab_at={note}\nhalab_end={shlex.quote(END_SESSION.decode())}\n{SESSION_GUARD}"
 
 
 async def start(

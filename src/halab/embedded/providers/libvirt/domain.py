@@ -180,7 +180,7 @@ def remove(domain: Any) -> None:
 
 
 def _rendered(host: Host, inputs: Props) -> str:
-    name, disks, cards = inputs["name"], inputs.get("disks", []), inputs.get("networkInterfaces", [])
+    name, disks, nics = inputs["name"], inputs.get("disks", []), inputs.get("networkInterfaces", [])
     for what, asked in (
         *((key, inputs.get(key)) for key in ("coreosIgnition", "qemuAgent")),
         ("scsi", any(disk["scsi"] for disk in disks)),
@@ -192,7 +192,7 @@ def _rendered(host: Host, inputs: Props) -> str:
         inputs,
         machine=_canonical(host, inputs),
         volumes={disk["volumeId"]: _volume_ref(host, name, disk["volumeId"]) for disk in disks},
-        networks={card["networkId"]: _network_name(host, name, card["networkId"]) for card in cards},
+        networks={nic["networkId"]: _network_name(host, name, nic["networkId"]) for nic in nics},
         seed=_seed_path(host, inputs) if inputs.get("cloudinit") else None,
     )
     return render(tree, inputs)

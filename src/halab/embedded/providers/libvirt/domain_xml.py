@@ -57,9 +57,9 @@ def domain_xml(
     if seed is not None:
         devices.append(seed_disk(seed))
     devices.extend(_filesystem(filesystem) for filesystem in inputs.get("filesystems", []))
-    for card in inputs.get("networkInterfaces", []):
-        mac = node("mac", address=card["mac"].upper())
-        source = node("source", network=(networks or {})[card["networkId"]])
+    for nic in inputs.get("networkInterfaces", []):
+        mac = node("mac", address=nic["mac"].upper())
+        source = node("source", network=(networks or {})[nic["networkId"]])
         devices.append(node("interface", mac, source, node("model", type="virtio"), type="network"))
     for console in inputs.get("consoles", []):  # without a type, as pulumi-libvirt writes a pty: stylesheets match that
         target = _present(type=console.get("targetType"), port=console["targetPort"])
