@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Generator, Iterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
@@ -20,6 +20,7 @@ _LEASE = pytest.StashKey["Lease"]()
 _NEXT = pytest.StashKey[pytest.Item | None]()
 #: The error of each stack that did not start. It is not tried again.
 _FAILED = pytest.StashKey[dict[str, str]]()
+_SUMMARY = pytest.StashKey[list[str]]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -111,9 +112,8 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 @pytest.hookimpl(trylast=True)
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    """Clean up after Ctrl-C and after crashed workers, and name the clouds that are still up."""
-    config = session.config
-    terminal, lines = config.pluginmanager.get_plugin("terminalreporter"), []
+    """Clean up after Ctrl-C and after crashed workers."""
+    config, lines = session.config, session.config.stash.setdefault(_SUMMARY, [])
     try:
         _release(config)
     except HalabError as error:
@@ -122,10 +122,12 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
         from halab.pytest_plugin.lease import summary
 
         lines += summary(config.rootpath)
-    if terminal and lines:
-        terminal.write("\n")
-        terminal.section("halab")
-        terminal.write("\n".join(lines))
+
+
+def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
+    if lines := config.stash.get(_SUMMARY, None):
+        terminalreporter.section("halab")
+        terminalreporter.line("\n".join(lines))
 
 
 def _explain(error: HalabError) -> str:
