@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from halab.embedded.engine import checkpoint, state, values
 from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.events import Event, Planned, Summary
 from halab.provider import Provider
@@ -18,6 +19,36 @@ from tests.engine.local_command import LocalCommand
 PROGRAMS = Path(__file__).with_name("programs")
 PASSPHRASE = "correct horse"
 STACK = "test"
+
+
+class ReadableEngine(Engine):
+    """An engine that also shows its state, as `pulumi stack output` and `pulumi stack export` do."""
+
+    def outputs(self, *, show_secrets: bool = False) -> dict[str, Any]:
+        """The stack's outputs, secrets masked unless asked for; {} before the first up."""
+        loaded, _, _ = self._load()
+        stack = next((r for r in loaded.resources if r.type == state.STACK_TYPE), None)
+        shown: dict[str, Any] = values.for_display(stack.outputs if stack else {}, show_secrets=show_secrets)
+        return shown
+
+    def export(self, *, show_secrets: bool = False) -> dict[str, Any]:
+        """The state as `pulumi stack export` prints it."""
+        loaded, sealer, _ = self._load()
+
+        def closer(urn: str) -> Callable[[str], dict[str, str]]:
+            return (lambda text: {"plaintext": text}) if show_secrets else sealer.close(urn)
+
+        deployment: dict[str, Any] = {
+            "manifest": {"time": checkpoint.now(), "magic": "", "version": ""},
+            "secrets_providers": {"type": "passphrase", "state": {"salt": sealer.cipher.salt}},
+            "resources": [state.to_json(r, closer(r.urn)) for r in loaded.resources],
+            "metadata": {},
+        }
+        if loaded.pending:
+            deployment["pending_operations"] = [
+                {"resource": state.to_json(r, closer(r.urn)), "type": kind} for kind, r in loaded.pending
+            ]
+        return {"version": checkpoint.VERSION, "deployment": deployment}
 
 
 @dataclass
@@ -52,7 +83,7 @@ class Lab:
         spec = {"log": str(self.directory / "log"), "resources": list(resources), **rest}
         (self.directory / "graph.json").write_text(json.dumps(spec))
 
-    def engine(self, passphrase: str = PASSPHRASE, **rest: Any) -> Engine:
+    def engine(self, passphrase: str = PASSPHRASE, **rest: Any) -> ReadableEngine:
         def factory() -> LocalCommand:
             self.provider = LocalCommand(self.directory)
             return self.provider
@@ -62,7 +93,7 @@ class Lab:
             if self.on_event is not None:
                 self.on_event(event)
 
-        return Engine(
+        return ReadableEngine(
             self.directory,
             STACK,
             self.directory / self.state_dir,

@@ -10,10 +10,10 @@ import yaml
 
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
-from halab.embedded.engine.engine import Engine
 from halab.image import cache, spec
 from halab.stack.engines.cli import PulumiCli
 from halab.stack.workspace import Workspace
+from tests.engine.harness import ReadableEngine
 from tests.engine.notes import NOTES, Note, Notes, NotesFile
 
 ROOT = Path(__file__).parents[2]
@@ -81,9 +81,9 @@ class Stack:
         """The Pulumi CLI that $PULUMI_HOME has, as `./halab up` runs it."""
         return PulumiCli(self.workspace, {**self.environment, NOTES: str(self.notes.file)})
 
-    def engine(self) -> Engine:
+    def engine(self) -> ReadableEngine:
         factories = {name: (lambda name=name: Notes(name, self.done)) for name in ("libvirt", "command")}
-        return Engine(
+        return ReadableEngine(
             self.project,
             self.name,
             self.folder / "pulumi",

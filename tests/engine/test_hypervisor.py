@@ -24,10 +24,11 @@ from halab.embedded.hypervisor import (
     Hypervisor,
     HypervisorError,
     Paths,
-    Process,
 )
+from halab.embedded.hypervisor.daemons import answers
 from halab.embedded.providers.libvirt.host import define
 from halab.host.install import exists
+from halab.host.processes import Process
 from halab.host.waiting import wait_for
 from tests.engine.private_libvirt import needs_libvirt
 
@@ -79,6 +80,10 @@ def with_vm(hypervisor: Hypervisor) -> libvirt.virDomain:
     return domain
 
 
+def running(hypervisor: Hypervisor) -> bool:
+    return answers(hypervisor.paths.socket, 10.0)
+
+
 def one(hypervisor: Hypervisor, role: str) -> Process:
     found = [process for process in hypervisor.processes() if process.role == role]
     assert len(found) == 1, [process.role for process in hypervisor.processes()]
@@ -121,10 +126,11 @@ def test_a_vm_runs_unprivileged_and_removing_the_hypervisor_leaves_the_host_as_i
     hypervisor = stack("alone")
     hypervisor.start()
     domain = with_vm(hypervisor)
-    status = hypervisor.status()
-    assert status.running
-    assert {process.role for process in status.processes} == {"holder", "virtlogd", "libvirtd", "qemu:tiny"}
-    assert status.rss < 80 * 2**20
+    assert running(hypervisor)
+    assert {process.role for process in hypervisor.processes()} == {"holder", "virtlogd", "libvirtd", "qemu:tiny"}
+    daemons = [process.pid for process in hypervisor.processes() if process.role != "qemu:tiny"]
+    pages = sum(int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in daemons)
+    assert pages * os.sysconf("SC_PAGE_SIZE") < 80 * 2**20
     qemu = one(hypervisor, "qemu:tiny")
     uid = next(line.split()[1] for line in Path(f"/proc/{qemu.pid}/status").read_text().splitlines() if "Uid:" in line)
     assert uid != "0"
@@ -163,7 +169,7 @@ def test_start_and_stop_may_be_repeated(stack: Callable[[str], Hypervisor]) -> N
     assert hypervisor.stop() == []
     assert hypervisor.stop() == []
     hypervisor.start()
-    assert hypervisor.status().running
+    assert running(hypervisor)
 
 
 def test_domains_survive_a_stop(stack: Callable[[str], Hypervisor]) -> None:
@@ -187,7 +193,7 @@ def test_start_heals_what_was_killed_and_the_vm_runs_on(stack: Callable[[str], H
     for victim in victims:
         kill(one(hypervisor, victim))
     hypervisor.start()
-    assert hypervisor.status().running
+    assert running(hypervisor)
     assert one(hypervisor, "qemu:tiny").pid == qemu.pid
     assert len({process.netns for process in hypervisor.processes()}) == 1
     connection = libvirt.open(hypervisor.uri)
@@ -221,7 +227,7 @@ def test_a_libvirtd_that_hangs_is_replaced(stack: Callable[[str], Hypervisor], m
     hung = one(hypervisor, "libvirtd").pid
     os.kill(hung, signal.SIGSTOP)
     hypervisor.start()
-    assert hypervisor.status().running
+    assert running(hypervisor)
     assert one(hypervisor, "libvirtd").pid != hung
 
 
@@ -268,7 +274,7 @@ def test_processes_whose_folders_were_deleted_are_found_and_ended(stack: Callabl
     assert one(hypervisor, "libvirtd").pid == old
     hypervisor.start()
     assert one(hypervisor, "libvirtd").pid != old
-    assert hypervisor.status().running
+    assert running(hypervisor)
 
 
 def test_two_stacks_live_side_by_side_with_the_same_names_and_addresses(stack: Callable[[str], Hypervisor]) -> None:
@@ -278,7 +284,7 @@ def test_two_stacks_live_side_by_side_with_the_same_names_and_addresses(stack: C
         with_vm(hypervisor)
     assert one(left, "qemu:tiny").netns != one(right, "qemu:tiny").netns
     assert left.remove() == []
-    assert right.status().running
+    assert running(right)
     connection = libvirt.open(right.uri)
     assert connection.lookupByName("tiny").isActive()
 

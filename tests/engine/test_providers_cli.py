@@ -10,11 +10,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from halab.embedded.engine.engine import Engine
 from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers import providers
 from tests.engine.cli import build
-from tests.engine.harness import PASSPHRASE, STACK, Lab, counted, put_state
+from tests.engine.harness import PASSPHRASE, STACK, Lab, ReadableEngine, counted, put_state
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 from tests.engine.pulumi_cli import Cli
 from tests.engine.ssh_server import CLIENT, HOST, PEM, Library
@@ -53,9 +52,9 @@ def cli(host: Hypervisor, tmp_path: Path) -> Iterator[Cli]:
     assert list(host.paths.pool.iterdir()) == []
 
 
-def embedded(cli: Cli, host: Hypervisor) -> Engine:
+def embedded(cli: Cli, host: Hypervisor) -> ReadableEngine:
     directory = cli.directory
-    return Engine(directory, STACK, directory / "state", PASSPHRASE, providers(host.uri))
+    return ReadableEngine(directory, STACK, directory / "state", PASSPHRASE, providers(host.uri))
 
 
 def memory(cli: Cli, value: str) -> None:

@@ -17,13 +17,13 @@ from rich.console import Console
 from halab.admission import tags
 from halab.cli.app import run
 from halab.components.variant import load
-from halab.embedded.engine.engine import Engine
 from halab.fault import display, result
 from halab.snapshot import manifest, state, store
 from halab.stack import hypervisors, intent, record
 from halab.stack.keys import Keys
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
+from tests.engine.harness import ReadableEngine
 from tests.engine.noted_stack import ROOT, Stack
 from tests.released import PASSPHRASE, RELEASES, SNAPSHOT, STACK, observe, surface, unpack
 
@@ -77,7 +77,7 @@ def test_the_seed_derives_the_same_passwords_ssh_keys_and_certificates(workspace
 
 def test_the_checkpoint_opens_whole_with_the_stored_passphrase(workspace: Workspace) -> None:
     assert workspace.passphrase() == PASSPHRASE
-    engine = Engine(workspace.project, STACK, workspace.checkpoint.parents[1], workspace.passphrase(), {})
+    engine = ReadableEngine(workspace.project, STACK, workspace.checkpoint.parents[1], workspace.passphrase(), {})
     assert (
         engine.export()["deployment"]["resources"] == stored(workspace.checkpoint)["checkpoint"]["latest"]["resources"]
     )

@@ -20,7 +20,8 @@ from halab.components.cmdline import GUEST
 from halab.embedded.providers.libvirt.seed import seed_iso
 from halab.host import probe
 from halab.host.install import find
-from halab.image import Image, build, spec
+from halab.image import build, spec
+from halab.image.cache import FILES
 
 UUID = "5e1f1e5a-0c3d-4f6e-9b57-6d1c7a0e2f11"
 MAC = "52:54:00:12:34:56"
@@ -42,8 +43,8 @@ class Guest:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        image = Image.load(build([spec.disk("gateway")])[0])
-        assert image is not None
+        image = build([spec.disk("gateway")])[0]
+        qcow2, kernel, initrd = (image / name for name in FILES)
         login, login_public = key_pair()
         host, host_public = key_pair()
         self.key = folder / "key"
@@ -79,11 +80,9 @@ class Guest:
             )
         )
         disk = folder / "root.qcow2"
-        subprocess.run(
-            ["qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2", "-b", image.qcow2, disk, "10G"], check=True
-        )
+        subprocess.run(["qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2", "-b", qcow2, disk, "10G"], check=True)
         qemu = ["qemu-system-x86_64", "-machine", "pc,accel=tcg", "-m", "1024", "-nodefaults", "-display", "none"]
-        qemu += ["-uuid", UUID, "-kernel", str(image.kernel), "-initrd", str(image.initrd), "-append", " ".join(GUEST)]
+        qemu += ["-uuid", UUID, "-kernel", str(kernel), "-initrd", str(initrd), "-append", " ".join(GUEST)]
         qemu += ["-drive", f"file={disk},if=virtio,format=qcow2,cache=unsafe"]
         qemu += ["-drive", f"file={seed},if=none,id=seed,media=cdrom,readonly=on,format=raw"]
         qemu += ["-device", "ide-cd,bus=ide.1,unit=1,drive=seed"]

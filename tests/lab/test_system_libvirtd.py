@@ -19,8 +19,8 @@ import pytest
 from halab.components.cluster import fencing
 from halab.components.topology import derive
 from halab.components.variant import load
-from halab.embedded.hypervisor import state_folder
 from halab.embedded.hypervisor.links import links
+from halab.embedded.hypervisor.paths import state_folder
 from halab.host.install import exists
 from halab.host.probe import virt_type
 from halab.host.requirements import Need, missing

@@ -7,8 +7,9 @@ from datetime import UTC, datetime
 
 import pytest
 
-from halab.admission.ages import Aged, choose, older_than, since, told
+from halab.admission.ages import older_than, since, told
 from halab.admission.known import Condition, condition
+from halab.admission.survey import Row, prunable
 from halab.errors import RefusedError
 from halab.stack.workspace import Record
 
@@ -49,38 +50,30 @@ def test_an_age_counts_from_the_record_and_is_never_negative() -> None:
     assert since("", now) is None
 
 
+def row(name: str, age: float | None, state: Condition, file: str = "") -> Row:
+    return Row(name, "collapsed", "me", "", age, state, 0, 0, 0, 0, 0, "embedded", file, "/state")
+
+
 def test_only_what_is_older_goes_oldest_first_and_nothing_that_is_being_changed() -> None:
-    rng = random.Random(5)
+    rng, states = random.Random(5), (Condition.UP, Condition.DOWN, Condition.BUSY)
     for _ in range(300):
         stacks = [
-            Aged(
-                f"s{index}",
-                rng.choice([None, float(rng.randint(0, 100))]),
-                rng.random() < 0.4,
-                rng.random() < 0.2,
-                rng.random() < 0.5,
-            )
+            row(f"s{index}", rng.choice([None, rng.randint(0, 100)]), rng.choice(states), rng.choice(["", "own.yaml"]))
             for index in range(rng.randint(0, 8))
         ]
-        by_name = {one.name: one for one in stacks}
-        plain, with_files = choose(stacks, 50, files=False), choose(stacks, 50, files=True)
-        for name in with_files:
-            one = by_name[name]
-            assert one.age is not None
-            assert one.age > 50
-            assert not one.busy
-            assert not one.is_down or one.file
-        assert [name for name in with_files if not by_name[name].is_down] == plain
-        left = [one for one in stacks if one.name not in plain]
-        assert all(one.is_down or one.busy or one.age is None or one.age <= 50 for one in left)
-        found = [by_name[name].age or 0 for name in with_files]
+        plain, with_files = prunable(stacks, 50, files=False), prunable(stacks, 50, files=True)
+        old = [one for one in stacks if (one.age or 0) > 50]
+        assert set(plain) == {one for one in old if one.condition is Condition.UP}
+        assert set(with_files) - set(plain) == {one for one in old if one.condition is Condition.DOWN and one.file}
+        assert [one for one in with_files if one.condition is Condition.UP] == plain
+        found = [one.age or 0 for one in with_files]
         assert found == sorted(found, reverse=True)
 
 
 def test_a_stack_that_was_destroyed_goes_whatever_its_age_unless_a_command_changes_it() -> None:
-    names = {"young": (5.0, False), "unknown": (None, False), "busy": (5.0, True)}
-    stacks = [Aged(name, age, False, busy, True, destroyed=True) for name, (age, busy) in names.items()]
-    assert choose(stacks, 50, files=False) == ["young", "unknown"]
+    busy = condition(None, busy=True, running=0, traces=True, destroyed=True)
+    stacks = [row("unknown", None, Condition.DESTROYED), row("young", 5.0, Condition.DESTROYED), row("busy", 5.0, busy)]
+    assert [one.name for one in prunable(stacks, 50, files=False)] == ["young", "unknown"]
 
 
 WELL = Record("embedded", "embedded", {}, "2026-11-21T11:00:00Z", "me", "2026-11-20T11:00:00Z", "2026-11-21T10:00:00Z")

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import sys
 from collections import Counter
 from collections.abc import Sequence
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from rich.console import Console
@@ -21,6 +24,7 @@ from halab.components.plan import plan
 from halab.components.topology import Topology, derive
 from halab.components.variant import load, parse
 from halab.errors import HalabError, RefusedError
+from halab.verify.client import Rejected
 
 ROOT = Path(__file__).parents[2]
 MACHINE = {"cores": 2, "cpu": "x", "memory_mib": 1, "load": 0.5, "qemu": "10.0", "virtualization": "qemu"}
@@ -156,6 +160,18 @@ def test_a_command_that_fails_names_its_last_words_and_the_log(bench: lab.Lab) -
             bench.run("up")
 
 
+@pytest.mark.parametrize(("last", "problem"), [(None, ""), (Rejected("401"), "issued no token: 401")])
+def test_a_token_is_requested_until_it_comes_or_the_password_is_rejected(
+    last: Exception | None, problem: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    get_token = AsyncMock(side_effect=[OSError("connection refused"), last])
+    monkeypatch.setattr(lab, "get_token", get_token)
+    monkeypatch.setattr(lab.account, "login", lambda workspace: None)
+    with pytest.raises(HalabError, match=problem) if problem else nullcontext():
+        asyncio.run(lab._first_token(Mock()))
+    assert get_token.await_count == 2
+
+
 class Builder:
     """In place of the lab: halab's answers, and what was asked."""
 
@@ -176,7 +192,10 @@ class Builder:
 
     def execute(self, command: Sequence[str]) -> lab.Run:
         self.asked.append(tuple(command))
-        return lab.Run(2.0 if "halab.bench.token" in command else 5.0, '{"parts": {"RAM": 3.0}}')
+        return lab.Run(5.0, '{"parts": {"RAM": 3.0}}')
+
+    def token(self, stack: str) -> float:
+        return 2.0
 
     def peak(self) -> int:
         return 2000 if len(self.asked) > 1 else 5000

@@ -153,21 +153,21 @@ def built(root: Path, name: str) -> Path:
     return directory
 
 
-def test_a_built_image_is_found_with_its_paths_key_and_packages(tmp_path: Path) -> None:
+def test_a_built_image_is_found_with_its_key_digest_and_packages(tmp_path: Path) -> None:
     directory = built(tmp_path, "gateway")
-    image = cache.Image.cached("gateway", tmp_path)
-    assert image is not None
-    assert (image.qcow2, image.kernel, image.initrd) == tuple(directory / file for file in cache.FILES)
-    assert image.key == spec.image_key("gateway")
-    assert image.digest == cache.file_digest(directory / "root.qcow2")
-    assert image.packages == {"base-files": "13.8"}
-    assert cache.Image.cached("storage", tmp_path) is None
+    assert cache.built(spec.disk("gateway"), tmp_path) == directory
+    manifest = cache.read_manifest(directory)
+    assert manifest is not None
+    assert manifest.key == spec.image_key("gateway")
+    assert manifest.files["root.qcow2"].sha256 == cache.file_digest(directory / "root.qcow2")
+    assert manifest.packages == {"base-files": "13.8"}
+    assert cache.built(spec.disk("storage"), tmp_path) is None
 
 
 def test_a_truncated_file_makes_the_image_damaged_and_says_which(tmp_path: Path) -> None:
     directory = built(tmp_path, "gateway")
     (directory / "root.qcow2").write_bytes(b"short")
-    assert cache.Image.cached("gateway", tmp_path) is None
+    assert cache.built(spec.disk("gateway"), tmp_path) is None
     assert "root.qcow2 has 5 bytes" in str(cache.damage(directory))
 
 
@@ -181,22 +181,12 @@ def test_a_file_changed_in_place_is_damage_but_a_touched_one_is_not(tmp_path: Pa
     assert "vmlinux" in str(cache.damage(directory))
 
 
-def test_a_full_check_finds_a_change_that_kept_size_and_time(tmp_path: Path) -> None:
-    directory = built(tmp_path, "gateway")
-    path = directory / "root.qcow2"
-    status = path.stat()
-    path.write_bytes(b"x" * status.st_size)
-    os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))
-    assert cache.damage(directory) is None
-    assert "root.qcow2" in str(cache.damage(directory, full=True))
-
-
 def test_a_manifest_that_cannot_be_read_is_damage(tmp_path: Path) -> None:
     directory = built(tmp_path, "gateway")
     (directory / "manifest.json").write_text("{")
     assert "manifest.json" in str(cache.damage(directory))
     (directory / "manifest.json").write_text(json.dumps({"name": "gateway"}))
-    assert cache.Image.cached("gateway", tmp_path) is None
+    assert cache.built(spec.disk("gateway"), tmp_path) is None
 
 
 def missing(root: Path, *layers: spec.Layer, fresh: bool = False) -> list[str]:

@@ -23,7 +23,8 @@ from halab.components.seed import seed
 from halab.components.stylesheet import stylesheet
 from halab.components.topology import derive
 from halab.components.variant import load
-from halab.embedded.hypervisor import Hypervisor, state_folder
+from halab.embedded.hypervisor import Hypervisor
+from halab.embedded.hypervisor.paths import state_folder
 from halab.embedded.providers.libvirt import LibvirtProvider
 from halab.host import probe
 from halab.host.processes import Process

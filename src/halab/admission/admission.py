@@ -171,9 +171,9 @@ def by_hand(workspace: Workspace, described: object, at: str, check: Callable[[]
 @contextmanager
 def locked(workspace: Workspace) -> Iterator[None]:
     """No other command changes the stack. Raises LockedError while one does, or a fault that this one is no part of."""
-    with _locked(workspace.up_lock):
+    with Lock(workspace.up_lock):
         if not held_above(workspace.fault_lock):
-            with _locked(workspace.fault_lock):
+            with Lock(workspace.fault_lock):
                 pass
         yield
 
@@ -181,15 +181,11 @@ def locked(workspace: Workspace) -> Iterator[None]:
 @contextmanager
 def under_fault(workspace: Workspace) -> Iterator[None]:
     """Nothing changes the stack but this process and its children. Raises LockedError while anything else does."""
-    with nullcontext() if held_above(workspace.fault_lock) else _locked(workspace.fault_lock):
-        with _locked(workspace.up_lock):
+    with nullcontext() if held_above(workspace.fault_lock) else Lock(workspace.fault_lock):
+        with Lock(workspace.up_lock):
             pass
         workspace.mark_touched()
         yield
-
-
-def _locked(file: Path) -> Lock:
-    return Lock(file, lambda _line: None)
 
 
 def _note(workspace: Workspace, at: str, engine: str, *, anew: bool, claim: bool = False) -> None:
@@ -322,7 +318,7 @@ def _disk(workspace: Workspace, at: str, others: Sequence[Known]) -> Iterator[st
             if capacity.existing(pool).stat().st_dev == device:
                 uses.append(Use(_called(one, workspace), _to_write(one.topology, pool)))
     need = _to_write(workspace.topology, pool_folder(workspace.topology, at, workspace.paths.pool))
-    need += sum(_UNBUILT for name in pinned.names(workspace.topology) if cache.Image.cached(name) is None)
+    need += sum(_UNBUILT for name in pinned.names(workspace.topology) if cache.damage(cache.image_directory(name)))
     if (line := budget.short_of_disk(need, uses, capacity.free(where), str(where))) is not None:
         yield line
 

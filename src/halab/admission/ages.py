@@ -1,10 +1,8 @@
-"""How old a stack is, and which are old enough to go. Pure."""
+"""The age of a stack: parsed, computed and displayed. Pure."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
-from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from halab.errors import RefusedError
@@ -38,28 +36,3 @@ def since(begun: str, now: datetime) -> float | None:
     except ValueError:
         return None
     return max(0.0, (now - (at if at.tzinfo else at.replace(tzinfo=UTC))).total_seconds())
-
-
-@dataclass(frozen=True, slots=True)
-class Aged:
-    """What pruning asks of a stack. `age` in seconds, None where not known; `file`: a developer's own is there;
-    `destroyed`: its VMs went without halab, which leaves what a down removes.
-    """
-
-    name: str
-    age: float | None
-    is_down: bool
-    busy: bool
-    file: bool
-    destroyed: bool = False
-
-
-def choose(stacks: Iterable[Aged], limit: float, *, files: bool) -> list[str]:
-    """The names of those to take down: older than `limit` seconds, oldest first, nothing that a command is changing.
-
-    Those that were destroyed whatever their age; with `files` also those of which only a developer's own file is left,
-    as old.
-    """
-    old = [one for one in stacks if (one.destroyed or (one.age or 0) > limit) and not one.busy]
-    chosen = [one for one in old if not one.is_down or (files and one.file)]
-    return [one.name for one in sorted(chosen, key=lambda one: (-(one.age or 0), one.name))]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import sys
 from collections.abc import Iterable
 
@@ -14,6 +15,7 @@ from halab.embedded.hypervisor import INSIDE_POOL
 from halab.errors import DONE, REFUSED, RefusedError
 from halab.host import budget, pulumi_cli
 from halab.host import doctor as host
+from halab.host import install as installer
 from halab.host.doctor import Check, Demand, Verdict
 from halab.provider import ProviderError
 from halab.screen import text
@@ -128,16 +130,20 @@ def _embedded(workspace: Workspace) -> bool:
 
 
 def packages(workspace: Workspace, embedded: bool, yes: bool, console: Console, *, test: bool = False) -> None:
-    """Install what is missing, `test`: also what only the tests use, after asking unless `yes`."""
+    """Install what is missing, after asking unless `yes`; with `test` also what only the tests use.
 
-    def ask(plan: list[str]) -> bool:
-        console.print("this host lacks packages:")
-        for line in plan:
-            console.print(f"  {line}")
-        return _agreed("install these?", yes)
-
+    Does nothing except as root on a known release. Raises InstallError.
+    """
+    lacking, release = host.lacks(embedded, test=test), host.release()
+    if not lacking or release is None or os.geteuid() != 0:
+        return
     log = workspace.state / "log" / "install.log"
-    host.install_missing(embedded, ask, lambda line: console.print(line), log, test=test)
+    lines = installer.plan(lacking, release, log)
+    console.print("this host lacks packages:")
+    for line in lines:
+        console.print(f"  {line}")
+    if _agreed("install these?", yes):
+        installer.install(lacking, release, log, console.print)
 
 
 def _pulumi(yes: bool, console: Console) -> None:
@@ -147,7 +153,7 @@ def _pulumi(yes: bool, console: Console) -> None:
     if not pulumi_cli.reachable():
         console.print("the Pulumi CLI cannot be fetched from here; the embedded engine is used")
     elif _agreed(f"fetch the Pulumi CLI into {pulumi_cli.home()} ({'; '.join(lacking)})?", yes):
-        pulumi_cli.install(lambda line: console.print(line))
+        pulumi_cli.install(console.print)
 
 
 def _agreed(prompt: str, yes: bool) -> bool:

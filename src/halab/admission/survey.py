@@ -121,3 +121,14 @@ def workspace(project: Path, row: Row) -> Workspace:
     """Raises StackError when nothing is known any more of what the stack is, NewerError for a newer halab's."""
     refuse_newer(Path(row.state), row.name)
     return Workspace.deployed(project, row.name, Path(row.state))
+
+
+def prunable(rows: Sequence[Row], seconds: float, *, files: bool) -> list[Row]:
+    """The stacks that are older than `seconds` or destroyed, oldest first, except those that a command is changing.
+
+    A stack that is down counts only with `files`, and only if its file is the user's own.
+    """
+    old = [row for row in rows if row.condition is Condition.DESTROYED or (row.age or 0) > seconds]
+    idle = [row for row in old if row.condition is not Condition.BUSY]
+    chosen = [row for row in idle if row.condition is not Condition.DOWN or (files and row.own_file)]
+    return sorted(chosen, key=lambda row: (-(row.age or 0), row.name))

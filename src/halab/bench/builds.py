@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 import time
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, Literal
@@ -18,8 +17,6 @@ Tell = Callable[[str], None]
 
 #: Cold, neither from a golden cloud nor kept as one; the fence proof is no part of building.
 _UP = ("--fresh", "--no-golden", "--no-fence-proof", "--json")
-#: Seconds in which a restored cloud must issue a token.
-_TOKEN_LIMIT = 300.0
 _WHOLE = "./halab up, cold, images cached, verified; without the fence proof"
 _BUILD = "only its build: the nodes and all steps"
 #: What `core` leaves of a stack: the control plane.
@@ -81,16 +78,16 @@ def _beside_core(lab: Lab, cold: list[dict[str, Any]], repeat: int, tell: Tell) 
     most, least = (max(one["peak"] for one in found) for found in (cold, small))
     note = f"the nodes used {most} MiB at most, {most / least:.2f} times the control plane's {least} MiB"
     return [
-        Result("up", Figure(_WHOLE, _seconds(cold, _whole)), (Figure(alone, _seconds(small, _whole)),), (note,)),
-        Result("up: build", Figure(_BUILD, _seconds(cold, _build)), (Figure(alone, _seconds(small, _build)),)),
+        Result("up", _whole(_WHOLE, cold), (_whole(alone, small),), (note,)),
+        Result("up: build", _build(_BUILD, cold), (_build(alone, small),)),
     ]
 
 
 def _up(lab: Lab, cold: list[dict[str, Any]], baseline: Baseline, repeat: int, tell: Tell) -> list[Result]:
     if baseline == "core":
         return _beside_core(lab, cold, repeat, tell)
-    whole = Figure(_WHOLE, _seconds(cold, _whole))
-    build = Figure(_BUILD, _seconds(cold, _build))
+    whole = _whole(_WHOLE, cold)
+    build = _build(_BUILD, cold)
     times = cold[-1]["times"]
     details = {"times": times, "parts": cold[-1]["parts"]}
     notes = (
@@ -109,32 +106,23 @@ def _up(lab: Lab, cold: list[dict[str, Any]], baseline: Baseline, repeat: int, t
         serial.append(_built(lab, "--parallel", "1"))
     one_by_one = "the same, one step after another (--parallel 1)"
     return [
-        Result("up", whole, (Figure(one_by_one, _seconds(serial, _whole)),)),
-        Result("up: build", build, (Figure(one_by_one, _seconds(serial, _build)),), notes, details),
+        Result("up", whole, (_whole(one_by_one, serial),)),
+        Result("up: build", build, (_build(one_by_one, serial),), notes, details),
     ]
 
 
-def _seconds(documents: list[dict[str, Any]], of: Callable[[dict[str, Any]], float]) -> tuple[float, ...]:
-    return tuple(of(document) for document in documents)
+def _whole(what: str, ups: list[dict[str, Any]]) -> Figure:
+    return Figure(what, tuple(float(up["seconds"]) for up in ups))
 
 
-def _whole(document: dict[str, Any]) -> float:
-    return float(document["seconds"])
-
-
-def _build(document: dict[str, Any]) -> float:
-    return float(document["parts"]["build"])
-
-
-def token(lab: Lab, stack: str) -> float:
-    """Seconds until keystone issues a token through the VIP."""
-    return lab.execute([sys.executable, "-m", "halab.bench.token", stack, f"{_TOKEN_LIMIT:.0f}"]).seconds
+def _build(what: str, ups: list[dict[str, Any]]) -> Figure:
+    return Figure(what, tuple(float(up["parts"]["build"]) for up in ups))
 
 
 def _back(lab: Lab, names: Collection[str], cold: dict[str, Any], repeat: int, tell: Tell) -> list[Result]:
     """Times restore and fork of the running cloud against its build. Neither side includes a verification."""
     built = sum(cold["parts"].get(part, 0.0) for part in ("host", "images", "hypervisor", "build"))
-    beside = Figure(_COLD, (built + token(lab, lab.stack),))
+    beside = Figure(_COLD, (built + lab.token(lab.stack),))
     snapshot = f"bench-{time.time():.0f}"
     tell("saving the cloud")
     saved = lab.run("snapshot save", snapshot, "--json")
@@ -164,7 +152,7 @@ _UNTIL = {
 
 def _restore(lab: Lab, snapshot: str) -> tuple[float, dict[str, Any]]:
     back = lab.run("snapshot restore", snapshot, "--json")
-    return back.seconds + token(lab, lab.stack), back.json()
+    return back.seconds + lab.token(lab.stack), back.json()
 
 
 def fork(lab: Lab, snapshot: str) -> tuple[float, dict[str, Any]]:
@@ -176,7 +164,7 @@ def fork(lab: Lab, snapshot: str) -> tuple[float, dict[str, Any]]:
         made = lab.execute(
             [str(own() / "halab"), "fork", lab.stack, copy, "--snapshot", snapshot, "--overcommit", "--json"]
         )
-        return made.seconds + token(lab, copy), made.json()
+        return made.seconds + lab.token(copy), made.json()
     finally:
         if file.exists():
             lab.run("down", stack=copy)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import fcntl
 import json
 import subprocess
@@ -23,10 +24,16 @@ from halab.errors import HalabError, RefusedError
 from halab.host.budget import QEMU_OVERHEAD
 from halab.host.machine import meminfo
 from halab.project import own
-from halab.stack.workspace import write_text
+from halab.stack import account
+from halab.stack.connection import Connection, connected
+from halab.stack.workspace import Workspace, write_text
+from halab.verify.client import Rejected, get_token
+from halab.verify.context import Context
 
 #: These variables select the user's stack, so they must not reach the benchmark's commands.
 _NOT_OURS = ("HALAB_STACK", "HALAB_PROJECT")
+#: Seconds in which a restored cloud must issue a token.
+_TOKEN = 300.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -124,6 +131,11 @@ class Lab:
             )
         return Run(seconds, done.stdout)
 
+    def token(self, stack: str) -> float:
+        """Seconds until keystone issues a token through the VIP. Raises HalabError if it does not."""
+        began = time.monotonic()
+        return connected(Workspace.load(self.project, stack, self.state), _first_token) - began
+
     def environment(self) -> dict[str, str]:
         kept = {name: value for name, value in children.environment().items() if name not in _NOT_OURS}
         own = {"HALAB_STATE": self.state, "HALAB_PROJECT": self.project}
@@ -132,6 +144,21 @@ class Lab:
     def _last_line(self) -> str:
         lines = [line for line in self.log.read_text(errors="replace").splitlines() if line.strip()]
         return lines[-2].strip() if len(lines) > 1 else "no output"
+
+
+async def _first_token(connection: Connection) -> float:
+    """The monotonic time of the first token."""
+    keys, login = connection.keys, account.login(connection.workspace)
+    context = Context(connection.topology, connection.remote.run, keys.secrets, keys.ca, timeout=_TOKEN, login=login)
+    deadline = time.monotonic() + _TOKEN
+    while True:
+        try:
+            await get_token(context, None)
+            return time.monotonic()
+        except (OSError, ValueError) as error:
+            if isinstance(error, Rejected) or time.monotonic() > deadline:
+                raise HalabError(f"bench: keystone of {connection.workspace.stack} issued no token: {error}") from None
+        await asyncio.sleep(0.25)
 
 
 def described(path: Path) -> dict[str, Any]:

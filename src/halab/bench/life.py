@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from halab.bench.builds import fork, token
+from halab.bench.builds import fork
 from halab.bench.figures import Figure, Result
 from halab.bench.lab import Lab
 
@@ -57,7 +57,7 @@ def _once(lab: Lab, tell: Callable[[str], None]) -> dict[str, float]:
             took["fault"] = lab.run("fault run", "vip-owner-off").seconds
         tell("taking it down and up again")
         took["down"] = lab.run("down").seconds
-        took["up after down"] = lab.run("up", *_UP).seconds + token(lab, lab.stack)
+        took["up after down"] = lab.run("up", *_UP).seconds + lab.token(lab.stack)
     finally:
         lab.run("down")
         if kept := built["golden"]["kept"]:

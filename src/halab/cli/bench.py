@@ -37,10 +37,6 @@ EPILOG = """Examples:
 Results and logs are saved in $HALAB_STATE/bench. docs/measured.md explains the figures."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("bench", help=HELP, epilog=EPILOG)(bench)
-
-
 def bench(
     what: Annotated[list[str] | None, typer.Argument(metavar="WHAT", help="The benchmarks to run.")] = None,
     repeat: Annotated[

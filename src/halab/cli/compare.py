@@ -26,10 +26,6 @@ EPILOG = """Examples:
 Exit code 1 when a stack did not come up or did not recover from a fault. A missed goal is only reported."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("compare", help=HELP, epilog=EPILOG)(compare)
-
-
 def compare(
     stack: Annotated[
         list[str] | None, typer.Option("--stack", "-s", metavar="NAME", help="Compare this stack; default: all five.")

@@ -34,10 +34,6 @@ EPILOG = """Examples:
 Exit code 2 when a check fails; warnings do not count."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("doctor", help=HELP, epilog=EPILOG)(doctor)
-
-
 def doctor(
     stack: options.Stack = options.DEFAULT_STACK,
     install: Annotated[bool, typer.Option("--install", help="Install what is missing.")] = False,

@@ -53,23 +53,18 @@ def logs(
 
 
 def _bundle(workspace: Workspace, path: Path, lines: int) -> None:
-    from halab.host import owner
+    from halab.host import files, owner
     from halab.stack import logs
 
-    reporter, part = options.reporter(), path.with_name(f".{path.name}.part")
+    reporter, archive = options.reporter(), io.BytesIO()
     found, top = logs.collect(workspace, reporter, lines), f"halab-{workspace.stack}-{time.strftime('%Y%m%dT%H%M%S')}"
-    try:
-        part.unlink(missing_ok=True)
-        part.touch(mode=0o600)
-        owner.hand_back(part)
-        with tarfile.open(part, "w:gz") as tar:
-            for name, content in found.files.items():
-                info = tarfile.TarInfo(f"{top}/{name}")
-                info.size, info.mtime, info.mode = len(content), int(time.time()), 0o600
-                tar.addfile(info, io.BytesIO(content))
-        part.replace(path)
-    finally:
-        part.unlink(missing_ok=True)
+    with tarfile.open(fileobj=archive, mode="w:gz") as tar:
+        for name, content in found.files.items():
+            info = tarfile.TarInfo(f"{top}/{name}")
+            info.size, info.mtime, info.mode = len(content), int(time.time()), 0o600
+            tar.addfile(info, io.BytesIO(content))
+    files.write(path, archive.getvalue())
+    owner.hand_back(path)
     size, nodes = sum(map(len, found.files.values())) // 1024, counted(len(workspace.topology.nodes), "node")
     reporter.say(
         f"{path}: {size} KiB of logs, {found.answered} of {nodes} answered, {counted(found.masked, 'secret')} masked"

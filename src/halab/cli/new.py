@@ -28,10 +28,6 @@ EPILOG = """Examples:
 Git ignores new stack files; use `git add -f` to commit one."""
 
 
-def register(app: typer.Typer) -> None:
-    app.command("new", help=HELP, epilog=EPILOG)(new)
-
-
 def new(
     name: Annotated[str, typer.Argument(metavar="NAME", help="The stack's name: a-z, 0-9 and -.")],
     variant: Annotated[Variant, typer.Option(help="Start from this architecture.")] = Variant.COLLAPSED,

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -51,45 +49,28 @@ def output(help: str) -> Any:
     return typer.Option(metavar="FILE", help=help, callback=_writable)
 
 
-def workspace(stack: str) -> Workspace:
-    """Raises StackError for a stack that cannot be used, RefusedError for a folder of state that it cannot be in, or
-    for a stack that is a newer halab's.
+def workspace(stack: str, *, deployed: bool = False) -> Workspace:
+    """The stack as its file describes it. Raises StackError or RefusedError for a stack that cannot be used.
 
     To be called before an action is imported: bad input is answered without loading what only running needs.
     """
+    from halab.embedded.hypervisor.paths import HypervisorError
+    from halab.errors import RefusedError
     from halab.stack.record import refuse_newer
     from halab.stack.workspace import Workspace
 
-    with _placed():
-        found = Workspace.load(project.current(), stack)
-        refuse_newer(found.state, found.paths.stack)
-        return found
-
-
-@contextmanager
-def _placed() -> Iterator[None]:
-    """A stack's files have no place below a folder too deep for sockets: bad input, and nothing that failed."""
-    from halab.embedded.hypervisor.paths import HypervisorError
-    from halab.errors import RefusedError
-
     try:
-        yield
+        found = (Workspace.deployed if deployed else Workspace.load)(project.current(), stack)
+        refuse_newer(found.state, found.paths.stack)
     except HypervisorError as error:
+        # A state folder that is too deep for sockets is bad input, and not a failure.
         raise RefusedError(str(error)) from None
+    return found
 
 
 def deployed(stack: str) -> Workspace:
-    """The stack as it was last brought up, whatever became of its file.
-
-    Raises StackError for one that is unknown, RefusedError for one that is a newer halab's.
-    """
-    from halab.stack.record import refuse_newer
-    from halab.stack.workspace import Workspace
-
-    with _placed():
-        found = Workspace.deployed(project.current(), stack)
-        refuse_newer(found.state, stack)
-        return found
+    """The stack as it was last brought up, whatever became of its file. Raises as `workspace` does."""
+    return workspace(stack, deployed=True)
 
 
 def reporter(as_json: bool = False) -> Reporter:

@@ -46,15 +46,17 @@ def prune(
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask.")] = False,
     as_json: options.Json = False,
 ) -> int:
-    from halab.admission import ages, display
+    from halab.admission import ages, listing, survey
 
     seconds, reporter = ages.older_than(older_than), options.reporter(as_json)
-    chosen = _chosen(seconds, files=files)
+    state = state_folder()
+    rows = [row for row in survey.survey(project.current(), state) if row.state == str(state)]
+    chosen = survey.prunable(rows, seconds, files=files)
     # A destroyed stack is pruned whatever its age, but its file is not.
     unwanted = {row.file for row in chosen if files and row.own_file and (row.age or 0) > seconds}
     if chosen and not yes:
         reporter.say(f"older than {older_than}, or destroyed:")
-        reporter.console.print(display.stacks(chosen, chosen[0].state))
+        reporter.console.print(listing.stacks(chosen, chosen[0].state))
         if unwanted:
             reporter.say(f"their files too: {', '.join(sorted(unwanted))}")
         if as_json or not sys.stdin.isatty():
@@ -71,25 +73,6 @@ def prune(
     for name, problem in failed.items():
         reporter.say(problem, "error", f"{name}: ")
     return FAILED if failed else DONE
-
-
-def _chosen(seconds: int, *, files: bool) -> list[Row]:
-    from halab.admission import ages, survey
-
-    state = state_folder()
-    rows = {row.name: row for row in survey.survey(project.current(), state) if row.state == str(state)}
-    aged = [
-        ages.Aged(
-            row.name,
-            row.age,
-            is_down=row.condition == "down",
-            busy=row.condition == "busy",
-            file=row.own_file,
-            destroyed=row.condition == "destroyed",
-        )
-        for row in rows.values()
-    ]
-    return [rows[name] for name in ages.choose(aged, seconds, files=files)]
 
 
 def _prune(row: Row, with_file: bool, as_json: bool) -> str:

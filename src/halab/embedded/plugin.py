@@ -12,7 +12,7 @@ from google.protobuf import any_pb2, empty_pb2, struct_pb2  # type: ignore[impor
 from google.rpc import status_pb2  # type: ignore[import-untyped]
 from pulumi.runtime.proto import engine_pb2, engine_pb2_grpc, plugin_pb2, provider_pb2, provider_pb2_grpc
 
-from halab.embedded.engine import values
+from halab.embedded.engine import state, values
 from halab.embedded.serving import serve, server
 from halab.provider import Call, Props, Provider, ProviderError
 
@@ -97,13 +97,15 @@ class Plugin(provider_pb2_grpc.ResourceProviderServicer):
     @_told
     def Check(self, request: Any, context: Any) -> Any:
         old = _props(request.olds) if request.olds.fields else None
-        checked = self._provider.check(_type(request.urn), _name(request.urn), old, _props(request.news))
+        checked = self._provider.check(
+            state.urn_type(request.urn), state.urn_name(request.urn), old, _props(request.news)
+        )
         return provider_pb2.CheckResponse(inputs=_answer(checked, request.news))
 
     @_told
     def Diff(self, request: Any, context: Any) -> Any:
         old, outputs, new = (_props(one, secrets=True) for one in (request.old_inputs, request.olds, request.news))
-        found = self._provider.diff(_type(request.urn), request.id, old, outputs, new)
+        found = self._provider.diff(state.urn_type(request.urn), request.id, old, outputs, new)
         detailed = {
             path: provider_pb2.PropertyDiff(kind=_KINDS.Value(kind.upper().replace("-", "_")))
             for path, kind in found.detailed.items()
@@ -119,13 +121,13 @@ class Plugin(provider_pb2_grpc.ResourceProviderServicer):
     @_told
     def Create(self, request: Any, context: Any) -> Any:
         call, inputs = self._call(request), _props(request.properties)
-        found = self._provider.create(_type(request.urn), call, inputs, preview=request.preview)
+        found = self._provider.create(state.urn_type(request.urn), call, inputs, preview=request.preview)
         return provider_pb2.CreateResponse(id=found.id, properties=_answer(found.outputs, request.properties))
 
     @_told
     def Read(self, request: Any, context: Any) -> Any:
         inputs, outputs = _props(request.inputs), _props(request.properties)
-        found = self._provider.read(_type(request.urn), self._call(request), request.id, inputs, outputs)
+        found = self._provider.read(state.urn_type(request.urn), self._call(request), request.id, inputs, outputs)
         if found is None:
             return provider_pb2.ReadResponse()
         return provider_pb2.ReadResponse(
@@ -136,26 +138,20 @@ class Plugin(provider_pb2_grpc.ResourceProviderServicer):
     def Update(self, request: Any, context: Any) -> Any:
         old, outputs, new = (_props(one) for one in (request.old_inputs, request.olds, request.news))
         call = self._call(request)
-        found = self._provider.update(_type(request.urn), call, request.id, old, outputs, new, preview=request.preview)
+        found = self._provider.update(
+            state.urn_type(request.urn), call, request.id, old, outputs, new, preview=request.preview
+        )
         return provider_pb2.UpdateResponse(properties=_answer(found, request.news))
 
     @_told
     def Delete(self, request: Any, context: Any) -> Any:
         inputs, outputs = _props(request.old_inputs), _props(request.properties)
-        self._provider.delete(_type(request.urn), self._call(request), request.id, inputs, outputs)
+        self._provider.delete(state.urn_type(request.urn), self._call(request), request.id, inputs, outputs)
         return empty_pb2.Empty()
 
     def Cancel(self, request: Any, context: Any) -> Any:
         self._cancelled.set()
         return empty_pb2.Empty()
-
-
-def _type(urn: str) -> str:
-    return urn.split("::")[2].rpartition("$")[2]
-
-
-def _name(urn: str) -> str:
-    return urn.split("::", 3)[3]
 
 
 def run(provider: Provider, version: str, engine: str) -> None:

@@ -7,7 +7,7 @@ import os
 import re
 import shutil
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -16,7 +16,7 @@ from halab import children
 from halab.host import pins, pulumi_cli
 from halab.host.budget import RESERVE
 from halab.host.capacity import existing
-from halab.host.install import exists, find, install, plan, qemu_version
+from halab.host.install import exists, find, qemu_version
 from halab.host.machine import meminfo, memory_limit, thread_limit
 from halab.host.probe import virt_type
 from halab.host.requirements import (
@@ -105,25 +105,6 @@ def examine(demand: Demand) -> list[Check]:
 
 def failed(checks: Iterable[Check]) -> list[Check]:
     return [one for one in checks if one.verdict is Verdict.FAIL]
-
-
-def install_missing(
-    embedded: bool, ask: Callable[[list[str]], bool], say: Callable[[str], None], log: Path, *, test: bool = False
-) -> bool:
-    """Install what is missing after `ask` agreed to the plan (a line per change). True when nothing is missing then.
-
-    As root on a known release; raises InstallError. An old QEMU counts as missing.
-    """
-    lacking = lacks(embedded, test=test)
-    if not lacking:
-        return True
-    host = release()
-    if host is None or os.geteuid() != 0:
-        return False
-    if not ask(plan(lacking, host, log)):
-        return False
-    install(lacking, host, log, say)
-    return not lacks(embedded, test=test)
 
 
 def lacks(embedded: bool, *, test: bool = False) -> list[Requirement]:

@@ -20,6 +20,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from halab import children
+from halab.host import files
 from halab.host.install import find
 
 MARKER = b"halab-probe-guest-lives"
@@ -127,14 +128,9 @@ def virt_type(state: Path, candidates: Sequence[Path] | None = None) -> Probe:
     except (OSError, ValueError, KeyError, TypeError):
         pass
     answer = probe(qemu, found)
-    beside = state / f".probe.json.{os.getpid()}"
     with suppress(OSError):  # a full disk is for doctor to tell
         state.mkdir(parents=True, exist_ok=True)
-        try:
-            beside.write_text(json.dumps({"identity": identity, "answer": asdict(answer)}))
-            beside.replace(kept)
-        finally:
-            beside.unlink(missing_ok=True)
+        files.write(kept, json.dumps({"identity": identity, "answer": asdict(answer)}).encode(), 0o644)
     return answer
 
 

@@ -18,7 +18,6 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from pathlib import Path
 
-_PAGE = os.sysconf("SC_PAGE_SIZE")
 _OCTAL = re.compile(r"\\([0-7]{3})")
 _DELETED = "//deleted"
 
@@ -28,17 +27,15 @@ class Process:
     """`role`: "holder", "libvirtd", "virtlogd", "fence_virtd", "dnsmasq", "qemu:<domain>", "lxc:<domain>" (what serves
     a container), "container:<domain>" (its first process) or a program's name.
 
-    `rss` in bytes; `started` in clock ticks since boot, with `pid` the identity; `netns`, `mntns` inode numbers;
+    `started` is in clock ticks since boot, and with `pid` identifies it; `netns` is an inode number;
     `orphaned` when the folders it was started on have been deleted.
     """
 
     pid: int
     role: str
     argv: tuple[str, ...]
-    rss: int
     started: int
     netns: int
-    mntns: int
     orphaned: bool
 
 
@@ -102,9 +99,9 @@ def stack_processes(run: Path) -> list[Process]:
                 mine[mntns] = (*_has_run(mounts, origin), container)
             member, orphaned, container = mine[mntns]
             if member:
-                found.append(_process(pid, mntns, orphaned))
+                found.append(_process(pid, orphaned))
             elif container and _is_first(pid):
-                found.append(replace(_process(pid, mntns, orphaned=False), role=f"container:{container}"))
+                found.append(replace(_process(pid), role=f"container:{container}"))
     return sorted(found, key=lambda process: (process.started, process.pid))
 
 
@@ -128,7 +125,7 @@ def namespace_processes(netns: int) -> list[Process]:
     for pid in pids():
         with suppress(OSError):
             if os.stat(f"/proc/{pid}/ns/net").st_ino == netns:
-                found.append(_process(pid, os.stat(f"/proc/{pid}/ns/mnt").st_ino, orphaned=False))
+                found.append(_process(pid))
     return found
 
 
@@ -139,7 +136,7 @@ def processes_with(program: str, argument: str) -> list[Process]:
         with suppress(OSError):
             argv = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
             if argument.encode() in argv[1:] and Path(argv[0].decode(errors="replace")).name == program:
-                found.append(_process(pid, os.stat(f"/proc/{pid}/ns/mnt").st_ino, orphaned=False))
+                found.append(_process(pid))
     return found
 
 
@@ -151,7 +148,7 @@ def argv_of(pid: int) -> tuple[str, ...]:
     return tuple(part.decode(errors="replace") for part in Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[:-1])
 
 
-def _process(pid: int, mntns: int, orphaned: bool) -> Process:
+def _process(pid: int, orphaned: bool = False) -> Process:
     argv = argv_of(pid)
     # the program's name may hold spaces and parentheses: fields are counted from the last one
     fields = Path(f"/proc/{pid}/stat").read_text(errors="replace").rpartition(")")[2].split()
@@ -161,10 +158,8 @@ def _process(pid: int, mntns: int, orphaned: bool) -> Process:
         pid=pid,
         role=role_of(argv),
         argv=argv,
-        rss=int(fields[21]) * _PAGE,
         started=int(fields[19]),
         netns=os.stat(f"/proc/{pid}/ns/net").st_ino,
-        mntns=mntns,
         orphaned=orphaned,
     )
 
@@ -223,6 +218,6 @@ def _verified(process: Process, stack: ExitStack) -> int | None:
     with suppress(OSError):
         fd = os.pidfd_open(process.pid)
         stack.callback(os.close, fd)
-        if _process(process.pid, process.mntns, process.orphaned).started == process.started:
+        if _process(process.pid).started == process.started:
             return fd
     return None

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from halab import children
 from halab.errors import HalabError
-from halab.host import pins
+from halab.host import files, pins
 from halab.host.apt import version_tuple
 
 GITHUB = "https://github.com/pulumi"
@@ -87,7 +87,8 @@ def lacking(*, plugins: bool = True) -> list[str]:
     version = version_tuple(done.stdout.strip().removeprefix("v"))
     found = []
     if version < pins.OLDEST_CLI:
-        found.append(f"pulumi {done.stdout.strip() or 'of unknown version'}, older than {_dotted(pins.OLDEST_CLI)}")
+        oldest = ".".join(map(str, pins.OLDEST_CLI))
+        found.append(f"pulumi {done.stdout.strip() or 'of unknown version'}, older than {oldest}")
     wanted = pins.PLUGINS.items() if plugins else ()
     return found + [f"no plugin {plugin} {pinned}" for plugin, pinned in wanted if not _has(plugin)]
 
@@ -95,10 +96,6 @@ def lacking(*, plugins: bool = True) -> list[str]:
 def _has(plugin: str) -> bool:
     folder = home() / "plugins" / f"resource-{plugin}-v{pins.PLUGINS[plugin]}"
     return (folder / f"pulumi-resource-{plugin}").is_file()
-
-
-def _dotted(version: tuple[int, ...]) -> str:
-    return ".".join(map(str, version))
 
 
 def checksum_of(listing: str, name: str) -> tuple[str, str]:
@@ -138,9 +135,8 @@ def install(say: Callable[[str], None], base: str = GITHUB) -> None:
 
 def fetch(release: Release, work: Path, base: str, say: Callable[[str], None]) -> Path:
     """Download a release's archive into `work` and verify it. Raises PulumiCliError."""
-    algorithm, expected = checksum_of(
-        _read(f"{base}/{release.checksums}").decode(errors="replace"), release.archive_name
-    )
+    listing = b"".join(_blocks(f"{base}/{release.checksums}")).decode(errors="replace")
+    algorithm, expected = checksum_of(listing, release.archive_name)
     path = work / release.archive_name
     digest = hashlib.new(algorithm, usedforsecurity=False)
     with path.open("wb") as out:
@@ -154,10 +150,6 @@ def fetch(release: Release, work: Path, base: str, say: Callable[[str], None]) -
         )
     say(f"{release.name}: the {algorithm} checksum matches")
     return path
-
-
-def _read(url: str) -> bytes:
-    return b"".join(_blocks(url))
 
 
 def _blocks(url: str) -> Iterator[bytes]:
@@ -175,13 +167,8 @@ def _unpack_cli(archive: Path, folder: Path) -> None:
         for member in tar:
             name = Path(member.name).name
             source = tar.extractfile(member) if member.isreg() else None
-            if source is None or not name.startswith("pulumi"):
-                continue
-            beside = folder / f".{name}.new"
-            with source, beside.open("wb") as out:
-                shutil.copyfileobj(source, out)
-            beside.chmod(0o755)
-            beside.replace(folder / name)
+            if source is not None and name.startswith("pulumi"):
+                files.write(folder / name, source.read(), 0o755)
     if not (folder / "pulumi").is_file():
         raise PulumiCliError(f"{archive.name} does not contain pulumi")
 

@@ -16,7 +16,6 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Self
 
 from halab.image import spec
 from halab.project import cache_root as cache_root
@@ -46,42 +45,6 @@ class Manifest:
     packages: Mapping[str, str]
 
 
-@dataclass(frozen=True, slots=True)
-class Image:
-    """One built image: what a machine needs to boot it directly."""
-
-    name: str
-    key: str
-    qcow2: Path
-    kernel: Path
-    initrd: Path
-    #: SHA-256 of root.qcow2, 64 hex digits: two builds of one key differ when Debian's packages moved on in between.
-    digest: str
-    #: Installed version of every Debian package.
-    packages: Mapping[str, str]
-
-    @classmethod
-    def cached(cls, name: str, root: Path | None = None) -> Self | None:
-        """The image of NAMES for today's sources if it is built and undamaged, else None. Reads no large file."""
-        return cls.load(image_directory(name, root))
-
-    @classmethod
-    def load(cls, directory: Path) -> Self | None:
-        """The image in a directory if it is whole, else None."""
-        manifest = read_manifest(directory)
-        if manifest is None or damage(directory) is not None:
-            return None
-        return cls(
-            name=manifest.name,
-            key=manifest.key,
-            qcow2=directory / "root.qcow2",
-            kernel=directory / "vmlinux",
-            initrd=directory / "initrd",
-            digest=manifest.files["root.qcow2"].sha256,
-            packages=manifest.packages,
-        )
-
-
 def image_directory(name: str, root: Path | None = None) -> Path:
     """Where the image for today's sources is or will be."""
     return (root or cache_root()) / "images" / f"{name}-{spec.image_key(name)[:12]}"
@@ -104,10 +67,10 @@ def write_manifest(directory: Path, name: str, key: str, packages: Mapping[str, 
     (directory / "manifest.json").write_text(json.dumps(document, indent=1) + "\n")
 
 
-def damage(directory: Path, *, full: bool = False) -> str | None:
+def damage(directory: Path) -> str | None:
     """What is wrong with a built image, in one line, or None.
 
-    Sizes and modification times are compared; contents only where a time differs, or all of them when `full`.
+    Sizes and modification times are compared; contents only where a time differs.
     """
     manifest = read_manifest(directory)
     if manifest is None:
@@ -120,7 +83,7 @@ def damage(directory: Path, *, full: bool = False) -> str | None:
             return f"{path} is missing"
         if status.st_size != recorded.size:
             return f"{path} has {status.st_size} bytes, {recorded.size} were written"
-        if (full or status.st_mtime_ns != recorded.mtime_ns) and file_digest(path) != recorded.sha256:
+        if status.st_mtime_ns != recorded.mtime_ns and file_digest(path) != recorded.sha256:
             return f"{path} does not have the contents that were written"
     return None
 

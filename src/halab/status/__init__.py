@@ -2,18 +2,6 @@
 
 from halab.status.answers import NodeAnswer
 from halab.status.assess import report
-from halab.status.model import FenceLine, Health, Member, NodeLine, Reason, Report, ServiceLine, Trouble, VipLine
+from halab.status.model import Health, Member, NodeLine, Reason, Report, ServiceLine, Trouble
 
-__all__ = [
-    "FenceLine",
-    "Health",
-    "Member",
-    "NodeAnswer",
-    "NodeLine",
-    "Reason",
-    "Report",
-    "ServiceLine",
-    "Trouble",
-    "VipLine",
-    "report",
-]
+__all__ = ["Health", "Member", "NodeAnswer", "NodeLine", "Reason", "Report", "ServiceLine", "Trouble", "report"]

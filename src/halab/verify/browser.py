@@ -7,12 +7,12 @@ import os
 import shutil
 import signal
 import subprocess
-import time
 from pathlib import Path
 from typing import Any, Self
 
 from halab import children
 from halab.errors import HalabError
+from halab.host.waiting import wait_for
 
 #: Chromium's path, or None if this host has none.
 PROGRAM = next(filter(None, map(shutil.which, ("chromium", "chromium-headless-shell"))), None)
@@ -103,12 +103,9 @@ class Browser:
 
     def until(self, condition: str, limit: float = 120.0) -> None:
         """Wait up to `limit` seconds until a JavaScript expression is true, also across navigations."""
-        deadline = time.monotonic() + limit
-        while not self._holds(condition):
-            if time.monotonic() > deadline:
-                text = " ".join(str(self.run("document.body.innerText")).split())
-                raise BrowserError(f"waited {limit:.0f} s for {condition}; the page says: {text[:300]}")
-            time.sleep(0.2)
+        if not wait_for(lambda: self._holds(condition), limit, 0.2):
+            text = " ".join(str(self.run("document.body.innerText")).split())
+            raise BrowserError(f"waited {limit:.0f} s for {condition}; the page says: {text[:300]}")
 
     def _holds(self, condition: str) -> bool:
         try:

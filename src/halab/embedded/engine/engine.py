@@ -8,9 +8,9 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
-from halab.embedded.engine import checkpoint, state, values
+from halab.embedded.engine import checkpoint, values
 from halab.embedded.engine.checkpoint import Loaded, Sealer, Store
 from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.config import Project, read_project, read_salt, read_stack, stack_file
@@ -26,8 +26,6 @@ from halab.embedded.engine.run import Caller
 from halab.embedded.engine.sweep import Destroy, Refresh
 from halab.embedded.engine.targets import Targets
 from halab.provider import Provider
-
-R = TypeVar("R", Refresh, Destroy)
 
 
 class Engine:
@@ -89,49 +87,23 @@ class Engine:
 
     def refresh(self) -> Summary:
         """Reads every resource and takes over what is found."""
-        return self._sweep(Refresh, Refresh.run)
+        return self._sweep(Refresh)
 
-    def destroy(self, *, continue_on_error: bool = True) -> Summary:
+    def destroy(self) -> Summary:
         """Deletes every resource in reverse order, without running the program."""
-        return self._sweep(Destroy, lambda run: run.run(continue_on_error=continue_on_error))
+        return self._sweep(Destroy)
 
-    def _sweep(self, kind: type[R], act: Callable[[R], None]) -> Summary:
+    def _sweep(self, kind: type[Refresh | Destroy]) -> Summary:
         with self._cancellable(), self._lock_held():
             started = time.monotonic()
             loaded, sealer, store = self._load()
             providers = Providers(self._factories, loaded.resources)
             run = kind(Journal(loaded, store, sealer), providers, self._caller)
             try:
-                act(run)
+                run.run()
             finally:
                 self._close(providers)
             return run.summary(started, {})
-
-    def outputs(self, *, show_secrets: bool = False) -> dict[str, Any]:
-        """The stack's outputs, secrets masked unless asked for; {} before the first up."""
-        loaded, _, _ = self._load()
-        stack = next((r for r in loaded.resources if r.type == state.STACK_TYPE), None)
-        shown: dict[str, Any] = values.for_display(stack.outputs if stack else {}, show_secrets=show_secrets)
-        return shown
-
-    def export(self, *, show_secrets: bool = False) -> dict[str, Any]:
-        """The state as `pulumi stack export` prints it."""
-        loaded, sealer, _ = self._load()
-
-        def closer(urn: str) -> Callable[[str], dict[str, str]]:
-            return (lambda text: {"plaintext": text}) if show_secrets else sealer.close(urn)
-
-        deployment: dict[str, Any] = {
-            "manifest": {"time": checkpoint.now(), "magic": "", "version": ""},
-            "secrets_providers": {"type": "passphrase", "state": {"salt": sealer.cipher.salt}},
-            "resources": [state.to_json(r, closer(r.urn)) for r in loaded.resources],
-            "metadata": {},
-        }
-        if loaded.pending:
-            deployment["pending_operations"] = [
-                {"resource": state.to_json(r, closer(r.urn)), "type": kind} for kind, r in loaded.pending
-            ]
-        return {"version": checkpoint.VERSION, "deployment": deployment}
 
     def clear(self) -> None:
         """Replaces the state, also a damaged one, by one without resources. The old state becomes the backup."""

@@ -29,7 +29,7 @@ class Lock:
     `cli` is the directory of the Pulumi CLI's locks on the same stack, None when its backend is not in use here.
     """
 
-    def __init__(self, file: Path, say: Callable[[str], None], cli: Path | None = None) -> None:
+    def __init__(self, file: Path, say: Callable[[str], None] = lambda _: None, cli: Path | None = None) -> None:
         self._file = file
         self._say = say
         self._cli = cli

@@ -111,8 +111,7 @@ def _changes(resource: Resource, fresh: Props) -> dict[str, Change]:
 class Destroy(Run):
     """Deletes everything in the state, dependents first, without running the program."""
 
-    def run(self, *, continue_on_error: bool) -> None:
-        self._continue = continue_on_error
+    def run(self) -> None:
         self.forget_unfinished()
         condemned = [entry for entry in self.journal.old if entry.now is not None]
         protected = [entry for entry in condemned if entry.was.protect]
@@ -129,8 +128,6 @@ class Destroy(Run):
     def _one(self, entry: Entry) -> bool:
         resource = entry.now
         if resource is None or resource.protect or self.draining.is_set():
-            return False
-        if self.failures and not self._continue:
             return False
         spared = resource.deleted_with in self._deletes or resource.pending_replacement
         op = "delete-replaced" if resource.delete else "delete"

@@ -1,19 +1,7 @@
 """The embedded hypervisor: halab's own libvirtd, virtlogd and fence_virtd for each stack, apart from the host's."""
 
 from halab.embedded.hypervisor.fence import Fence, FenceConfig, FenceGroup
-from halab.embedded.hypervisor.hypervisor import Hypervisor, Status
-from halab.embedded.hypervisor.paths import INSIDE_POOL, HypervisorError, Paths, state_folder
-from halab.host.processes import Process
+from halab.embedded.hypervisor.hypervisor import Hypervisor
+from halab.embedded.hypervisor.paths import INSIDE_POOL, HypervisorError, Paths
 
-__all__ = [
-    "INSIDE_POOL",
-    "Fence",
-    "FenceConfig",
-    "FenceGroup",
-    "Hypervisor",
-    "HypervisorError",
-    "Paths",
-    "Process",
-    "Status",
-    "state_folder",
-]
+__all__ = ["INSIDE_POOL", "Fence", "FenceConfig", "FenceGroup", "Hypervisor", "HypervisorError", "Paths"]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import pwd
 import socket
 import struct
@@ -16,12 +15,18 @@ from halab.embedded.hypervisor import container
 from halab.embedded.hypervisor.namespaces import inside, tail
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
 from halab.host import apparmor
+from halab.host.files import write
 from halab.host.processes import Process
 
 _UUIDS = uuid.UUID("5a0c9a52-6b3f-4bb8-9f0e-0a5d0b0d7c11")
 QEMU_USER = "libvirt-qemu"
 START_LIMIT = 60.0
 """Seconds for a daemon to come up: two seconds alone, many times that beside VMs that boot under emulation."""
+
+#: A console log keeps its last 3 x 8 MiB.
+_VIRTLOGD_CONF = 'max_size = 8388608\nmax_backups = 2\nlog_outputs = "3:file:/var/log/libvirt/virtlogd.log"\n'
+#: An init needs what AppArmor's profile for containers forbids.
+_LXC_CONF = 'security_driver = "none"\n'
 
 # the daemon itself must not have the lock; `exit` keeps bash from becoming its command, which has none
 _KEEP_LOCKED = 'lock=$1; shift; "$@" {lock}>&-; exit "$?"'
@@ -77,23 +82,6 @@ def qemu_conf(user: str, gid: int, *, confined: bool = True) -> str:
     )
 
 
-def virtlogd_conf() -> str:
-    """virtlogd.conf: a console log keeps its last 3 x 8 MiB."""
-    return "\n".join(
-        [
-            "max_size = 8388608",
-            "max_backups = 2",
-            'log_outputs = "3:file:/var/log/libvirt/virtlogd.log"',
-            "",
-        ]
-    )
-
-
-def lxc_conf() -> str:
-    """lxc.conf: what AppArmor's profile for containers forbids, an init needs."""
-    return 'security_driver = "none"\n'
-
-
 def qemu_gid() -> int:
     """The group qemu runs as: the primary group of libvirt-qemu (kvm on Debian and Ubuntu)."""
     try:
@@ -117,7 +105,7 @@ def lay_out(paths: Paths, *, containers: bool) -> None:
     for name, text in {
         "libvirtd.conf": libvirtd_conf(paths.stack),
         "qemu.conf": qemu_conf(QEMU_USER, qemu_gid(), confined=not paths.unconfined.exists()),
-        "virtlogd.conf": virtlogd_conf(),
+        "virtlogd.conf": _VIRTLOGD_CONF,
     }.items():
         write(paths.etc / name, text.encode())
     if containers:
@@ -125,21 +113,7 @@ def lay_out(paths: Paths, *, containers: bool) -> None:
         (paths.etc / "hooks/container").mkdir(parents=True, exist_ok=True)  # where AppArmor lets libvirtd run scripts
         for name, content in container.programs(paths).items():
             write(paths.etc / "hooks/container" / name, content, 0o700)
-        write(paths.lxc_conf, lxc_conf().encode())
-
-
-def write(path: Path, content: bytes, mode: int = 0o600) -> None:
-    """Replace a file atomically; nobody else can read it at any moment when `mode` says so."""
-    beside = path.with_name(f".{path.name}.{os.getpid()}")
-    fd = os.open(beside, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, mode)
-    try:
-        with os.fdopen(fd, "wb") as out:
-            os.fchmod(out.fileno(), mode)
-            out.write(content)
-    except OSError as error:
-        error.filename = error.filename or str(path)
-        raise
-    beside.replace(path)
+        write(paths.lxc_conf, _LXC_CONF.encode())
 
 
 def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None:

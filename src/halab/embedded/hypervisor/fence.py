@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from halab import children
-from halab.embedded.hypervisor.daemons import write
 from halab.embedded.hypervisor.namespaces import tail
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
+from halab.host.files import write
 from halab.host.processes import Process, end, processes_with
 from halab.host.waiting import wait_for
 

@@ -9,15 +9,13 @@ import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
 from pathlib import Path
 
 from halab import children
-from halab.embedded.hypervisor import bridges
 from halab.embedded.hypervisor.daemons import START_LIMIT, answers, lay_out, qemu_gid, start_daemon
 from halab.embedded.hypervisor.fence import Fence, FenceConfig
 from halab.embedded.hypervisor.leftovers import drop_groups, files, mounts
-from halab.embedded.hypervisor.links import links
+from halab.embedded.hypervisor.links import delete_unnoted_bridges, links
 from halab.embedded.hypervisor.namespaces import (
     hold,
     in_network,
@@ -37,21 +35,6 @@ LEARN_LIMIT = 60.0
 """Seconds for a QEMU to say what it can do: two alone."""
 _LEARN_TRIES = 3
 _NO_MACHINE = "none,accel="
-
-
-@dataclass(frozen=True, slots=True)
-class Status:
-    """`running`: libvirtd answers on `uri`. `processes`: what lives of the stack, qemu included."""
-
-    stack: str
-    uri: str
-    running: bool
-    processes: tuple[Process, ...]
-
-    @property
-    def rss(self) -> int:
-        """Bytes of memory that the hypervisor itself holds, its VMs and containers left out."""
-        return sum(process.rss for process in self.processes if not process.role.startswith(("qemu", "container")))
 
 
 class Hypervisor:
@@ -156,11 +139,6 @@ class Hypervisor:
         others = (*self.paths.etc.glob("qemu/networks/*.xml"), *self.paths.etc.glob("storage/*.xml"))
         return not self.paths.domains() and not others
 
-    def status(self) -> Status:
-        processes = tuple(self.processes())
-        running = any(one.role == "libvirtd" for one in processes) and answers(self.paths.socket, _HUNG)
-        return Status(self.paths.stack, self.uri, running, processes)
-
     def processes(self) -> list[Process]:
         return stack_processes(self.paths.run)
 
@@ -254,7 +232,7 @@ class Hypervisor:
                 return False
             self._end("libvirtd", grace=0.0)
         end(self._unnoted, grace=0.0)
-        bridges.forget_unnoted(self.paths, holder)
+        delete_unnoted_bridges(self.paths, holder)
         start_daemon(self.paths, holder, "libvirtd", lock)
         if not wait_for(lambda: answers(self.paths.socket, _HUNG), START_LIMIT):
             raise HypervisorError(

@@ -11,7 +11,7 @@ import time
 from collections.abc import Mapping
 
 from halab import children
-from halab.embedded.providers.command.output import Capture, Ended
+from halab.embedded.providers.command.output import Capture
 from halab.provider import Call, ProviderError
 
 GRACE = 5.0
@@ -19,8 +19,10 @@ POLL = 0.25
 DRAIN = 1.0
 
 
-def run(call: Call, command: str, *, directory: str, environment: Mapping[str, str], stdin: str, logging: str) -> Ended:
-    """Run it to its end. Ends the whole process group on cancellation and at call.timeout, then raises ProviderError.
+def run(
+    call: Call, command: str, directory: str, *, capture: Capture, stdin: str, environment: Mapping[str, str]
+) -> int:
+    """Returns the exit status. On cancellation and at call.timeout it ends the process group and raises ProviderError.
 
     A background child that keeps the output open is not waited for longer than DRAIN seconds.
     """
@@ -39,7 +41,6 @@ def run(call: Call, command: str, *, directory: str, environment: Mapping[str, s
             )
     except OSError as error:
         raise ProviderError(f"the command cannot be started: {error}") from error
-    capture = Capture(logging, lambda line: call.log("info", line))
     deadline = None if call.timeout is None else time.monotonic() + call.timeout
     with process:
         try:
@@ -47,7 +48,7 @@ def run(call: Call, command: str, *, directory: str, environment: Mapping[str, s
         except BaseException:
             _end(process)
             raise
-    return capture.ended(process.returncode)
+    return process.returncode
 
 
 def _pump(call: Call, process: subprocess.Popen[bytes], capture: Capture, deadline: float | None) -> None:

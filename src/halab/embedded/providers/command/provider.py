@@ -10,7 +10,7 @@ from halab.embedded.engine import paths
 from halab.embedded.providers import schema
 from halab.embedded.providers.command import local
 from halab.embedded.providers.command.endpoint import Endpoint, Patience
-from halab.embedded.providers.command.output import Capture, Ended
+from halab.embedded.providers.command.output import Capture
 from halab.embedded.providers.command.ssh import Ssh
 from halab.embedded.providers.schema import Field
 from halab.provider import UNKNOWN, Call, Created, Diff, DiffKind, Props, ProviderError, Secret
@@ -116,36 +116,20 @@ class CommandProvider:
         told = {}
         if inputs.get("addPreviousOutputInEnv", True):
             told = {f"PULUMI_COMMAND_{name.upper()}": text for name, text in previous.items() if text}
-        ended = (
-            self._local(call, command, inputs, told) if type_ == LOCAL else self._remote(call, command, inputs, told)
-        )
-        if ended.status != 0:
-            where = "" if type_ == LOCAL else f"{_endpoint(inputs['connection'])}: "
+        capture = Capture(inputs.get("logging", "stdoutAndStderr"), lambda line: call.log("info", line))
+        stdin, where = inputs.get("stdin", ""), ""
+        if type_ == LOCAL:
+            directory = str(self._folder / inputs.get("dir", ""))
+            environment = {**self._environment, **inputs.get("environment", {}), **told}
+            status = local.run(call, command, directory, capture=capture, stdin=stdin, environment=environment)
+        else:
+            endpoint, patience = _endpoint(inputs["connection"]), _patience(inputs["connection"])
+            status = self._ssh.run(call, endpoint, patience, command, capture=capture, stdin=stdin, environment=told)
+            where = f"{endpoint}: "
+        ended = capture.ended(status)
+        if status != 0:
             raise ProviderError(where + ended.failure())
         return {"stdout": ended.stdout, "stderr": ended.stderr}
-
-    def _local(self, call: Call, command: str, inputs: Props, told: Mapping[str, str]) -> Ended:
-        return local.run(
-            call,
-            command,
-            directory=str(self._folder / inputs.get("dir", "")),
-            environment={**self._environment, **inputs.get("environment", {}), **told},
-            stdin=inputs.get("stdin", ""),
-            logging=inputs.get("logging", "stdoutAndStderr"),
-        )
-
-    def _remote(self, call: Call, command: str, inputs: Props, told: Mapping[str, str]) -> Ended:
-        capture = Capture(inputs.get("logging", "stdoutAndStderr"), lambda line: call.log("info", line))
-        status = self._ssh.run(
-            call,
-            _endpoint(inputs["connection"]),
-            _patience(inputs["connection"]),
-            command,
-            capture=capture,
-            stdin=inputs.get("stdin", ""),
-            environment=told,
-        )
-        return capture.ended(status)
 
 
 def _secret_connection(connection: Props) -> Secret:

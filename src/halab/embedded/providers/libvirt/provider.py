@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import secrets
 from collections.abc import Mapping
+from typing import ClassVar, Protocol
 
 from halab.embedded.providers import schema
 from halab.embedded.providers.libvirt.domain import Domain
@@ -12,10 +13,22 @@ from halab.embedded.providers.libvirt.host import Host, alive, api, said
 from halab.embedded.providers.libvirt.leftovers import left_id
 from halab.embedded.providers.libvirt.network import Network
 from halab.embedded.providers.libvirt.pool import Pool
-from halab.embedded.providers.libvirt.resource import Kind
 from halab.embedded.providers.libvirt.seed import CloudInitDisk
 from halab.embedded.providers.libvirt.volume import Volume
 from halab.provider import UNKNOWN, Call, Created, Diff, Props, ProviderError
+
+
+class Kind(Protocol):
+    """One resource type. `computed` are the outputs unknown before creation. Functions raise ProviderError."""
+
+    fields: ClassVar[schema.Fields]
+    computed: ClassVar[tuple[str, ...]]
+
+    def create(self, host: Host, call: Call, inputs: Props) -> Created: ...
+    def read(self, host: Host, call: Call, id_: str, outputs: Props) -> Props | None: ...
+    def update(self, host: Host, call: Call, id_: str, old: Props, inputs: Props) -> Props: ...
+    def delete(self, host: Host, call: Call, id_: str, outputs: Props) -> None: ...
+
 
 KINDS: Mapping[str, Kind] = {
     "libvirt:index/pool:Pool": Pool(),
