@@ -296,7 +296,7 @@ def test_an_overlay_smaller_than_its_base_is_refused(fake: Driver) -> None:
         fake.create(VOLUME, {"name": "v", "pool": "taken", "size": 1024, "baseVolumeId": base.id})
     overlay = fake.create(VOLUME, {"name": "v", "pool": "taken", "baseVolumeId": base.id})
     assert overlay.outputs["size"] == 1 << 20
-    with pytest.raises(ProviderError, match="its base volume /gone is not at test:"):
+    with pytest.raises(ProviderError, match="its base volume /gone does not exist at test:"):
         fake.create(VOLUME, {"name": "w", "pool": "taken", "baseVolumeId": "/gone"})
 
 

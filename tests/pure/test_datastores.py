@@ -72,7 +72,9 @@ def test_a_datastore_that_is_offered_goes_after_its_version(ask: Any) -> None:
     assert not context.kept
 
 
-@pytest.mark.parametrize(("values", "said"), [({"refuses": True}, "no image"), ({"hides": True}, "is not among none")])
+@pytest.mark.parametrize(
+    ("values", "said"), [({"refuses": True}, "no image"), ({"hides": True}, "trove lists only: nothing")]
+)
 def test_a_datastore_that_nobody_is_offered_is_a_finding(ask: Any, values: dict[str, Any], said: str) -> None:
     (finding,) = ask(datastores.datastore, **values)[1]
     assert not finding.ok
@@ -81,7 +83,9 @@ def test_a_datastore_that_nobody_is_offered_is_a_finding(ask: Any, values: dict[
 
 def test_a_node_whose_task_manager_does_not_listen_is_named(ask: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(datastores, "_TASK", 0.0)
-    monkeypatch.setattr(datastores, "_deaf", lambda context: ["controller-2: its task manager does not listen"])
+    monkeypatch.setattr(
+        datastores, "_deaf", lambda context: ["controller-2: its task manager does not consume its queue"]
+    )
     (finding,) = ask(datastores.workers)[1]
     assert not finding.ok
     assert "controller-2" in finding.evidence

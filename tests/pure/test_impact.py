@@ -147,7 +147,7 @@ def test_a_node_cannot_go_where_the_others_would_be_no_majority(collapsed: Topol
     well = {"core": everyone, "galera": everyone - {"controller-3"}, "rabbitmq": everyone}
     assert short_of_votes(collapsed, "controller-3", well) == []
     assert short_of_votes(collapsed, "controller-1", well) == [
-        "galera: without controller-1 1 of 3 would work (controller-2), and a quorum is 2"
+        "galera: without controller-1, only 1 of 3 members would be healthy (controller-2), and a quorum is 2"
     ]
     assert short_of_votes(collapsed, "compute-1", {}) == []
     assert len(short_of_votes(collapsed, "controller-1", {})) == 3

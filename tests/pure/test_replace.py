@@ -65,7 +65,7 @@ def test_a_member_that_still_takes_its_state_has_no_vote_to_give(topology: Topol
     )
     seen = replace(healthy, services=(replace(healthy.services[0], members=joining), healthy.services[1]))
     assert impact.short_of_votes(topology, "controller-1", working(topology, seen)) == [
-        "galera: without controller-1 1 of 3 would work (controller-2), and a quorum is 2"
+        "galera: without controller-1, only 1 of 3 members would be healthy (controller-2), and a quorum is 2"
     ]
 
 
@@ -83,7 +83,7 @@ def test_a_member_of_ovn_is_not_replaced_while_another_is_down() -> None:
     topology = derive(described("instances", (ROOT / "stacks/examples/Pulumi.instances.yaml").read_bytes(), ""))
     first, second, _ = (node.name for node in topology.running(Service.OVN))
     lines = impact.short_of_votes(topology, first, {Service.OVN: frozenset({first, second})})
-    assert f"ovn: without {first} 1 of 3 would work ({second}), and a quorum is 2" in lines
+    assert f"ovn: without {first}, only 1 of 3 members would be healthy ({second}), and a quorum is 2" in lines
 
 
 def test_nothing_changes_but_the_node_and_the_steps_that_name_it(topology: Topology, tmp_path: Path) -> None:

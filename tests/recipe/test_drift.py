@@ -147,4 +147,4 @@ def test_a_drop_in_is_moved_aside_and_its_unit_restarted(node: Node) -> None:
 def test_a_node_whose_step_failed_is_unknown(node: Node) -> None:
     node.configure("export BROKEN=yes")
     found = compare.drift(node.topology, node.plan, dict.fromkeys(node.names, "off") | {NODE: node.facts()})
-    assert f"{NODE}: unknown: it has no record of the step app.configure@{NODE}" in map(str, found.unknown)
+    assert f"{NODE}: unknown: nothing shows that step app.configure@{NODE} finished" in map(str, found.unknown)

@@ -263,7 +263,7 @@ def short_of_votes(topology: Topology, node: str, healthy: Mapping[str, frozense
         left = healthy.get(key, frozenset()) & set(voters) - {node}
         if len(left) < quorum(len(voters)):
             found.append(
-                f"{what}: without {node} {len(left)} of {len(voters)} would work"
+                f"{what}: without {node}, only {len(left)} of {len(voters)} members would be healthy"
                 f"{f' ({_and(sorted(left))})' if left else ''}, and a quorum is {quorum(len(voters))}"
             )
     return found

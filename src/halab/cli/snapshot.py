@@ -104,7 +104,7 @@ def remove(name: Name, stack: options.Stack = options.DEFAULT_STACK) -> None:
 @app.command("prune")
 def prune(
     older_than: Annotated[
-        str, typer.Option(metavar="AGE", help="Select those unused for this long: 90m, 12h, 7d, 2w.")
+        str, typer.Option(metavar="AGE", help="Select snapshots unused for this long: 90m, 12h, 7d, 2w.")
     ] = "7d",
     named: Annotated[bool, typer.Option("--named", help="Select named snapshots too.")] = False,
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Remove what is shown.")] = False,

@@ -91,7 +91,7 @@ class Deployment(Operations):
             if entry is None or entry.now is None:
                 if urn in self._lost:
                     return
-                raise StepError(f"outputs of {urn}, which was never registered")
+                raise StepError(f"the program sent outputs of {urn}, which was never registered")
             before = entry.now.outputs
             if not self.dry_run:
                 # A failed resource leaves holes: keep what was known of them.

@@ -189,7 +189,7 @@ def _equal(before: Resource, after: Resource) -> bool:
 
 def _doubted(resource: Resource) -> Resource:
     """A resource whose update or delete was cut off: nobody knows what was done of it, so it is to be updated."""
-    cut = "an earlier run ended while this was being changed"
+    cut = "an earlier run ended while this resource was being changed"
     return resource if resource.pending_replacement or resource.delete else replace(resource, init_errors=(cut,))
 
 

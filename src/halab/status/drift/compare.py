@@ -31,7 +31,7 @@ def drift(topology: Topology, plan: StepGraph, answers: Mapping[str, Facts | str
             unknown.append(Unknown(node.name, answer, silent=True))
             continue
         if lacking := [step for step in facts.steps(plan, node) if step not in answer.finished]:
-            unknown.append(Unknown(node.name, f"it has no record of the step {lacking[0]}", silent=False))
+            unknown.append(Unknown(node.name, f"nothing shows that step {lacking[0]} finished", silent=False))
         if answer.finished:
             differences += _files(node.name, answer)
             differences += _units(node.name, answer, facts.resources(topology, node))
@@ -121,7 +121,10 @@ def _cluster(cluster: Cluster, answers: Mapping[str, Facts | str]) -> Drift:
         for node in cib_merge.maintenance(live)
     )
     if (base := cib_merge.pushed(live)) is None:
-        return Drift(paused, (Unknown(f"cluster {cluster.name}", "its CIB has no record of a push", silent=False),))
+        return Drift(
+            paused,
+            (Unknown(f"cluster {cluster.name}", "its CIB lacks halab's copy of the last configuration", silent=False),),
+        )
     edits = (Difference(cluster.name, Kind.CIB, *edit, (Fix.PUSH,)) for edit in cib_merge.repair(live, base))
     return Drift((*paused, *edits))
 

@@ -34,7 +34,7 @@ async def sentinels(context: Context) -> list[Finding]:
         masters.add(fields.get("address", "none"))
         seen = (fields.get("status"), fields.get("slaves"), fields.get("sentinels"))
         if seen != ("ok", str(len(nodes) - 1), str(len(nodes))):
-            problems.append(f"{node.name}: master, replicas, sentinels are {seen}")
+            problems.append(f"{node.name}: its sentinel sees status {seen[0]}, {seen[1]} replicas, {seen[2]} sentinels")
     if len(masters) != 1:
         problems.append(f"{len(masters)} masters: {', '.join(sorted(masters))}")
     evidence = f"master {', '.join(masters)}, {len(nodes) - 1} replicas, seen from {len(nodes)} sentinels"

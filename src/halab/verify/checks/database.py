@@ -46,7 +46,7 @@ async def component(context: Context) -> list[Finding]:
             values.get("wsrep_cluster_status"),
         )
         if seen != (str(size), "Synced", "Primary"):
-            problems.append(f"{node}: size, state, component are {seen}")
+            problems.append(f"{node}: size {seen[0]}, state {seen[1]}, component {seen[2]}")
     evidence = f"UUID {', '.join(uuids)}, size {size}"
     return [all_of("galera: one UUID, full size, Synced on every node", problems, evidence)]
 

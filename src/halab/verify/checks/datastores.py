@@ -34,7 +34,7 @@ def _deaf(context: Context) -> list[str]:
                 except amqp.NotFound:
                     listens = False
                 if not listens:
-                    found.append(f"{node.name}: its {name} does not listen")
+                    found.append(f"{node.name}: its {name} does not consume its queue")
         return found
 
 
@@ -62,7 +62,7 @@ async def _registered(user: User, project: str, name: str) -> str:
     await user.request_json(TROVE, "POST", f"/{project}/mgmt/datastore-versions", {"version": version})
     offered = {one["name"]: one for one in await user.list_all(TROVE, f"/{project}/datastores")}
     if name not in offered:
-        raise Refused(f"{name} was registered and is not among {', '.join(offered) or 'none'}")
+        raise Refused(f"{name} was registered, but trove lists only: {', '.join(offered) or 'nothing'}")
     user.undo.append((TROVE, "DELETE", f"/{project}/datastores/{offered[name]['id']}", None))
     for made in offered[name]["versions"]:
         await user.request_json(TROVE, "DELETE", f"/{project}/mgmt/datastore-versions/{made['id']}")

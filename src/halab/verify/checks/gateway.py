@@ -48,8 +48,8 @@ async def ports(context: Context) -> list[Finding]:
         answers = await asyncio.gather(*(_open(_outside(node), port, gate, limit) for port in asked))
         seen = {port for port, answered in zip(asked, answers, strict=True) if answered}
         wanted = set(gateway.ports(context.topology))
-        problems = [f"port {port} answers and is not declared" for port in sorted(seen - wanted)]
-        problems += [f"port {port} is declared and does not answer" for port in sorted(wanted - seen)]
+        problems = [f"port {port} is open, but should be closed" for port in sorted(seen - wanted)]
+        problems += [f"port {port} should be open, but does not answer" for port in sorted(wanted - seen)]
         evidence = f"scanned {len(asked)} TCP ports of {_outside(node)} from outside; open: {sorted(seen)}"
         found.append(all_of(f"{node.name}: exactly the declared ports are open", problems, evidence))
     return found

@@ -66,7 +66,7 @@ async def says(context: Context, address: str, path: str) -> str:
 async def answering(user: User, server: str, address: str) -> str:
     """Wait until a new server answers, and return its boot id. Raises Refused."""
     await user.wait_for_status(_NOVA, "server", server, "ACTIVE", _BOOT)
-    return await until(lambda: says(user.context, address, "/boot-id"), f"the boot id of {address}", _BOOT)
+    return await until(lambda: says(user.context, address, "/boot-id"), f"an HTTP answer from {address}", _BOOT)
 
 
 async def _reached(user: User, name: str, server: str, address: str) -> tuple[Finding, str]:
@@ -74,7 +74,7 @@ async def _reached(user: User, name: str, server: str, address: str) -> tuple[Fi
     context, outside = user.context, provider.gateway(user.context.topology)
     boot_id = await answering(user, server, address)
     ping = await context.run(outside.name, script(_PING, source=str(outside.nics[1].ip), address=address))
-    known = await until(lambda: says(context, address, "/name"), "the instance to have read its name", _TASK)
+    known = await until(lambda: says(context, address, "/name"), "the instance to read its metadata", _TASK)
     evidence = f"{address}: boot id {boot_id}, named {known}; pinged: {ping.strip()}"
     check = "nova: an instance boots and answers through its floating IP"
     return Finding(check, known == name and " 0% packet loss" in ping, evidence), boot_id
@@ -99,7 +99,7 @@ async def _stored(user: User, server: str, address: str, boot_id: str) -> Findin
     await user.wait_for_status(_CINDER, "volume", made, "available", _TASK)
     evidence = f"volume {made}: attached, written, read on {storage}, detached"
     found = stored.strip("\0")
-    problems = [] if found == boot_id else [f"volume {made}: {storage} has {found!r}, not the boot id {boot_id}"]
+    problems = [] if found == boot_id else [f"volume {made}: the instance wrote {boot_id}, but {storage} has {found!r}"]
     return all_of("cinder: an instance writes to its volume", problems, evidence)
 
 
@@ -123,7 +123,7 @@ async def _moved(user: User, server: str, address: str, boot_id: str) -> Finding
         return next((move for move in moves if move["status"] == "completed"), None)
 
     move = await until(arrived, "the instance's migration", _TASK)
-    answer = await until(lambda: says(user.context, address, "/boot-id"), f"the boot id of {address}", _TASK)
+    answer = await until(lambda: says(user.context, address, "/boot-id"), f"an HTTP answer from {address}", _TASK)
     evidence = f"from {move['source_compute']} to {move['dest_compute']}: boot id {answer}"
     return Finding("nova: an instance is live-migrated", answer == boot_id, evidence)
 
@@ -151,7 +151,7 @@ async def balanced(user: User, server: str, boot_id: str) -> Finding:
     outer = await user.id_of(_NEUTRON, "network", cloud.OUTER)
     floating = await user.create(_NEUTRON, "floatingip", floating_network_id=outer, port_id=made["vip_port_id"])
     address = floating["floating_ip_address"]
-    answer = await until(lambda: says(user.context, address, "/boot-id"), f"the boot id of {address}", _TASK)
+    answer = await until(lambda: says(user.context, address, "/boot-id"), f"an HTTP answer from {address}", _TASK)
     evidence = f"{address} → {made['vip_address']} → {place['ip_address']}: boot id {answer}"
     return Finding("octavia: an instance answers through a load balancer", answer == boot_id, evidence)
 

@@ -69,7 +69,7 @@ async def _heard(user: User, path: str, word: str) -> str:
     async def asked() -> str:
         return str((await seen())["url"] or "")
 
-    url = urlsplit(json.loads(await until(asked, "the stack to have its URL", _TASK))["alarm_url"])
+    url = urlsplit(json.loads(await until(asked, "the stack's signal URL", _TASK))["alarm_url"])
     vip = str(user.context.topology.vip(Service.HEAT).ip)
     answer = await user.context.http(
         "PUT",
@@ -101,7 +101,7 @@ async def stack(context: Context) -> list[Finding]:
     path = f"/{project}/stacks/{name}/{made['id']}"
     try:
         heard = await _heard(user, path, word)
-        found = Finding(check, word in heard, f"{name}: sent {word}, its output is {heard}")
+        found = Finding(check, word in heard, f"{name}: the signal was {word}; the stack's output is {heard}")
     except Refused as error:
         found = Finding(check, False, str(error))
     finally:

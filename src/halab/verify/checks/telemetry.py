@@ -22,7 +22,7 @@ async def _measured(user: User, image: str, size: int) -> Finding:
         answer = await user.request(GNOCCHI, "GET", f"/resource/image/{image}/metric/image.size/measures?refresh=true")
         return list(answer.json()) if answer.status == 200 else []
 
-    measures = await until(seen, "gnocchi to have the image's size", _TASK)
+    measures = await until(seen, "the image's size metric in gnocchi", _TASK)
     evidence = f"image {image} of {size} bytes: {measures[-1][2]:.0f} at {measures[-1][0]}"
     return Finding("ceilometer and gnocchi: a new image gets a metric", measures[-1][2] == size, evidence)
 

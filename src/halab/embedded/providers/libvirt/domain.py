@@ -201,7 +201,7 @@ def _rendered(host: Host, inputs: Props) -> str:
 def _volume_ref(host: Host, name: str, key: str) -> VolumeRef:
     volume = host.volume(key)
     if volume is None:
-        raise ProviderError(f"Domain {name}: its volume {key} is not at {host.uri}")
+        raise ProviderError(f"Domain {name}: its volume {key} does not exist at {host.uri}")
     format_ = format_of(etree.fromstring(volume.XMLDesc(0)))
     return VolumeRef(volume.storagePoolLookupByVolume().name(), volume.name(), format_)
 
@@ -209,14 +209,16 @@ def _volume_ref(host: Host, name: str, key: str) -> VolumeRef:
 def _network_name(host: Host, name: str, id_: str) -> str:
     network = find(lambda: host.connection().networkLookupByUUIDString(id_), "VIR_ERR_NO_NETWORK")
     if network is None:
-        raise ProviderError(f"Domain {name}: its network {id_} is not at {host.uri}")
+        raise ProviderError(f"Domain {name}: its network {id_} does not exist at {host.uri}")
     return str(network.name())
 
 
 def _seed_path(host: Host, inputs: Props) -> str:
     volume = host.volume(key_of(inputs["cloudinit"]))
     if volume is None:
-        raise ProviderError(f"Domain {inputs['name']}: its seed {key_of(inputs['cloudinit'])} is not at {host.uri}")
+        raise ProviderError(
+            f"Domain {inputs['name']}: its cloud-init disk {key_of(inputs['cloudinit'])} does not exist at {host.uri}"
+        )
     return str(volume.path())
 
 

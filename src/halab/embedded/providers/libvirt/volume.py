@@ -174,7 +174,9 @@ def _uploaded(host: Host, call: Call, pool: Any, inputs: Props) -> Any:
 
 def _base(host: Host, inputs: Props) -> Base:
     if (volume := host.volume(inputs["baseVolumeId"])) is None:
-        raise ProviderError(f"Volume {inputs['name']}: its base volume {inputs['baseVolumeId']} is not at {host.uri}")
+        raise ProviderError(
+            f"Volume {inputs['name']}: its base volume {inputs['baseVolumeId']} does not exist at {host.uri}"
+        )
     return Base(volume)
 
 
