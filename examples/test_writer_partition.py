@@ -7,8 +7,6 @@ from halab.fault import History, Scenario, Verdict, Workload, checkers, faults, 
 
 
 class Projects(Workload):
-    interval, concurrency = 0.5, 4  # more would queue in HAProxy on a small host, and the cloud would stay degraded
-
     def setup(self, cloud: Cloud) -> None:
         self.identity = cloud.openstack().identity
 

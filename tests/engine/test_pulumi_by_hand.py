@@ -149,7 +149,7 @@ def test_what_an_up_lacks_is_one_line(installed: Path, folder: Path, host: Hyper
     seed.parent.mkdir(parents=True)
     seed.write_text("{")
     (said,) = errors(hand.up(code=1))
-    assert said.startswith(f"error: {seed}: not the seed of stack collapsed")
+    assert said.startswith(f"error: {seed}: the keys of stack collapsed are damaged")
     shutil.rmtree(folder / "cache")
     (said,) = errors(hand.up(code=1))
     assert said.startswith("error: image controller: not built")

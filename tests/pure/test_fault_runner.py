@@ -79,12 +79,20 @@ def test_a_costly_workload_hurries_at_an_injection_and_while_it_fails() -> None:
         if n < 4:
             raise FailedError
 
-    with running(invoke, Pace(0.05, 600, 600)) as (runner, recorded):
+    with running(invoke, Pace(600, 0.05, 600)) as (runner, recorded):
         assert wait_for(lambda: any(operation.ok for operation in recorded), 60)
         assert not wait_for(lambda: len(recorded) > 8, 0.5)
         before = len(recorded)
         runner.hurry()
         assert wait_for(lambda: len(recorded) > before, 60)
+
+
+def test_a_workload_whose_requests_hang_sends_fewer() -> None:
+    answer = threading.Event()
+    with running(lambda n: answer.wait(), Pace(0.2, 0.01, 0.05)) as (_, recorded):
+        assert wait_for(lambda: len(recorded) > 2, 60)
+        answer.set()
+    assert recorded[2].start - recorded[1].start >= 0.399
 
 
 def test_a_workload_that_stops_itself_sends_nothing_more() -> None:

@@ -68,5 +68,5 @@ def test_files_that_are_right_are_left_alone_and_wrong_ones_mended(state: Path, 
 def test_a_damaged_seed_is_said_to_be_damaged(state: Path, text: str) -> None:
     keys = Keys.create("mine", state)
     (keys.folder / "seed.json").write_text(text)
-    with pytest.raises(KeysError, match="not the seed of stack mine"):
+    with pytest.raises(KeysError, match="the keys of stack mine are damaged"):
         Keys.load("mine", state)

@@ -54,8 +54,8 @@ def follow(workspace: Workspace, tell: Callable[[Mapping[str, Any]], None], ende
         with cloud.network():
             for name, workload in load.items():
                 workload.setup(cloud)
-                interval = max(_REQUESTS, 2 * workload.pace(cloud).idle_interval)
-                pace = replace(workload.pace(cloud), interval=interval, idle_interval=interval)
+                interval = max(_REQUESTS, 2 * workload.pace(cloud).interval)
+                pace = replace(workload.pace(cloud), interval=interval, fast_interval=interval)
                 runner = Runner(workload, pace, time.monotonic, partial(_put, recorded, name))
                 probes.callback(runner.stop, abandon=True)
                 runner.start()

@@ -28,7 +28,7 @@ _ARP = struct.Struct("!HHBBH6s4s6s4s")
 class PowerStates(Workload):
     """Each value maps nodes to the hypervisor's id of their current run, or "" while they are off."""
 
-    interval, timeout, concurrency, probe = 0.5, 60.0, 1, False
+    interval, fast_interval, timeout, concurrency, probe = 0.5, None, 60.0, 1, False
 
     def __init__(self, restarted: Callable[[str], None]) -> None:
         self._restarted = restarted
@@ -55,7 +55,7 @@ class VipOwners(Workload):
     Raw sockets need root. Without it, the nodes are asked over SSH for their addresses, once a second.
     """
 
-    concurrency, probe = 1, False
+    fast_interval, concurrency, probe = None, 1, False
 
     def __init__(self) -> None:
         self._wire: socket.socket | None = None

@@ -29,10 +29,10 @@ class StoppedError(FailedError):
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """A workload's `interval`, `idle_interval` and `timeout` on a given cloud."""
+    """A workload's `interval`, `fast_interval` and `timeout` on a given cloud."""
 
     interval: float
-    idle_interval: float
+    fast_interval: float
     timeout: float
 
 
@@ -40,15 +40,15 @@ class Workload:
     """A client of the cloud. All its methods run where the cloud's addresses can be reached.
 
     `interval`: seconds between the starts of two requests, of which at most `concurrency` are under way at once.
-    `idle_interval`: a longer interval for costly requests. `interval` then applies only for a second after an injection
-    and while requests fail outright. While they time out, the pause doubles: a server that hangs answers the waiting
-    requests as soon as it recovers, and a backlog of abandoned ones would prolong its outage.
+    `fast_interval`: a shorter interval, if any, for the second after an injection and while requests fail outright.
+    While they time out, `interval` doubles instead: a server that hangs answers the waiting requests as soon as it
+    recovers, and a backlog of abandoned requests would prolong its outage.
     `timeout`: seconds after which a request's outcome is unknown.
     `probe`: whether a failed request is an outage, for whose end a scenario waits.
     """
 
-    interval: float = 0.1
-    idle_interval: float | None = None
+    interval: float = 0.5
+    fast_interval: float | None = 0.1
     timeout: float = 10.0
     concurrency: int = 32
     probe: bool = True
@@ -56,7 +56,8 @@ class Workload:
     def pace(self, cloud: Cloud) -> Pace:
         """Emulated nodes get fewer requests, and more time for each."""
         slower, longer = (5.0, 2.5) if cloud.connection.domain_type == EMULATED else (1.0, 1.0)
-        return Pace(slower * self.interval, slower * (self.idle_interval or self.interval), longer * self.timeout)
+        fast = min(self.interval, self.fast_interval or self.interval)
+        return Pace(slower * self.interval, slower * fast, longer * self.timeout)
 
     def setup(self, cloud: Cloud) -> None:
         """Called once, before the first request."""
@@ -87,7 +88,7 @@ class Runner:
         self._thread = threading.Thread(target=self._schedule, daemon=True)
         #: The start of each request that has neither ended nor timed out.
         self._pending: dict[int, float] = {}
-        self._threads, self._ending, self._latest = 0, False, Outcome.OK
+        self._threads, self._ending, self._interval = 0, False, pace.interval
         self._hurry_until = self._last_failure = -math.inf
         #: The start of the latest successful request, the latest error, and why the workload stopped by itself.
         self.last_success, self.error, self.stopped = -math.inf, "", ""
@@ -127,7 +128,7 @@ class Runner:
                 now = self._clock()
                 for n in [n for n, start in self._pending.items() if now - start >= timeout]:
                     self._finish(n, Outcome.UNKNOWN, None, f"no answer within {timeout:g} s")
-                due = last + self._interval(now)
+                due = last + (self._pace.fast_interval if now < self._hurry_until else self._interval)
                 if self._ending or self._threads >= self._workload.concurrency:
                     due = now + (timeout if self._pending or not self._ending else 0)
                 elif now >= due:
@@ -136,12 +137,6 @@ class Runner:
                     threading.Thread(target=self._invoke, args=(n,), daemon=True).start()
                     continue
                 self._changed.wait(min([due, *(start + timeout for start in self._pending.values())]) - now)
-
-    def _interval(self, now: float) -> float:
-        pace = self._pace
-        if self._latest is Outcome.FAILED or now < self._hurry_until or pace.idle_interval == pace.interval:
-            return pace.interval
-        return pace.idle_interval * (1 if self._latest is Outcome.OK else 2)
 
     def _invoke(self, n: int) -> None:
         outcome, value, error, stopped = Outcome.OK, None, "", False
@@ -159,13 +154,14 @@ class Runner:
             self._changed.notify()
 
     def _finish(self, n: int, outcome: Outcome, value: object, error: str) -> None:
-        start = self._pending.pop(n)
-        self._latest = outcome
+        start, end, pace = self._pending.pop(n), self._clock(), self._pace
         if outcome is Outcome.OK:
-            self.last_success = max(self.last_success, start)
+            self.last_success, self._interval = max(self.last_success, start), pace.interval
         else:
             self._last_failure, self.error = max(self._last_failure, start), error
-        self._record(Operation(n, round(start, 4), round(self._clock(), 4), outcome, value, error))
+            hung = outcome is Outcome.UNKNOWN and end - start > pace.timeout / 2
+            self._interval = 2 * pace.interval if hung and pace.fast_interval < pace.interval else pace.fast_interval
+        self._record(Operation(n, round(start, 4), round(end, 4), outcome, value, error))
 
 
 def stopwatch() -> Callable[[], float]:

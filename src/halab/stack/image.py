@@ -57,7 +57,7 @@ def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
         _build([spec.top(name, containers=containers) for name in names], text.console())
         newest = {name: image for name in names if (image := pinned.newest(name, containers=containers))}
         pinned.record(workspace, pinned.recorded(workspace) | newest)
-    print(f"{stack} takes today's images {', '.join(names)} from its next up; no node was changed")
+    print(f"{stack} uses the current images {', '.join(names)} from its next up; no node was changed")
     print(f"  see which nodes that rebuilds: ./halab preview --stack {stack}")
     print(f"  go back: ./halab image update --undo --stack {stack}")
     return DONE

@@ -62,7 +62,8 @@ class Keys:
                 f"{path}: {error.strerror}: only the user who brought stack {stack} up can read it"
             ) from error
         except (OSError, ValueError, KeyError, TypeError) as error:
-            raise KeysError(f"{path}: not the seed of stack {stack} ({error}): ./halab down --stack {stack}") from error
+            damaged = f"{path}: the keys of stack {stack} are damaged ({error})"
+            raise KeysError(f"{damaged}; run ./halab down --stack {stack}") from error
 
     @classmethod
     def of(cls, workspace: Workspace) -> Keys:

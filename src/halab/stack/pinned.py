@@ -113,7 +113,7 @@ def outdated(workspace: Workspace, images: Mapping[str, Image | Tree]) -> list[s
     """A line for the user if the sources have changed, or the cache has other builds, since the stack got these."""
     older = [name for name, image in images.items() if not is_newest(name, image)]
     update = f"./halab image update --stack {workspace.stack}"
-    return [f"{workspace.stack} keeps its images {', '.join(older)}; {update} takes today's"] if older else []
+    return [f"{workspace.stack} keeps its images {', '.join(older)}; {update} switches to newer ones"] if older else []
 
 
 def _file(workspace: Workspace) -> Path:
@@ -194,7 +194,7 @@ def _located(workspace: Workspace, deployed: Deployed, name: str, image: Image |
     def gone() -> RefusedError:
         return RefusedError(
             f"{workspace.stack}: its image {name} was deleted from {cache.cache_root()}; nothing was changed; "
-            f"./halab image update {name} --stack {workspace.stack} takes today's, which rebuilds its nodes"
+            f"./halab image update {name} --stack {workspace.stack} uses the current image, which rebuilds its nodes"
         )
 
     def locate(file: ImageFile) -> ImageFile:

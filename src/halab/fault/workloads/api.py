@@ -103,7 +103,7 @@ class Keystone:
 class _Requests(Workload):
     """Workloads that share a `keystone` share its token, and all stop at the first refused password."""
 
-    idle_interval, timeout = 0.5, 2.0
+    timeout = 2.0
 
     def __init__(self, keystone: Keystone | None = None) -> None:
         self._shared = keystone
@@ -122,7 +122,7 @@ class ApiRequests(_Requests):
 class Logins(_Requests):
     """Logins by password, which need the database. Each costs a password hash, so they are at least 0.5 s apart."""
 
-    interval, idle_interval = 0.5, 1.0
+    interval, fast_interval = 1.0, 0.5
 
     def pace(self, cloud: Cloud) -> Pace:
         pace = super().pace(cloud)

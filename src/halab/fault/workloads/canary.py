@@ -62,7 +62,7 @@ def canary(cloud: Cloud) -> Iterator[Canary]:
 class CanaryRequests(Workload):
     """Each request fetches the canary's boot id. The final read is nova's `status` for it."""
 
-    idle_interval, timeout = 0.5, 2.0
+    timeout = 2.0
 
     def __init__(self, instance: Canary) -> None:
         self._canary = instance
@@ -85,7 +85,7 @@ class CanaryHosts(Workload):
     A compute that does not answer still runs what it ran, unless the hypervisor has stopped or restarted it since.
     """
 
-    interval, timeout, concurrency, probe = 2.0, 60.0, 1, False
+    interval, fast_interval, timeout, concurrency, probe = 2.0, None, 60.0, 1, False
 
     def __init__(self, instance: Canary) -> None:
         self._canary = instance

@@ -44,7 +44,7 @@ class Messages(Workload):
     is the list of delivered numbers. See `checkers.delivered_once`.
     """
 
-    timeout = 2.0
+    interval, timeout = 0.1, 2.0
 
     def __init__(self, broker: Node | None = None) -> None:
         self._broker, self._turn = broker, 0

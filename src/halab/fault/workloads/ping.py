@@ -15,7 +15,7 @@ from halab.fault.runner import Workload
 class Pings(Workload):
     """To `address`, by default the database's VIP."""
 
-    timeout = 2.0
+    interval, timeout = 0.1, 2.0
 
     def __init__(self, address: str = "") -> None:
         self._given = address

@@ -23,7 +23,7 @@ class _Lifecycle(Workload):
     before the scenario. See `checkers.nothing_stuck`.
     """
 
-    kind, concurrency = "", 3
+    kind, concurrency, fast_interval = "", 3, None
     at_rest: tuple[str, ...] = ()
 
     def setup(self, cloud: Cloud) -> None:

@@ -32,7 +32,7 @@ class RpcCalls(Workload):
     Both connect to RabbitMQ on `broker` first, so losing that node shows how long a service takes to find another.
     """
 
-    idle_interval, timeout = 0.5, 2.0
+    timeout = 2.0
 
     def __init__(self, broker: Node | None = None, *, avoid: Iterable[Node] = ()) -> None:
         self._broker, self._avoid = broker, {broker, *avoid}

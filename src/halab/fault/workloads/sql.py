@@ -34,7 +34,7 @@ class _Table(Workload):
     """A database and an account of its own, both called `name`. The final read maps each member to the result of
     `query` there, or to None if the member cannot be read."""
 
-    timeout = 2.0
+    interval, timeout = 0.1, 2.0
     name = schema = query = ""
 
     def setup(self, cloud: Cloud) -> None:
@@ -108,7 +108,7 @@ class SqlInserts(_Table):
 class SqlCounter(_Table):
     """Each request increments one row through the VIP and returns the new value. See `checkers.no_lost_updates`."""
 
-    idle_interval, probe = 0.25, False
+    interval, probe = 0.25, False
     name, query = "halab_counter", "SELECT value FROM counter;"
     schema = "CREATE TABLE counter (id INT PRIMARY KEY, value BIGINT); INSERT INTO counter VALUES (1, 0);"
 
@@ -126,7 +126,7 @@ class SqlReads(Workload):
     See `checkers.no_stale_reads`.
     """
 
-    timeout, probe = 2.0, False
+    interval, timeout, probe = 0.1, 2.0, False
 
     def __init__(self, counter: SqlCounter) -> None:
         self._counter = counter

@@ -67,7 +67,8 @@ class PulumiCli:
 
     def __init__(self, workspace: Workspace, environment: Mapping[str, str], parallel: int = PARALLEL) -> None:
         if (name := project.name_of(workspace.project)) != project.NAME:
-            raise RefusedError(f"Pulumi.yaml: name: {name!r}: halab is needed; or use pulumi up, or --engine embedded")
+            rule = "--engine cli needs a project named halab; use --engine embedded, or pulumi up"
+            raise RefusedError(f"Pulumi.yaml: name: {name!r}: {rule}")
         self._workspace, self._parallel = workspace, parallel
         state = workspace.engine_state
         state.mkdir(parents=True, exist_ok=True, mode=0o700)
