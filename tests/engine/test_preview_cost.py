@@ -91,7 +91,7 @@ def test_a_preview_of_a_large_cloud_costs_as_much_as_it_has_nodes(
     }
     said, cost = run(project, [sys.executable, "-m", "halab", "preview", "--stack", stack], environment)
     print(f"{stack}: {cost}")
-    assert f"{nodes} VMs" in said
+    assert f"{nodes} nodes" in said
     assert "up would create everything" in said
     assert cost.seconds < seconds
     assert cost.mib < mib

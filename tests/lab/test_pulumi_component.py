@@ -96,7 +96,7 @@ def test_a_change_that_would_lose_data_is_refused_with_the_key_that_accepts_it(e
 
 
 def test_destroy_leaves_nothing_even_if_halab_took_a_cloud_down_before(example: Example) -> None:
-    example.halab("down", "--stack", "dev-west")
+    assert "run pulumi destroy" in example.halab("down", "--stack", "dev-west")
     example.pulumi("destroy --yes --skip-preview --parallel 64")
     assert [line for name in CLOUDS for line in Hypervisor(name, example.state).leftovers()] == []
     assert list((example.state / "stacks").iterdir()) == []

@@ -83,6 +83,7 @@ def take_down(workspace: Workspace, reporter: Reporter, *, verbose: bool = False
         problems = _take_down(workspace, uri, owner, reporter, verbose)
     if elsewhere:
         forget = f"pulumi stack rm --force --preserve-config {workspace.stack}"
+        forget = "run pulumi destroy in its program" if workspace.file == workspace.description else forget
         reporter.say(f"its state is in another Pulumi backend than halab's, and is now out of date: {forget}")
     named = _with_its_names(workspace, uri, owner)
     left = sorted({*problems, *leftovers(workspace, named)})
