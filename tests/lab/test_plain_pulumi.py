@@ -120,6 +120,7 @@ def test_a_state_is_refused_with_another_state_folder_than_its_cloud_has(cloud: 
     assert not (elsewhere / "stacks").exists()
 
 
+@pytest.mark.long
 def test_neither_fifteen_days_nor_a_rebuilt_image_cost_a_node_and_taking_the_image_is_refused(cloud: Cli) -> None:
     before, layers = cloud.containers(), Path(cloud.settings["HALAB_CACHE"], "layers")
     for layer in layers.iterdir():
