@@ -36,7 +36,10 @@ restart_until_listening() { # UNIT PORT
 
 # A node that was fenced a moment ago has SSH before it has its cluster.
 await_cluster() {
-    for _ in {1..100}; do cibadmin --query --scope nodes >/dev/null 2>&1 && return || sleep 1; done
+    for _ in {1..100}; do
+        if cibadmin --query --scope nodes >/dev/null 2>&1; then return; fi
+        sleep 1
+    done
     return 1
 }
 
