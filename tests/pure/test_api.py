@@ -261,19 +261,6 @@ def test_importing_all_of_the_api_leaves_the_environment_as_it_was() -> None:
     assert (done.returncode, done.stderr) == (0, b"")
 
 
-def test_a_project_of_another_name_has_its_state_found_removed_and_kept_from_other_projects(host: Host) -> None:
-    (host.project / "Pulumi.yaml").write_text("name: theirs\n")
-    cloud, file = host.up("mine"), host.state / "pulumi" / ".pulumi" / "stacks" / "theirs" / "mine.json"
-    file.parent.mkdir(parents=True)
-    file.write_text('{"checkpoint": {"latest": {"resources": [{"type": "any", "urn": "any"}]}}}')
-    assert host.built[0].made
-    (host.project / "Pulumi.yaml").write_text("name: halab\n")
-    with pytest.raises(RefusedError, match="brought up by the Pulumi project theirs"):
-        cloud.update()
-    cloud.down()
-    assert not file.exists()
-
-
 def test_a_refused_login_is_not_remembered_after_a_restore(host: Host) -> None:
     host.up("mine")
     before, seed = status._identity(host.built[0]), host.built[0].paths.keys / "seed.json"

@@ -137,7 +137,7 @@ def admitted(
             until_the_end.enter_context(locked(workspace))
             first()
             before = workspace.description.read_text() if workspace.description.exists() else ""
-            _note(workspace, at, engine, anew=anew, claim=True)
+            _note(workspace, at, engine, anew=anew)
             tags.write(workspace)
         try:
             yield
@@ -188,12 +188,10 @@ def under_fault(workspace: Workspace) -> Iterator[None]:
         yield
 
 
-def _note(workspace: Workspace, at: str, engine: str, *, anew: bool, claim: bool = False) -> None:
+def _note(workspace: Workspace, at: str, engine: str, *, anew: bool) -> None:
     """`anew`: what is noted is of a cloud that is gone."""
     if anew:
         workspace.record_file.unlink(missing_ok=True)
-    if claim:
-        workspace.claim()
     record = workspace.record()
     first = record is None or not record.since
     begun = {"owner": capacity.user(), "since": now()} if first else {}

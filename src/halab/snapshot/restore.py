@@ -134,9 +134,7 @@ def _objects(site: Site, live: Live, folder: Path, found: Manifest) -> None:
 def _state(site: Site, folder: Path, found: Manifest) -> FenceConfig | None:
     """Restore the stack's state, keys and record. Returns the configuration of its fence daemon."""
     workspace = site.workspace
-    loaded = state.put_back(
-        workspace, folder, state.Names(found.stack, found.root, found.record.get("project", "halab"))
-    )
+    loaded = state.put_back(workspace, folder, state.Names(found.stack, found.root))
     pinned.adopt(workspace.as_deployed(), containers=found.containers)
     saved = {
         key: value for key, value in found.record.items() if key in ("engine", "fenced", "verified", "built", "nodes")

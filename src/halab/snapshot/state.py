@@ -17,6 +17,7 @@ from halab.embedded.engine.checkpoint import Loaded, Sealer, Store
 from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.state import STACK_TYPE, Resource, parse_ref, qualified_type, urn_name, urn_type
 from halab.errors import HalabError, again
+from halab.project import NAME
 from halab.provider import Secret, unwrap
 from halab.stack.workspace import DESCRIPTION, Workspace, write_text
 
@@ -26,11 +27,10 @@ _LAB, _FENCING = "halab:lab:Lab", "fencing"
 
 @dataclass(frozen=True, slots=True)
 class Names:
-    """The names of a stack that occur in its state: its own, its folder, and its Pulumi project's."""
+    """The names of a stack that occur in its state: its own and its folder's."""
 
     stack: str
     root: str
-    project: str = "halab"
 
 
 def keep(workspace: Workspace, folder: Path) -> None:
@@ -64,7 +64,7 @@ def load(workspace: Workspace, folder: Path) -> tuple[Loaded, Sealer]:
 def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
     """The snapshot's state and keys as this stack's own. Raises StateError, PassphraseError, HalabError."""
     loaded, sealer = load(workspace, folder)
-    now = Names(workspace.stack, str(workspace.paths.root), workspace.checkpoint.parent.name)
+    now = Names(workspace.stack, str(workspace.paths.root))
     if was != now:
         loaded = rewritten(loaded, was, now)
     seed = workspace.paths.keys / "seed.json"
@@ -74,7 +74,7 @@ def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
         write_text(workspace.description, (folder / DESCRIPTION).read_text())
     else:
         workspace.describe()
-    store = Store(workspace.checkpoint, f"organization/{now.project}/{workspace.stack}")
+    store = Store(workspace.checkpoint, f"organization/{NAME}/{workspace.stack}")
     store.write(sealer, loaded.resources, loaded.pending)
     return loaded
 
@@ -125,10 +125,10 @@ def _urn(text: str, was: Names, now: Names) -> str:
         return ""
     name = urn_name(text)
     if urn_type(text) == STACK_TYPE:
-        name = f"{now.project}-{now.stack}"
+        name = f"{NAME}-{now.stack}"
     elif urn_type(text) == _LAB and name == was.stack:
         name = now.stack
-    return f"urn:pulumi:{now.stack}::{now.project}::{qualified_type(text)}::{name}"
+    return f"urn:pulumi:{now.stack}::{NAME}::{qualified_type(text)}::{name}"
 
 
 def _text(text: str, was: Names, now: Names) -> str:

@@ -35,7 +35,7 @@ _BARE = 16384
 @dataclass(frozen=True, slots=True)
 class Record:
     """`hypervisor`: "embedded" or a libvirt URI. `fenced`: the seconds of each node's fence test. `nodes`: why they are
-    VMs or containers. `cloud_id`: the UUID of its pool. `project`: the name of its Pulumi project.
+    VMs or containers. `cloud_id`: the UUID of its pool.
 
     Times are UTC in ISO 8601, or "": `since` of the first up, by the user `owner`; `built` of the last complete run of
     the program; `verified` of the last passed verification; `used` of the first handover to the user.
@@ -51,7 +51,6 @@ class Record:
     used: str = ""
     nodes: str = ""
     cloud_id: str = ""
-    project: str = "halab"
 
 
 def refuse_newer(state: Path, stack: str) -> None:
@@ -87,8 +86,7 @@ def known_record(state: Path, stack: str) -> Record | None:
 
 def checkpoint(state: Path, stack: str) -> Path:
     """A stack's state file, where the Pulumi CLI's file backend has it too."""
-    project = (read_record(state / "stacks" / stack / FILE) or Record()).project
-    return state / "pulumi" / ".pulumi" / "stacks" / project / f"{stack}.json"
+    return state / "pulumi" / ".pulumi" / "stacks" / "halab" / f"{stack}.json"
 
 
 def emptied(file: Path) -> bool:

@@ -19,7 +19,6 @@ from halab.components.variant.keys import STACK_NAME
 from halab.components.variant.loading import described
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import RefusedError
-from halab.project import NAME, name_of
 from halab.stack.record import FILE, UNTOUCHED, checkpoint, emptied, known_record
 from halab.stack.record import Record as Record
 from halab.stack.record import now as now
@@ -82,14 +81,6 @@ class Workspace:
         """The stack file in the project; the description if there is none, or if Python has derived the stack."""
         own = stack_file(self.project, self.stack)
         return own if own.exists() and not _derived(self.description) else self.description
-
-    def claim(self) -> None:
-        """Record the name of the Pulumi project, under which the engines keep the state. Raises RefusedError."""
-        name, known = name_of(self.project) or NAME, self.checkpoint.parent.name
-        if name != known and self.made:
-            raise RefusedError(f"{self.stack}: it was brought up by the Pulumi project {known}, and this is {name}")
-        if name != known:
-            self.note(project=name)
 
     def describe(self) -> None:
         """Keep the stack file's content as the description."""

@@ -176,11 +176,11 @@ def _drop_snapshots(workspace: Workspace, at: str, reporter: Reporter, *, sweep:
 def _forget(workspace: Workspace) -> None:
     """Delete keys, state and record; also the passphrase once no stack has a state."""
     shutil.rmtree(workspace.paths.keys, ignore_errors=True)
-    pulumi, project = workspace.engine_state / ".pulumi", workspace.checkpoint.parent.name
-    for path in pulumi.glob(f"*/{project}/{workspace.stack}.*"):
+    pulumi = workspace.engine_state / ".pulumi"
+    for path in pulumi.glob(f"*/halab/{workspace.stack}.*"):
         path.unlink()
     for folder in ("backups", "history", "locks/organization"):
-        shutil.rmtree(pulumi / folder / project / workspace.stack, ignore_errors=True)
+        shutil.rmtree(pulumi / folder / "halab" / workspace.stack, ignore_errors=True)
     for name in (FILE, DESCRIPTION, f"Pulumi.{workspace.stack}.yaml", "pulumi.events", "snapshot.json", IMAGES):
         _unlink(workspace.paths.root, name)
     # A stack that comes up has a record before it has a state.
