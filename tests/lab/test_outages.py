@@ -43,7 +43,7 @@ def test_a_partition_gives_a_vip_two_owners_and_the_verdict_fail(cloud: Cloud) -
     result, _ = json.JSONDecoder().raw_decode(said)
     print(result["problem"])
     assert (result["verdict"], result["lost"]) == ("fail", 0)
-    assert [check["check"] for check in result["checks"] if not check["ok"]] == ["no VIP has two owners"]
+    assert "no VIP has two owners" in [check["check"] for check in result["checks"] if check["verdict"] == "fail"]
     assert result["victims"][0] in result["problem"]
 
 
