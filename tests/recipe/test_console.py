@@ -129,11 +129,11 @@ def outside(tmp_path: Path) -> Iterator[tuple[Outside, str]]:
     credentials = f"tls-creds-x509,id=vnc,dir={tmp_path},endpoint=server,verify-peer=off"
     listening = f"unix:{tmp_path}/vnc,websocket=127.0.0.1:{port},tls-creds=vnc"
     command = [QEMU, "-S", "-accel", "tcg", "-nodefaults", "-vga", "std", "-display", "none", "-name", "shown"]
+    context = Outside(example("instances"), never, _SECRETS, tmp_path / "ca-cert.pem", timeout=20)
     with subprocess.Popen([*command, "-object", credentials, "-vnc", listening]) as running:
         while not (tmp_path / "vnc").exists():
             assert running.poll() is None
             time.sleep(0.05)
-        context = Outside(example("instances"), never, _SECRETS, tmp_path / "ca-cert.pem", limit=20)
         yield context, f"https://127.0.0.1:{port}/vnc_lite.html?path="
         running.terminate()
 
