@@ -149,7 +149,7 @@ def test_verify_sees_a_screen_from_outside(outside: tuple[Outside, str]) -> None
 
 def test_a_page_without_a_screen_behind_it_fails(tmp_path: Path) -> None:
     (tmp_path / "ca.pem").write_text(_SECRETS.ca_pem)
-    context = Outside(example("instances"), never, _SECRETS, tmp_path / "ca.pem", limit=5)
+    context = Outside(example("instances"), never, _SECRETS, tmp_path / "ca.pem", timeout=5)
     found = asyncio.run(screen(context, "https://127.0.0.1:9/vnc_lite.html?path=%3Ftoken%3Dsome"))
     assert not found.ok
     assert "127.0.0.1:9" in found.evidence
