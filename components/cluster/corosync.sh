@@ -2,6 +2,7 @@
 # A full member: corosync's ring, Pacemaker on it. configure: FENCE_KEY_FILE; start: INITIAL_CIB.
 
 IPADDR2=/usr/lib/ocf/resource.d/heartbeat/IPaddr2
+SOCKETS=/proc/net/unix
 
 # Whether corosync runs with the members that its file names.
 same_members() {
@@ -35,6 +36,13 @@ configure() {
     say "corosync and pacemaker: configured"
 }
 
+# On a starved host, Pacemaker's controller may need the attribute manager before that listens. Pacemaker then stops
+# for good, and corosync with it.
+pacemaker_runs() {
+    systemctl is-active --quiet pacemaker || systemctl start corosync pacemaker
+    grep -q ' @attrd' "$SOCKETS" && pgrep -x pacemaker-contr >/dev/null
+}
+
 start() {
     local cib=/var/lib/pacemaker/cib/cib.xml
     # A running ring takes changed timers without losing a member; only the key needs a restart. Other members are the
@@ -47,5 +55,6 @@ start() {
         install -m 0600 -o hacluster -g haclient "$INITIAL_CIB" "$cib"
     fi
     converge_unit pacemaker.service /etc/pacemaker/authkey /etc/default/pacemaker
+    retry_until 500 "Pacemaker's controller and attribute manager" pacemaker_runs
     say "corosync and pacemaker: running"
 }

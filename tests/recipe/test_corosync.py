@@ -57,3 +57,19 @@ def test_corosync_refuses_a_ring_without_its_nodes_ids(tmp_path: Path) -> None:
 def test_every_ring_is_encrypted(config: str) -> None:
     assert "crypto_cipher: aes256" in config
     assert "crypto_hash: sha256" in config
+
+
+def test_a_pacemaker_that_gave_up_while_it_started_is_started_again(tmp_path: Path) -> None:
+    recipe = Path(__file__).parents[2] / "components/cluster/corosync.sh"
+    script = f"""
+        . {recipe}
+        SOCKETS=sockets
+        systemctl() {{ if [ "$1" = start ]; then echo "$*"; touch active; else [ -e active ]; fi; }}
+        pgrep() {{ [ -e controller ]; }}
+        check() {{ if pacemaker_runs; then echo runs; else echo waits; fi; }}
+        touch sockets controller; check
+        echo '0: 01 1 @attrd@@@' >sockets; rm controller; check
+        touch controller; check
+    """
+    done = subprocess.run(["bash", "-c", script], cwd=tmp_path, capture_output=True, text=True, check=True)
+    assert done.stdout.splitlines() == ["start corosync pacemaker", "waits", "waits", "runs"]
