@@ -5,7 +5,6 @@ from __future__ import annotations
 import random
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
-from functools import partial
 from typing import TYPE_CHECKING
 
 from halab.stack.undo import Action, Journal, Undo
@@ -66,7 +65,7 @@ class Injection:
 
     def journal(self, undo: Undo) -> None:
         """Store a step of the undo, so that it is taken even if this process is killed."""
-        self._steps.callback(partial(self._take, undo))
+        self._steps.callback(self._take, undo)
         self._journal.add(undo)
 
     def defer(self, cleanup: Callable[[], object]) -> None:

@@ -20,6 +20,7 @@ from halab.fault import observers, store
 from halab.fault.boots import Boots
 from halab.fault.history import Event, History, Kind
 from halab.fault.injection import Fault, Injection
+from halab.fault.outage import QUIET
 from halab.fault.result import folder
 from halab.fault.runner import Runner, Workload, reason, stopwatch
 from halab.fault.verdict import Checker, Report, judge
@@ -53,7 +54,7 @@ class Scenario:
         cancel: threading.Event | None = None,
     ) -> None:
         self.cloud, self.seed = cloud, secrets.randbelow(2**31) if seed is None else seed
-        watching = {observers.POWER: observers.PowerStates(self._restarted), observers.VIPS: observers.VipOwners()}
+        watching = {observers.POWER: observers.PowerStates(self._note_restart), observers.VIPS: observers.VipOwners()}
         for name, workload in (workloads or {}).items():
             if name in watching or not isinstance(workload, Workload):
                 raise RefusedError(f"workloads: {name!r}: a Workload is needed, not named {' or '.join(watching)}")
@@ -134,7 +135,7 @@ class Scenario:
 
     def restarted(self, node: Node | str) -> bool:
         """Whether the node has restarted since the latest injection."""
-        return any(e.kind is Kind.RESTART and e.node == str(node) and e.at >= self._injected for e in self._events)
+        return any(event.node == str(node) for event in self._restarts())
 
     def wait_fenced(self, node: Node, timeout: float = 300.0) -> None:
         """Wait until the hypervisor has power-cycled the node. Raises HalabError after `timeout` seconds."""
@@ -164,7 +165,7 @@ class Scenario:
             self._note_health(problem, began)
             rebooted = self._boots.rebooted if self._boots else frozenset()
             victims = self._victims or rebooted
-            noticed = began >= settled or (bool(victims) and victims <= {event.node for event in self._restarts()})
+            noticed = began >= settled or (bool(victims) and all(map(self.restarted, victims)))
             # A check during which a node restarted cannot have seen how that node went down.
             if not problem and noticed and seen == len(self._restarts()) and not self.failing():
                 for node in sorted(rebooted):
@@ -220,7 +221,7 @@ class Scenario:
     def _probes(self) -> list[tuple[str, Runner]]:
         return [(name, runner) for name, runner in self._runners.items() if self._workloads[name].probe]
 
-    def _errors(self, seconds: float = 1.0) -> str:
+    def _errors(self, seconds: float = QUIET) -> str:
         failing = [(name, one) for name, one in self._probes() if one.stopped or not one.steady(0.0, seconds)]
         erring = [f"{name}: {runner.error}" for name, runner in failing if runner.error]
         return "; ".join(erring or [f"{name}: no answer" for name, _ in failing])
@@ -239,7 +240,7 @@ class Scenario:
         # The hypervisor does not see a VM reboot.
         for node in sorted(self._boots.rebooted | self._boots.fenced):
             if not any(event.kind is Kind.RESTART and event.node == node for event in self._events):
-                self._restarted(node)
+                self._note_restart(node)
         return _line((*leaving, *troubles))
 
     def _note_health(self, problem: str, at: float) -> None:
@@ -251,7 +252,7 @@ class Scenario:
     def _restarts(self) -> list[Event]:
         return [event for event in self._events if event.kind is Kind.RESTART and event.at >= self._injected]
 
-    def _restarted(self, node: str) -> None:
+    def _note_restart(self, node: str) -> None:
         self.note(Kind.RESTART, f"{node} has restarted", node)
 
     def _stop(self, *, abandon: bool) -> None:

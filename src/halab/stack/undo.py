@@ -1,7 +1,7 @@
 """The journal of steps that undo injected faults, and its replay after the injecting process has died.
 
-Each scenario locks a file of its own. A guard process waits for that lock and replays what is left in the file, and so
-do `up` and the next scenario, in case the guard was killed too.
+Each scenario locks a file of its own. A guard process waits on a pipe for its end and replays what is left in the
+file, and so do `up` and the next scenario, in case the guard was killed too.
 """
 
 from __future__ import annotations
