@@ -209,9 +209,9 @@ def test_what_was_measured_on_several_days_is_said_to_be(topologies: dict[str, T
     assert f"- vip-owner-off, api-kill (keepalived): 2026-11-21, {machine}, commit abc" in display.markdown(found)
 
 
-def test_what_is_there_is_written_without_a_run(topologies: dict[str, Topology], tmp_path: Path) -> None:
+def test_what_is_there_is_written_without_a_run(topologies: dict[str, Topology], tmp_path: Path, state: Path) -> None:
     (tmp_path / "project" / "docs").mkdir(parents=True)
-    workspaces = [Workspace(tmp_path / "project", topology, tmp_path / "state") for topology in topologies.values()]
+    workspaces = [Workspace(tmp_path / "project", topology, state) for topology in topologies.values()]
     with pytest.raises(RefusedError, match="no fault has run"):
         action.run(workspaces, [], carry_out=False, written=workspaces, as_json=False)
     for workspace in workspaces:
@@ -228,9 +228,9 @@ def test_what_is_there_is_written_without_a_run(topologies: dict[str, Topology],
 
 @pytest.mark.parametrize("wrong", ["a step failed", "a step is missing", "nothing is known of a step's end"])
 def test_an_up_that_failed_or_did_a_part_is_no_build_also_where_its_file_says_so(
-    topologies: dict[str, Topology], tmp_path: Path, wrong: str
+    topologies: dict[str, Topology], tmp_path: Path, state: Path, wrong: str
 ) -> None:
-    workspace = Workspace(tmp_path, topologies["collapsed"], tmp_path / "state")
+    workspace = Workspace(tmp_path, topologies["collapsed"], state)
     good = up("2026-11-20", 400.0, names=step_names(workspace), galera=100)
     bad = json.loads(json.dumps({**good, "makespan": 3.0}))
     if wrong == "a step is missing":
@@ -360,7 +360,7 @@ def test_a_run_with_a_limitation_changes_no_comparison(
 
 @pytest.mark.parametrize(("kind", "faults"), [("lxc", ["all-reset"]), ("kvm", ["all-off", "all-reset"])])
 def test_compare_runs_no_fault_that_has_a_limitation(
-    kind: str, faults: list[str], topologies: dict[str, Topology], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    kind: str, faults: list[str], topologies: dict[str, Topology], state: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     done: list[str] = []
 
@@ -372,7 +372,7 @@ def test_compare_runs_no_fault_that_has_a_limitation(
     monkeypatch.setattr(experiment, "run", inject)
     monkeypatch.setattr(Cloud, "update", lambda cloud, **_: done.append("up"))
     monkeypatch.setattr(Cloud, "down", lambda cloud: done.append("down"))
-    workspaces = [Workspace(tmp_path, topologies["collapsed"], tmp_path / "state")]
+    workspaces = [Workspace(state / "project", topologies["collapsed"], state)]
     assert action.run(workspaces, ["all-off", "all-reset"], carry_out=True, written=[], as_json=False) == 0
     assert done == ["up", *faults, "down"]
 
