@@ -4,15 +4,20 @@ from __future__ import annotations
 
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from halab import Cloud
+from halab.components.topology import Topology
 from halab.errors import HalabError, NewerError, RefusedError
 from halab.fault import Event, History, Operation, Outcome, Report, Track, Verdict, checkers, experiment, result, store
 from halab.fault.catalog import find
 from halab.fault.history import Kind
 from halab.fault.verdict import Checker, judge
+from halab.stack.workspace import Workspace
+from halab.verify.report import Finding
 
 MEMBERS = ("controller-1", "controller-2", "controller-3")
 UNKNOWN, FAILED = Outcome.UNKNOWN, Outcome.FAILED
@@ -198,7 +203,22 @@ def test_a_named_fault_fails_on_every_violation(planted: History, evidence: str)
     found = named_run(planted)
     assert (found["ok"], found["verdict"]) == (False, "fail")
     assert evidence in found["problem"]
-    assert [check["ok"] for check in found["checks"] if evidence in check["evidence"]][:1] == [False]
+    check = next(check for check in found["checks"] if evidence in check["evidence"])
+    assert (check["ok"], check["verdict"]) == (False, "fail")
+
+
+@pytest.mark.parametrize(("whole", "verdict"), [(True, "pass"), (False, "fail"), (None, "unknown")])
+def test_the_verification_after_a_named_fault_is_a_verdict(
+    whole: bool | None, verdict: str, collapsed: Topology, state: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def verify(cloud: Cloud, only: object) -> SimpleNamespace:
+        if whole is None:
+            raise HalabError("no node answers")
+        return SimpleNamespace(findings=[Finding("galera: is whole", whole, "")])
+
+    monkeypatch.setattr(Cloud, "verify", verify)
+    cloud = Cloud(Workspace(state, collapsed, state))
+    assert [one.state for one in experiment.verified(cloud)] == [verdict]
 
 
 def test_a_named_fault_counts_rows_that_any_member_lacks_and_none_for_an_unreadable_database() -> None:

@@ -101,7 +101,7 @@ def _run(
     with Scenario(cloud, load, seed=options.seed, progress=commentary, cancel=options.cancel) as scenario:
         play(scenario, entry, fault, options.timeout)
     history = scenario.history
-    report = Report((*judge(history, standard_checkers(entry, load)).verdicts, *_verified(cloud)))
+    report = Report((*judge(history, standard_checkers(entry, load)).verdicts, *verified(cloud)))
     if history.of(Kind.RECOVERED) and cloud.topology.clusters:
         # Pacemaker then probes those resources again, which the next fault must wait for.
         with suppress(HalabError):
@@ -219,7 +219,7 @@ def standard_checkers(entry: Entry, load: Mapping[str, object]) -> list[Checker]
     return [named(name, checker) for name, checker in found.items()]
 
 
-def _verified(cloud: Cloud) -> list[Verdict]:
+def verified(cloud: Cloud) -> list[Verdict]:
     """Whether the database and the queue are whole again."""
     try:
         with Cloud(cloud.workspace) as quiet:
