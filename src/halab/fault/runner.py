@@ -121,6 +121,10 @@ class Runner:
             answered_until = min([self.last_success, *self._pending.values()])
             return answered_until - max(since, self._last_failure) >= seconds
 
+    def has_baseline(self, seconds: float) -> bool:
+        """As `steady` from the start. A workload with a longer interval needs only its first request to succeed."""
+        return self.steady(-seconds if self._pace.interval > seconds else 0.0, seconds)
+
     def _schedule(self) -> None:
         numbers, last, timeout = count(1), -math.inf, self._pace.timeout
         with self._changed:

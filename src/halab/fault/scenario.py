@@ -208,7 +208,7 @@ class Scenario:
             return any(runner.stopped for runner in probes)
 
         def steady() -> bool:
-            return all(runner.steady(0.0, seconds) for runner in probes)
+            return all(runner.has_baseline(seconds) for runner in probes)
 
         answered = self.wait(lambda: stopped() or all(runner.last_success >= 0 for runner in probes), _FIRST_ANSWER)
         if not (answered and self.wait(lambda: stopped() or steady(), _BASELINE_TIMEOUT)) or stopped():

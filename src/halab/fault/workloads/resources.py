@@ -21,9 +21,12 @@ class _Lifecycle(Workload):
 
     The final read lists this kind's resources, of any project, that are in an error or a transition and were not so
     before the scenario. See `checkers.nothing_stuck`.
+
+    A port or a volume costs the cloud about a CPU second, and a server eleven. Shorter intervals saturate two cores,
+    and the other probes then report outages that the fault did not cause.
     """
 
-    kind, concurrency, fast_interval = "", 3, None
+    kind, concurrency = "", 3
     at_rest: tuple[str, ...] = ()
 
     def setup(self, cloud: Cloud) -> None:
@@ -33,9 +36,11 @@ class _Lifecycle(Workload):
 
     def final_read(self) -> list[str]:
         deadline = time.monotonic() + _GRACE
-        while (stuck := sorted(set(self._stuck()) - self._before)) and time.monotonic() < deadline:
+        while True:
+            stuck = sorted(set(self._stuck()) - self._before)
+            if all(line.upper().endswith(": ERROR") for line in stuck) or time.monotonic() >= deadline:
+                return stuck
             time.sleep(4 * _POLL)
-        return stuck
 
     def teardown(self) -> None:
         for resource in self._all():
@@ -60,7 +65,8 @@ class _Lifecycle(Workload):
 class Ports(_Lifecycle):
     """Ports on a network of their own."""
 
-    kind, at_rest, interval, timeout = "port", ("ACTIVE", "DOWN", "N/A"), 2.0, 15.0
+    kind, at_rest = "port", ("ACTIVE", "DOWN", "N/A")
+    interval, fast_interval, timeout = 8.0, 2.0, 20.0
 
     def setup(self, cloud: Cloud) -> None:
         super().setup(cloud)
@@ -86,7 +92,8 @@ class Ports(_Lifecycle):
 class Volumes(_Lifecycle):
     """Volumes of 1 GiB."""
 
-    kind, at_rest, interval, timeout = "volume", ("available", "in-use"), 8.0, 60.0
+    kind, at_rest = "volume", ("available", "in-use")
+    interval, fast_interval, timeout = 15.0, 5.0, 60.0
 
     def invoke(self, n: int) -> str:
         storage = self._api.block_storage
@@ -106,7 +113,7 @@ class Volumes(_Lifecycle):
 class Servers(_Lifecycle):
     """Servers of the tiny image and flavor, without a network."""
 
-    kind, interval, timeout = "server", 15.0, 90.0
+    kind, interval, fast_interval, timeout = "server", 45.0, 15.0, 90.0
     at_rest = ("ACTIVE", "SHUTOFF", "PAUSED", "SUSPENDED", "SHELVED", "SHELVED_OFFLOADED", "RESCUE", "VERIFY_RESIZE")
 
     def setup(self, cloud: Cloud) -> None:
