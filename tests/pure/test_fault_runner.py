@@ -44,6 +44,16 @@ def test_a_probe_is_steady_although_later_requests_always_overtake_earlier_ones(
         assert wait_for(lambda: runner.steady(0.0, 0.1), 20)
 
 
+@pytest.mark.parametrize(("invoke", "expected"), [(lambda n: n, True), (lambda n: 1 / 0, False)])
+def test_the_first_request_of_a_rare_probe_decides_its_baseline(
+    invoke: Callable[[int], object], expected: bool
+) -> None:
+    with running(invoke, Pace(600, 600, 600)) as (runner, recorded):
+        assert wait_for(lambda: recorded, 60)
+        assert runner.has_baseline(5) is expected
+        assert not runner.has_baseline(601)
+
+
 def test_a_timeout_is_recorded_once_as_unknown_and_hanging_requests_are_bounded() -> None:
     answer = threading.Event()
     with running(lambda n: answer.wait(), Pace(0.001, 0.001, 0.2), concurrency=3) as (_, recorded):
