@@ -6,7 +6,6 @@ import ssl
 import threading
 import time
 from collections.abc import Mapping
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -125,8 +124,8 @@ class Logins(_Requests):
     interval, fast_interval = 1.0, 0.5
 
     def pace(self, cloud: Cloud) -> Pace:
-        pace = super().pace(cloud)
-        return replace(pace, timeout=3 * pace.timeout) if cloud.connection.domain_type == EMULATED else pace
+        """An emulated node hashes for seconds. More frequent logins would queue in front of the other probes."""
+        return Pace(15.0, 10.0, 15.0) if cloud.connection.domain_type == EMULATED else super().pace(cloud)
 
     def invoke(self, n: int) -> None:
         self._keystone.log_in(self._timeout)
