@@ -70,7 +70,8 @@ class TestScenarios:
 
     @pytest.mark.long
     def test_a_one_way_partition_drops_one_direction(self, cloud: Cloud) -> None:
-        gateway, storage = cloud.node("gateway-1"), cloud.node("storage-1")
+        """Not on the gateway, whose firewall drops the datagram before it is counted."""
+        compute, storage = cloud.node("compute-1"), cloud.node("storage-1")
 
         def arrives(source: str, target: str) -> bool:
             unheard = "nstat -az UdpNoPorts | awk '/Udp/ {print $2}'"
@@ -78,6 +79,6 @@ class TestScenarios:
             sh(cloud, source, f"echo >/dev/udp/{cloud.node(target).address}/9; sleep 1")
             return sh(cloud, target, unheard) != before
 
-        with Scenario(cloud) as run, run.inject(faults.Partition(gateway, storage, one_way=True)):
-            assert (arrives(gateway.name, storage.name), arrives(storage.name, gateway.name)) == (False, True)
-        assert arrives(gateway.name, storage.name)
+        with Scenario(cloud) as run, run.inject(faults.Partition(compute, storage, one_way=True)):
+            assert (arrives(compute.name, storage.name), arrives(storage.name, compute.name)) == (False, True)
+        assert arrives(compute.name, storage.name)
