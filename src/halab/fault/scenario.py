@@ -222,7 +222,7 @@ class Scenario:
         return [(name, runner) for name, runner in self._runners.items() if self._workloads[name].probe]
 
     def _errors(self, seconds: float = QUIET) -> str:
-        failing = [(name, one) for name, one in self._probes() if one.stopped or not one.steady(0.0, seconds)]
+        failing = [(name, one) for name, one in self._probes() if one.stopped or not one.has_baseline(seconds)]
         erring = [f"{name}: {runner.error}" for name, runner in failing if runner.error]
         return "; ".join(erring or [f"{name}: no answer" for name, _ in failing])
 
