@@ -163,6 +163,7 @@ def test_the_worst_of_all_runs_stands_beside_the_goal(found: Comparison) -> None
     worst = cell(found, "vip-owner-off", "ping", "collapsed")
     assert (worst.seconds, worst.runs, worst.goal, worst.missed) == (40.5, 2, 25, True)
     assert display.words(worst) == "40 s ✗ (≤ 25), 2 runs"
+    assert display.words(replace(worst, seconds=25.2), usual_runs=2) == "over 25 s ✗ (≤ 25)"
     other = cell(found, "vip-owner-off", "ping", "keepalived")
     assert (other.seconds, other.goal, other.missed) == (4.0, 5, False)
     assert display.words(other) == "4.0 s (≤ 5)"
@@ -191,7 +192,8 @@ def test_a_user_s_own_fault_and_probe_are_compared_and_kept(topologies: dict[str
         run("keepalived", "flood", 0.0, probes={"projects": probe(7.0)}),
     ]
     found = compare(topologies, results, dict.fromkeys(NAMES, 60), {}, Figures())
-    assert "|flood|ping|not run|1.0 s, 2 runs|\n||projects|not run|7.0 s, 2 runs|" in display.markdown(found)
+    assert "|flood|ping|not run|1.0 s|\n||projects|not run|7.0 s|" in display.markdown(found)
+    assert "Each fault ran 2 times" in display.markdown(found)
     kept = figures.read(figures.write(comparison.to_keep(found, Figures())))
     assert compare(topologies, [], dict.fromkeys(NAMES, 60), {}, kept) == found
 

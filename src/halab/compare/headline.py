@@ -26,7 +26,7 @@ def chart(comparison: Comparison) -> str | None:
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_WIDTH} {height}" font-family="sans-serif">',
         f'<rect width="{_WIDTH}" height="{height}" rx="8" fill="#fff" stroke="#cbd5e1"/>',
         _text(16, 28, 17, "A node is switched off: how long do clients notice?"),
-        _text(16, 48, 12, "The node holds the database's VIP. The bar is the longest outage of any service."),
+        _text(16, 48, 12, "The node holds the database's VIP. The bar is the longest outage of any probe."),
         _text(16, height - 12, 12, f"{machine}, commit {commit[:7]}"),
     ]
     for row, (stack, seconds) in enumerate(outages.items()):

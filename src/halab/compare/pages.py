@@ -15,10 +15,13 @@ from halab.screen.text import counted, duration
 _MARKDOWN = """# The architectures compared
 
 Each cell has the longest outage of a [probe](faults.md), or the time until the cloud was healthy, in the worst run.
-The goal is in brackets, and ✗ marks a miss. Pacemaker's failover time is mostly corosync's
-[`timers.token`](architectures.md#failover-time). `./halab compare --write` writes this page.
+The goal is in brackets, and ✗ marks a miss. Most of these seconds are [timers](architectures.md#failover-time).
+`./halab compare --write` writes this page.
 
 {faults}
+
+The holder of the database's VIP is only a load balancer in `segregated` and `endpoint`, and a whole controller in the
+others. The build time covers the steps alone, not [a whole `up`](measured.md#the-default-cloud).
 
 {costs}
 
@@ -26,13 +29,16 @@ The goal is in brackets, and ✗ marks a miss. Pacemaker's failover time is most
 """
 
 
-def words(cell: Cell) -> str:
-    """For example `12 s (≤ 30)`, `48 s ✗ (≤ 30), 2 runs` or `not run`."""
+def words(cell: Cell, usual_runs: int = 1) -> str:
+    """For example `12 s (≤ 30)`, `48 s ✗ (≤ 30), 2 runs` or `not run`. The usual number of runs is not shown."""
     if not cell.runs:
         return cell.note
     seconds = "did not recover" if cell.seconds is None else duration(cell.seconds)
+    if cell.missed and cell.goal is not None and seconds == duration(cell.goal):
+        seconds = f"over {seconds}"
     goal = f" (≤ {cell.goal:.0f})" if cell.goal is not None else ""
-    return f"{seconds}{' ✗' if cell.missed else ''}{goal}" + (f", {cell.runs} runs" if cell.runs > 1 else "")
+    runs = counted(cell.runs, "run")
+    return f"{seconds}{' ✗' if cell.missed else ''}{goal}" + (f", {runs}" if cell.runs != usual_runs else "")
 
 
 def screen(comparison: Comparison) -> RenderableType:
@@ -57,11 +63,18 @@ def _table(head: Sequence[str], *rows: Sequence[str]) -> str:
 def _faults(comparison: Comparison) -> Iterator[Sequence[str]]:
     """The heading, and the rows of the faults that have run on any stack."""
     yield "fault", "measure", *comparison.stacks
-    previous = ""
+    previous, usual = "", _usual_runs(comparison)
     for row in comparison.rows:
         if any(row.fault in faults for faults in comparison.faults.values()):
-            yield row.fault if row.fault != previous else "", label(row.measure), *map(words, row.cells)
+            cells = (words(cell, usual) for cell in row.cells)
+            yield row.fault if row.fault != previous else "", label(row.measure), *cells
             previous = row.fault
+
+
+def _usual_runs(comparison: Comparison) -> int:
+    """The number of runs if it is the same for every fault and stack, otherwise 1."""
+    counts = {runs.count for runs in comparison.series}
+    return counts.pop() if len(counts) == 1 else 1
 
 
 def _costs(comparison: Comparison) -> Iterator[Sequence[str]]:
@@ -82,6 +95,8 @@ def _notes(comparison: Comparison) -> Iterator[str]:
         return
     confirmed, lost = sum(runs.confirmed or 0 for runs in series), sum(runs.lost for runs in series)
     yield f"{counted(sum(runs.count for runs in series), 'run')}: {confirmed} writes confirmed, {lost} lost."
+    if (usual := _usual_runs(comparison)) > 1:
+        yield f"Each fault ran {usual} times on each stack that has a figure."
     timeouts = sorted({timeout for runs in series for timeout in runs.limits})
     yield f"Probes time out after {' or '.join(f'{timeout:.0f}' for timeout in timeouts)} s."
     if any(machine.endswith(EMULATED) for runs in series for machine in runs.machines):
