@@ -190,7 +190,7 @@ def test_every_stack_is_listed_also_one_whose_file_is_gone_and_one_nobody_can_re
     assert found["gone"]["file"] == ""
     assert found["broken"]["variant"] == ""
     assert run(["list"]) == 0
-    assert "its stack file is gone" in capsys.readouterr().out
+    assert "no stack file in this project" in capsys.readouterr().out
 
 
 def test_what_runs_of_a_stack_is_counted_also_in_another_state_folder(

@@ -74,4 +74,4 @@ def _remark(row: Row, state: str) -> str:
         return f"in {row.state}"
     if row.condition is Condition.DESTROYED:
         return f"keys and logs are left: ./halab down -s {row.name}"
-    return "" if row.file else "its stack file is gone"
+    return "" if row.file else "no stack file in this project"
