@@ -345,6 +345,21 @@ def test_no_scenario_starts_while_a_probe_fails(
     assert client.calls == ["teardown"]
 
 
+def test_a_missing_baseline_does_not_blame_a_rare_probe_that_has_answered(
+    cloud: StandIn, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(scenarios, "_FIRST_ANSWER", 10.0)
+    answered, silent, over = Client(), Client(), threading.Event()
+    answered.interval = silent.interval = silent.timeout = 1e4
+    answered.fast_interval = silent.fast_interval = None
+    silent.invoke = lambda n: over.wait(30)
+    try:
+        with pytest.raises(HalabError, match="saw: silent: no answer; no fault was injected"):
+            Scenario(cloud, {"answered": answered, "silent": silent}).__enter__()
+    finally:
+        over.set()
+
+
 def test_misuse_of_a_scenario_is_refused(cloud: StandIn) -> None:
     with pytest.raises(RefusedError, match="workloads: 'sql': a Workload is needed"):
         Scenario(cloud, {"sql": Client})

@@ -60,7 +60,7 @@ def test_every_ring_is_encrypted(config: str) -> None:
 
 
 def test_a_pacemaker_that_gave_up_while_it_started_is_started_again(tmp_path: Path) -> None:
-    recipe = Path(__file__).parents[2] / "components/cluster/corosync.sh"
+    recipe = PROJECT / "components/cluster/corosync.sh"
     script = f"""
         . {recipe}
         SOCKETS=sockets

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import secrets
-import time
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
@@ -11,6 +10,7 @@ from typing import Any
 from halab.api.cloud import Cloud
 from halab.components.services.cloud import GUEST
 from halab.fault.runner import Workload
+from halab.host.waiting import wait_for
 
 #: Seconds between two looks at a resource, and for which the final read waits for a resource to leave its transition.
 _POLL, _GRACE = 0.5, 30.0
@@ -32,15 +32,18 @@ class _Lifecycle(Workload):
     def setup(self, cloud: Cloud) -> None:
         self._timeout, self._name = self.pace(cloud).timeout, f"halab-fault-{secrets.token_hex(4)}"
         self._api: Any = cloud.openstack(timeout=self._timeout)
-        self._before = set(self._stuck())
+        self._before = {line for line, _ in self._stuck()}
 
     def final_read(self) -> list[str]:
-        deadline = time.monotonic() + _GRACE
-        while True:
-            stuck = sorted(set(self._stuck()) - self._before)
-            if all(line.upper().endswith(": ERROR") for line in stuck) or time.monotonic() >= deadline:
-                return stuck
-            time.sleep(4 * _POLL)
+        stuck: dict[str, bool] = {}
+
+        def settled() -> bool:
+            nonlocal stuck
+            stuck = {line: moving for line, moving in self._stuck() if line not in self._before}
+            return not any(stuck.values())
+
+        wait_for(settled, _GRACE, 4 * _POLL)
+        return sorted(stuck)
 
     def teardown(self) -> None:
         for resource in self._all():
@@ -48,11 +51,13 @@ class _Lifecycle(Workload):
                 with suppress(Exception):
                     self._remove(resource)
 
-    def _stuck(self) -> Iterable[str]:
+    def _stuck(self) -> Iterable[tuple[str, bool]]:
+        """A line for each resource that is not at rest, and whether its state may still change."""
         for resource in self._all():
             task = getattr(resource, "task_state", None)
             if task or resource.status not in self.at_rest:
-                yield f"{self.kind} {resource.id}: {resource.status}" + (f" ({task})" if task else "")
+                line = f"{self.kind} {resource.id}: {resource.status}" + (f" ({task})" if task else "")
+                yield line, bool(task) or str(resource.status).upper() != "ERROR"
 
     def _all(self) -> Iterable[Any]:
         raise NotImplementedError
