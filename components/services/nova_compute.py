@@ -34,6 +34,7 @@ _LISTENING, _WANTING = (
     "/etc/systemd/system/libvirtd-tls.socket.d/halab.conf",
     "/etc/systemd/system/libvirtd.service.d/halab.conf",
 )
+_HOOK, _HOOK_PATH = Path(__file__).parent / "files" / "taps_up.sh", "/etc/libvirt/hooks/qemu.d/halab-taps-up"
 _AGENT = "/etc/neutron/halab-metadata-agent.conf"
 _PROGRAM = Path(__file__).parent / "files" / "ovn_metadata_agent.py"
 _PROGRAM_PATH = "/usr/local/lib/halab/ovn_metadata_agent.py"
@@ -159,6 +160,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
         File(_WANTING, "[Unit]\nWants=libvirtd-tls.socket\nAfter=libvirtd-tls.socket\n"),
         # QEMU's network cards: libvirt does not load it, and the image's boot makes no devices that would.
         File(_MODULES, "tun\n"),
+        File(_HOOK_PATH, _HOOK.read_text(), mode=0o755),
         File(_AGENT, agent(topology), "root", "neutron", 0o640),
         File(_PROGRAM_PATH, _PROGRAM.read_text()),
         File(
@@ -177,7 +179,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         "AGENT": _AGENT,
         "VOLUMES": f"cinder:{nfs.CINDER_ID}" if topology.running(Service.VOLUME) else "",
         **nova_novncproxy.placed(topology, "libvirt-qemu"),
-        "LIBVIRT": f"{nova_novncproxy.QEMU} {_LISTENING} {_WANTING}",
+        "LIBVIRT": f"{nova_novncproxy.QEMU} {_LISTENING} {_WANTING} {_HOOK_PATH}",
         "INSTANCES": INSTANCES,
     }
     # It loads while the conductors do, not much earlier: after a hundred seconds it asks for them every three minutes.

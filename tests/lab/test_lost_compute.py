@@ -7,6 +7,7 @@ import pytest
 from halab import Cloud
 from halab.components.services.cloud import GUEST
 from halab.components.variant import Service
+from halab.fault import workloads
 from halab.host.waiting import wait_for
 from tests.lab.catalog import WITH_INSTANCES, survives
 from tests.lab.cli import LIMIT, cli
@@ -84,6 +85,18 @@ def test_status_names_an_instance_whose_evacuation_failed_until_it_is_deleted(cl
     assert "evacuate" in follow(cloud, report)
     cli(cloud).openstack("server delete --wait stranded")
     cloud.wait_healthy(300)
+
+
+def test_libvirt_sets_up_the_tap_of_a_new_instance_that_open_vswitch_has_left_down(cloud: Cloud) -> None:
+    """The race itself is rare. A hook that runs before halab's has its effect."""
+    hook = "/etc/libvirt/hooks/qemu.d/00-taps-down"
+    down = """[ "$2" != started ] || ip link set dev "$(grep -o 'tap[0-9a-f-]*' | head -n 1)" down"""
+    cloud.node("compute-1").run(f"cat >{hook} <<'END'\n#!/bin/sh\n{down} && touch /run/taps-$2\nEND\nchmod +x {hook}")
+    try:
+        with workloads.canary(cloud):
+            assert sh(cloud, "compute-1", "ls /run/taps-started")
+    finally:
+        sh(cloud, "compute-1", f"rm {hook}")
 
 
 @pytest.mark.parametrize("name", WITH_INSTANCES)
