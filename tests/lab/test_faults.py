@@ -7,7 +7,7 @@ import pytest
 from halab import Cloud
 from tests.lab.catalog import IN_CONTAINERS, outages, survives
 from tests.lab.cli import LIMIT
-from tests.lab.cloud import own_cloud
+from tests.lab.cloud import own_cloud, sh
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
 #: For each fault that clients must notice, a probe that does. Otherwise the fault may have done nothing.
@@ -29,3 +29,18 @@ def test_the_catalog_s_fault_is_survived(cloud: Cloud, name: str) -> None:
     if name == "vip-owner-lost":
         assert min(result["fenced"].values()) >= 180, "the victim stayed off"
         assert outages(result)["rpc"] > 3 * outages(result)["message"], "only a real call shows oslo.messaging's hang"
+
+
+def test_a_rabbitmq_whose_quorum_queues_have_stopped_is_reported_and_restarted(cloud: Cloud) -> None:
+    """A full disk does this to a VM in some runs of `disk-full`."""
+    cloud.wait_healthy(600)
+    before = sh(cloud, "controller-2", "pgrep beam.smp")
+    sh(cloud, "controller-2", "crm_resource --resource rabbitmq-clone --meta --set-parameter maintenance -v true")
+    try:
+        sh(cloud, "controller-2", "rabbitmqctl eval 'ra_system:stop(quorum_queues).'")
+        (service,) = (service for service in cloud.status().services if service.service == "rabbitmq")
+        assert [member.reason for member in service.members] == [None, "queues_stopped", None]
+    finally:
+        sh(cloud, "controller-2", "crm_resource --resource rabbitmq-clone --meta --delete-parameter maintenance")
+    cloud.wait_healthy(180)
+    assert sh(cloud, "controller-2", "pgrep beam.smp") != before

@@ -287,6 +287,13 @@ def test_a_rabbitmq_member_without_a_majority_has_failed(topology: Topology, ans
     assert (member.state, member.health) == ("1 of 3 members", Health.FAILED)
 
 
+def test_a_rabbitmq_member_whose_quorum_queues_have_stopped_has_failed(topology: Topology, answers: Answers) -> None:
+    change(answers, "controller-1", **{"raft stopped": ""})
+    service = line(status.report(topology, answers, {}), "rabbitmq")
+    assert (service.members[0].health, service.members[0].reason) == (Health.FAILED, Reason.QUEUES_STOPPED)
+    assert service.health is Health.DEGRADED
+
+
 def test_an_alarm_of_rabbitmq_fails_the_cloud(topology: Topology, answers: Answers) -> None:
     for name in CONTROLLERS:
         reply(answers, name, "rabbitmq", Reply("blocked", Reason.ALARM))

@@ -44,7 +44,7 @@ class Agent:
     port: int
 
     def __call__(self, action: str, **parameters: str) -> int:
-        given = {"port": str(self.port), "address": "127.0.0.1", **parameters}
+        given = {"port": str(self.port), "address": "127.0.0.1", "pid": str(self.root / "rabbit.pid"), **parameters}
         env = {
             **{f"OCF_RESKEY_{name}": value for name, value in given.items()},
             "PATH": f"{self.root / 'bin'}:{os.environ['PATH']}",
@@ -106,6 +106,16 @@ def test_a_unit_that_is_active_but_does_not_speak_amqp_has_failed(agent: Agent, 
     agent.unit("active")
     assert agent("monitor", port=silent_port) == GENERIC
     assert silent_port in agent.reason
+
+
+def test_a_member_that_answers_but_has_closed_its_raft_log_has_failed(agent: Agent) -> None:
+    (agent.root / "rabbit.pid").write_text(str(os.getpid()))
+    log = agent.root / "rabbit/quorum/rabbit@node/00000002.wal"
+    log.parent.mkdir(parents=True)
+    with log.open("w"):
+        assert agent("monitor") == SUCCESS
+    assert agent("monitor") == GENERIC
+    assert "quorum queues have stopped" in agent.reason
 
 
 @pytest.mark.parametrize("state", ["inactive", "failed"])

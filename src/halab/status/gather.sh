@@ -11,6 +11,14 @@ limited() {
     case $? in 124 | 137) printf '\n== %s timeout\n' "$1" ;; esac
 }
 
+# RabbitMQ's Raft holds its write-ahead log open, except for the moment in which it begins the next file.
+raft_stopped() {
+    local pid open
+    pid=$(cat "/var/lib/rabbitmq/mnesia/rabbit@$HOSTNAME.pid" 2>/dev/null) && [ -e "/proc/$pid/fd/0" ] || return
+    open=$(find "/proc/$pid/fd" -lname '*/quorum/*.wal' 2>/dev/null)
+    [ -z "$open" ]
+}
+
 # aside COMMAND...: runs beside the others, so that their timeouts do not add up. Its output is printed at the end.
 outputs=()
 aside() {
@@ -63,6 +71,7 @@ for service in $SERVICES; do
             # 25672 is the port on which RabbitMQ's nodes speak to one another
             ss -Htn state established '( sport = :25672 or dport = :25672 )' |
                 awk '{sub(":[0-9]+$", "", $4); gsub(/[][]|::ffff:/, "", $4); print $4}'
+            if raft_stopped && sleep 0.5 && raft_stopped; then section "raft stopped"; fi
             ;;
         nfs)
             if [ /srv/halab -ef /srv/halab-shared ]; then section shared; fi

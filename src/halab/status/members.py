@@ -75,6 +75,8 @@ class Evidence:
         if self.service is Service.GALERA:
             return self._galera(reply)
         if self.service in (Service.RABBITMQ, Service.TIEBREAKER) and reply.reason is None:
+            if "raft stopped" in self.answer.said:
+                return self._is("answers, but its quorum queues have stopped", Health.FAILED, Reason.QUEUES_STOPPED)
             peers = self.answer.said.get("rabbitmq", "").split()
             voters = self.topology.voters(Service.RABBITMQ)
             return self._among(sum(one is self.node or str(one.ip) in peers for one in voters), len(voters), reply.text)

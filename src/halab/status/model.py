@@ -49,6 +49,7 @@ class Reason(StrEnum):
     NOT_SYNCED = auto()
     NOT_WRITABLE = auto()
     ALARM = auto()
+    QUEUES_STOPPED = auto()
     MEMBERS_MISSING = auto()
     VIP_UNHELD = auto()
     VIP_DUPLICATED = auto()
