@@ -13,7 +13,7 @@ from halab.components.variant import load
 from halab.errors import HalabError
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
-from halab.status import NodeAnswer, Reason, Report, Trouble, command, pacing
+from halab.status import NodeAnswer, Reply, Reason, Report, Trouble, command, pacing
 from halab.status.pacing import patience, pause
 from halab.status.poll import stretched
 from tests.pure.status_answers import ROOT
@@ -62,6 +62,18 @@ def test_only_a_timeout_is_confirmed_by_a_second_poll(polls: list[Reason | None]
         return {}, Report("collapsed", (), (), (), (), (), problems)
 
     assert (asyncio.run(pacing.confirmed(ask)).reason, left) == (reported, [])
+
+
+@pytest.mark.parametrize(("reply", "polls"), [(Reply("answers"), 2), (Reply("refused", Reason.REQUEST_FAILED), 1)])
+def test_a_node_that_misses_its_script_is_polled_again_if_its_services_answer(reply: Reply, polls: int) -> None:
+    asked = []
+
+    async def ask() -> tuple[dict[str, NodeAnswer], Report]:
+        asked.append(NodeAnswer("running", problem="no answer within 10 s", replies={"memcached": reply}))
+        return {"node": asked[-1]}, Report("collapsed", (), (), (), (), (), (Trouble("", Reason.NODE_UNREACHABLE),))
+
+    asyncio.run(pacing.confirmed(ask))
+    assert len(asked) == polls
 
 
 def _wait(reasons: Iterator[Reason | None], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -31,9 +31,9 @@ class Round:
 
 
 async def confirmed(ask: Ask) -> Report:
-    """One poll, and a second if a request timed out: a host that stalls for seconds is no fault of the cloud."""
-    _, report = await ask()
-    return (await ask())[1] if _timed_out(report) else report
+    """One poll, and a second if a request timed out or a node may only be slow: that is no fault of the cloud."""
+    answers, report = await ask()
+    return (await ask())[1] if _timed_out(report) or any(map(_serves_unread, answers.values())) else report
 
 
 async def rounds(ask: Ask, timeout: float) -> AsyncIterator[Round]:
@@ -51,6 +51,11 @@ async def rounds(ask: Ask, timeout: float) -> AsyncIterator[Round]:
 
 def _timed_out(report: Report) -> bool:
     return any(cause.reason is Reason.TIMEOUT for cause in report.causes)
+
+
+def _serves_unread(answer: NodeAnswer) -> bool:
+    """Whether a service of the node answered although its status script did not."""
+    return answer.silence is Reason.NODE_UNREACHABLE and any(not reply.reason for reply in answer.replies.values())
 
 
 def patience(limit: float, took: float, answers: Iterable[NodeAnswer]) -> float:
