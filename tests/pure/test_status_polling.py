@@ -13,7 +13,8 @@ from halab.components.variant import load
 from halab.errors import HalabError
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
-from halab.status import NodeAnswer, Reply, Reason, Report, Trouble, command, pacing
+from halab.status import NodeAnswer, Reason, Report, Trouble, command, pacing
+from halab.status.answers import Reply
 from halab.status.pacing import patience, pause
 from halab.status.poll import stretched
 from tests.pure.status_answers import ROOT
