@@ -33,7 +33,7 @@ class Round:
 async def confirmed(ask: Ask) -> Report:
     """One poll, and a second if a request timed out or a node may only be slow: that is no fault of the cloud."""
     answers, report = await ask()
-    return (await ask())[1] if _timed_out(report) or any(map(_serves_unread, answers.values())) else report
+    return (await ask())[1] if _timed_out(report) or any(map(_only_script_failed, answers.values())) else report
 
 
 async def rounds(ask: Ask, timeout: float) -> AsyncIterator[Round]:
@@ -53,7 +53,7 @@ def _timed_out(report: Report) -> bool:
     return any(cause.reason is Reason.TIMEOUT for cause in report.causes)
 
 
-def _serves_unread(answer: NodeAnswer) -> bool:
+def _only_script_failed(answer: NodeAnswer) -> bool:
     """Whether a service of the node answered although its status script did not."""
     return answer.silence is Reason.NODE_UNREACHABLE and any(not reply.reason for reply in answer.replies.values())
 
