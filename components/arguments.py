@@ -155,6 +155,7 @@ class VipsArgs(TypedDict, total=False):
 class TimersArgs(TypedDict, total=False):
     """`token` is in milliseconds, and the others are in seconds."""
 
+    profile: Literal["auto", "fast", "upstream", "patient"]
     token: int
     stonith: int
     recheck: int

@@ -34,13 +34,14 @@ class Keys(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """What a cloud gets from its host. The program calls `built` when all steps have run."""
+    """What a cloud gets from its host; `topology` has the timers that suit it. `built` follows the last step."""
 
     uri: str
     domain_type: str
     images: Mapping[str, Image | Tree]
     keys: Keys
     stored: Stored
+    topology: Topology
     built: Callable[[], None] = lambda: None
 
 
@@ -75,8 +76,8 @@ class CloudBase(Lab):
     def _build(
         self, resource_name: str, name: str, description: object, source: str, opts: pulumi.ResourceOptions | None
     ) -> None:
-        topology = derive(parse(name, description, source))
-        host = self._prepare(topology, description, pulumi.runtime.is_dry_run())
+        host = self._prepare(derive(parse(name, description, source)), description, pulumi.runtime.is_dry_run())
+        topology = host.topology
         super().__init__(
             topology,
             plan(topology),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from halab.components.cluster import corosync, machine, pacemaker, remote, shutdown
+from halab.components.cluster import corosync, machine, pacemaker, remote, shutdown, survivors
 from halab.components.parts import Resource, ServicePart
 from halab.components.services import PARTS
 from halab.components.steps import StepGraph, merge
@@ -30,6 +30,7 @@ def plan(topology: Topology) -> StepGraph:
             pacemaker.steps(topology, managed(topology)),
             remote.steps(topology),
             shutdown.steps(topology),
+            survivors.steps(topology),
             *(part.steps(topology) for part in parts(topology)),
         )
     )

@@ -13,6 +13,7 @@ from functools import cached_property
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 
 from halab.components.variant import PROXIED, TIERS, Membership, Role, Service, Stack, VipLayout, VipManager, image
+from halab.components.variant.timers import Timing
 
 #: First host of each role's block in the cloud network; blocks never overlap (variant/keys.py bounds counts).
 _BLOCKS = {
@@ -145,6 +146,10 @@ class Topology:
     @cached_property
     def _by_name(self) -> dict[str, Node]:
         return {node.name: node for node in self.nodes}
+
+    @property
+    def timing(self) -> Timing:
+        return self.stack.timers.timing
 
     @property
     def prefix(self) -> str:

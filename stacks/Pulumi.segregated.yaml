@@ -17,5 +17,3 @@ config:
       gateway: {count: 1, memory: 448, services: [gateway]}
     cluster:
       manages: [galera, rabbitmq, memcached, haproxy]
-    # Three load balancers ask twelve servers each; a connection that fails has its server asked at once.
-    timers: {haproxy_check: 10}

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from xml.etree import ElementTree as ET
 
-from halab.components.cluster import fencing
+from halab.components.cluster import fencing, survivors
 from halab.components.parts import Operation, Resource
 from halab.components.topology import Cluster, Node, Topology, Vip
 from halab.components.variant import Service
@@ -19,11 +19,13 @@ SCHEMA = "pacemaker-4.0"
 _SLOW = 90
 #: The interface in the cloud network (components/seed.py names it on every node).
 _CLOUD_NIC = "eth0"
+#: The node attribute of a member that is shutting down (files/shutdown.sh). It goes when the member has left.
+DRAINING = "halab-draining"
 
 
 def properties(topology: Topology, cluster: Cluster) -> dict[str, str]:
     """crm_config. One emulated CPU always has a load of five and more: the defaults would run one action at a time."""
-    timers = topology.stack.timers
+    timers = topology.timing
     return {
         "cluster-name": f"{topology.stack.cloud}-{cluster.name}",
         "stonith-enabled": "true",
@@ -78,7 +80,9 @@ def _primitive(
 
 
 def _fence_devices(parent: ET.Element, topology: Topology, cluster: Cluster) -> None:
-    for id_ in fencing.DEVICES:
+    """`retrans`: tenths of a second until the agent repeats a lost request, or tries its busy port again."""
+    prompt = {"pcmk_reboot_action": "off", "retrans": "2"} if topology.timing.prompt_fencing else {}
+    for id_ in fencing.devices(topology):
         parameters = {
             "key_file": fencing.KEY_FILE,
             "ipport": str(fencing.port(topology)),
@@ -86,14 +90,16 @@ def _fence_devices(parent: ET.Element, topology: Topology, cluster: Cluster) -> 
             "pcmk_host_map": fencing.host_map(topology, cluster),
             "pcmk_host_check": "static-list",
             "pcmk_action_limit": "-1",
+            **prompt,
         }
         _primitive(parent, id_, "stonith:fence_xvm", parameters, [Operation("monitor", 120, 60)])
 
 
 def _remote(parent: ET.Element, topology: Topology, node: Node) -> None:
-    interval = topology.stack.timers.remote_monitor
-    operations = [Operation("start", timeout=120), Operation("stop", timeout=60), Operation("monitor", interval, 45)]
-    parameters = {"server": str(node.ip), "reconnect_interval": "60s"}
+    timing = topology.timing
+    monitor = Operation("monitor", timing.remote_monitor, timing.remote_timeout)
+    operations = [Operation("start", timeout=120), Operation("stop", timeout=60), monitor]
+    parameters = {"server": str(node.ip), "reconnect_interval": f"{timing.remote_reconnect}s"}
     _primitive(parent, node.name, "ocf:pacemaker:remote", parameters, operations)
 
 
@@ -108,7 +114,7 @@ def _clone(parent: ET.Element, cluster: Cluster, resource: Resource) -> None:
 def _vip(parent: ET.Element, topology: Topology, vip: Vip) -> None:
     """With the network's prefix, a VIP is a secondary address. With /32 its holder's own clients would send from it,
     and after a move no reset could reach them."""
-    monitor = Operation("monitor", topology.stack.timers.vip_monitor, _SLOW)
+    monitor = Operation("monitor", topology.timing.vip_monitor, _SLOW)
     operations = [Operation("start", timeout=_SLOW), Operation("stop", timeout=_SLOW), monitor]
     parameters = {"ip": str(vip.ip), "cidr_netmask": str(topology.cloud.cidr.prefixlen), "nic": _CLOUD_NIC}
     _primitive(parent, vip.resource, "ocf:heartbeat:IPaddr2", parameters, operations)
@@ -157,6 +163,21 @@ def _vip_constraints(parent: ET.Element, cluster: Cluster, vips: list[Vip], hapr
             ET.SubElement(parent, "rsc_location", {"id": f"{vip.resource}-prefers", **values})
 
 
+def _not_on_draining(parent: ET.Element, vips: list[Vip]) -> None:
+    """VIPs leave before a shutdown. Within it they would start elsewhere only after the node's other stops."""
+    values = {"id": "vips-not-on-draining", "rsc-pattern": f"^({'|'.join(vip.resource for vip in vips)})$"}
+    constraint = ET.SubElement(parent, "rsc_location", values)
+    rule = ET.SubElement(constraint, "rule", {"id": "vips-not-on-draining-rule", "score": "-100000"})
+    ET.SubElement(rule, "expression", {"id": "vips-not-on-draining-set", "attribute": DRAINING, "operation": "defined"})
+
+
+def _alert(parent: ET.Element, topology: Topology) -> None:
+    alert = ET.SubElement(parent, "alert", id="fenced", path=survivors.ALERT)
+    ET.SubElement(ET.SubElement(alert, "select"), "select_fencing")
+    _set(alert, "meta_attributes", "fenced-meta", {"timeout": f"{topology.timing.stonith}s"})
+    _set(alert, "instance_attributes", "fenced-params", {"power_on": str(topology.timing.prompt_fencing).lower()})
+
+
 def _properties(parent: ET.Element, values: Mapping[str, str]) -> None:
     _set(ET.SubElement(parent, "crm_config"), "cluster_property_set", "cib-bootstrap-options", values)
 
@@ -182,13 +203,17 @@ def configuration(topology: Topology, cluster: Cluster, managed: Iterable[Resour
         _members_only(constraints, (*(vip.resource for vip in vips), *(resource.clone for resource in resources)))
     _clone_constraints(constraints, cluster, resources)
     _vip_constraints(constraints, cluster, vips, next((r for r in resources if r.service == Service.HAPROXY), None))
-    levels = ET.SubElement(root, "fencing-topology")
+    if vips:
+        _not_on_draining(constraints, vips)
+    levels, devices = ET.SubElement(root, "fencing-topology"), ",".join(fencing.devices(topology))
     for node in fencing.targets(topology, cluster):
-        values = {"id": f"level-{node.name}", "target": node.name, "index": "1", "devices": ",".join(fencing.DEVICES)}
+        values = {"id": f"level-{node.name}", "target": node.name, "index": "1", "devices": devices}
         ET.SubElement(levels, "fencing-level", values)
     defaults = {"resource-stickiness": "100", "migration-threshold": "10", "failure-timeout": "120s"}
     _set(ET.SubElement(root, "rsc_defaults"), "meta_attributes", "rsc-defaults", defaults)
     _set(ET.SubElement(root, "op_defaults"), "meta_attributes", "op-defaults", {"timeout": "120s"})
+    if topology.timing.tells_survivors:
+        _alert(ET.SubElement(root, "alerts"), topology)
     return root
 
 

@@ -11,6 +11,7 @@ from halab.components.recipe import File, Recipe
 from halab.components.steps import Step, configured, contents, on
 from halab.components.topology import Cluster, Node, Topology
 from halab.components.variant import Role
+from halab.components.variant.timers import Profile, Timing
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 _NODE = "    node {{\n        name: {name}\n        nodeid: {nodeid}\n        ring0_addr: {address}\n    }}\n"
@@ -39,14 +40,33 @@ def nodeid(node: Node) -> int:
     return 1000 * (1 + list(Role).index(node.role)) + node.ordinal
 
 
+def _timers(timing: Timing) -> str:
+    """After each message the token goes round `seqno_unchanged_const` times before it rests. Thirty, the default, are
+    half of corosync's processor time on an emulated member. By itself knet takes half of `token` to call a link up, and
+    calls it down after two lost pings.
+    """
+    token = timing.token
+    if timing.profile is Profile.UPSTREAM:
+        return f"    token: {token}\n"
+    fast = timing.profile is Profile.FAST
+    coefficient = f"    token_coefficient: {timing.token_coefficient}\n" if fast else ""
+    interval, timeout = (token // 10, token * 8 // 10) if fast else (token // 4, token // 2)
+    return f"""    token: {token}
+{coefficient}    seqno_unchanged_const: 3
+    interface {{
+        linknumber: 0
+        knet_ping_interval: {min(500, interval)}
+        knet_ping_timeout: {timeout}
+        knet_pong_count: 1
+    }}
+"""
+
+
 def config(topology: Topology, cluster: Cluster) -> str:
     """corosync.conf, the same on every member. `wait_for_all`: no member fences others before it once saw them.
 
-    After each message the token goes round `seqno_unchanged_const` times before it rests. Thirty, the default, are half
-    of corosync's processor time on an emulated member. The fallback is for containers, which may not enlarge a socket's
-    buffers beyond the host's limit. By itself knet takes half of `token` to call a link up.
+    The fallback is for containers, which may not enlarge a socket's buffers beyond the host's limit.
     """
-    token = topology.stack.timers.token
     nodes = "".join(_NODE.format(name=node.name, nodeid=nodeid(node), address=node.ip) for node in cluster.members)
     return f"""totem {{
     version: 2
@@ -54,15 +74,7 @@ def config(topology: Topology, cluster: Cluster) -> str:
     transport: knet
     crypto_cipher: aes256
     crypto_hash: sha256
-    token: {token}
-    seqno_unchanged_const: 3
-    interface {{
-        linknumber: 0
-        knet_ping_interval: {min(500, token // 4)}
-        knet_ping_timeout: {token // 2}
-        knet_pong_count: 1
-    }}
-}}
+{_timers(topology.timing)}}}
 nodelist {{
 {nodes}}}
 quorum {{

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components.cluster import cib, corosync, remote
+from halab.components.cluster import cib, corosync, remote, survivors
 from halab.components.parts import Resource
 from halab.components.recipe import File, Recipe
 from halab.components.steps import Step, memberships, on
@@ -63,6 +63,7 @@ def _push(topology: Topology, cluster: Cluster, resources: tuple[Resource, ...])
     # Whatever is not there when Pacemaker looks for it is a failed action, and on a remote node perhaps a fencing.
     waits = configured | {on(remote.RECIPE, "configure", node.name) for node in cluster.remotes}
     waits |= {on(corosync.RECIPE, "start", node.name) for node in cluster.members}
+    waits |= {on(survivors.RECIPE, "configure", node.name) for node in cluster.members}
     return Step(
         name=on(RECIPE, "push", first.name),
         node=first.name,

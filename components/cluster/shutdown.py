@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from pathlib import Path
 
 from halab.components.recipe import File, Recipe
@@ -14,14 +15,12 @@ from halab.components.variant import Service
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 _SCRIPT = Path(__file__).parent / "files" / "shutdown.sh"
 _SCRIPT_PATH = "/usr/local/lib/halab/shutdown.sh"
-#: Seconds from a backend's first failed check until HAProxy marks it down, and one to spare.
-_FALL = 3
 _UNIT = "halab-drain.service"
 
 
 def _unit(topology: Topology, node: Node) -> File:
     """systemd stops units in the reverse of their order."""
-    seconds = topology.stack.timers.haproxy_check + _FALL
+    seconds = math.ceil(haproxy.exclusion(topology.timing)) + 1
     apis = "".join(f" {api.unit}.service" for api in declared(openstack.Api) if api.service in node.services)
     text = f"""[Unit]
 Description=Hand this node's clients over before a shutdown
@@ -40,11 +39,11 @@ WantedBy=multi-user.target
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """`shutdown.configure@N` on every node that has a backend of HAProxy."""
+    """`shutdown.configure@N` on every node that has HAProxy or a backend of it."""
     proxied = {listener.service for listener in haproxy.listeners(topology) if topology.running(Service.HAPROXY)}
     script = File(_SCRIPT_PATH, _SCRIPT.read_text(), mode=0o755)
     return tuple(
         configured(RECIPE, node.name, {"UNIT": _UNIT}, (_unit(topology, node), script))
         for node in topology.nodes
-        if proxied.intersection(node.services)
+        if {Service.HAPROXY, *proxied}.intersection(node.services)
     )

@@ -22,7 +22,7 @@ def config(topology: Topology, node: Node) -> str:
             "api": {"auth_mode": "keystone"},
             "database": openstack.database(topology, AODH.user),
             "keystone_authtoken": openstack.authtoken(topology, AODH, node),
-            "oslo_messaging_rabbit": messaging.options(),
+            "oslo_messaging_rabbit": messaging.options(topology),
             "oslo_middleware": {"enable_proxy_headers_parsing": "true"},
             "service_credentials": {**openstack.credentials(topology, AODH), "interface": "internalURL"},
         }

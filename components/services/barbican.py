@@ -33,7 +33,7 @@ def config(topology: Topology, node: Node) -> str:
             "database": openstack.database(topology, BARBICAN.user),
             "keystone_authtoken": openstack.authtoken(topology, BARBICAN, node),
             "oslo_concurrency": {"lock_path": "/var/lib/barbican/tmp"},
-            "oslo_messaging_rabbit": messaging.options(),
+            "oslo_messaging_rabbit": messaging.options(topology),
             "oslo_middleware": {
                 "enable_proxy_headers_parsing": "true",
                 "max_request_body_size": str(openstack.BODY_LIMIT),

@@ -47,7 +47,7 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> Sectio
             "transport_url": messaging.url(topology, account),
             "max_parallel_requests": "4",
         },
-        "oslo_messaging_rabbit": messaging.options(),
+        "oslo_messaging_rabbit": messaging.options(topology),
         "polling": {"cfg_file": f"{_FOLDER}/polling.yaml"},
         "publisher": {"telemetry_secret": f"@{{{KEY}}}"},
     }
@@ -139,7 +139,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 def resource(topology: Topology) -> Resource:
     """It waits for gnocchi and for its own user in keystone, which comes when the cluster has brought both up."""
-    operations = (Operation("start", timeout=300), Operation("stop", timeout=120), Operation("monitor", 60, 60))
+    monitor = Operation("monitor", topology.timing.monitors.others, 60)
+    operations = (Operation("start", timeout=300), Operation("stop", timeout=120), monitor)
     unit = {"unit": f"{CEILOMETER.unit}.service", "block": "no"}
     meta = {"interleave": "true"}
     after = (Service.GNOCCHI,)

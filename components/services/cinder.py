@@ -47,7 +47,7 @@ def common(topology: Topology, node: Node) -> dict[str, dict[str, str]]:
         "nova": {**mine, "interface": "internal"},
         "oslo_concurrency": {"lock_path": "/var/lib/cinder/tmp"},
         "oslo_messaging_notifications": messaging.notifications(topology),
-        "oslo_messaging_rabbit": messaging.options(),
+        "oslo_messaging_rabbit": messaging.options(topology),
         "oslo_middleware": {
             "enable_proxy_headers_parsing": "true",
             "max_request_body_size": str(openstack.BODY_LIMIT),
@@ -114,7 +114,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    return openstack.resource(CINDER, after=(Service.KEYSTONE,))
+    return openstack.resource(topology, CINDER, after=(Service.KEYSTONE,))
 
 
 PART = ServicePart(Service.CINDER, steps, resource, lambda topology: openstack.listener(topology, CINDER))

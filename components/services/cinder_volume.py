@@ -106,7 +106,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    operations = (Operation("start", timeout=1200), Operation("stop", timeout=180), Operation("monitor", 60, 60))
+    monitor = Operation("monitor", topology.timing.monitors.others, 60)
+    operations = (Operation("start", timeout=1200), Operation("stop", timeout=180), monitor)
     after = (Service.GALERA, Service.RABBITMQ, Service.HAPROXY)
     # It waits for its tables, which come when the cluster has brought the database up.
     unit = {"unit": _UNIT, "block": "no"}

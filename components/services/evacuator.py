@@ -53,6 +53,7 @@ def config(topology: Topology) -> str:
             "marked": wanted.instances is Evacuees.MARKED,
             "computes": wanted.computes,
             "window": wanted.window,
+            "poll": topology.timing.evacuator_poll,
         },
         indent=2,
     )
@@ -89,7 +90,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    operations = (Operation("start", timeout=120), Operation("stop", timeout=180), Operation("monitor", 60, 60))
+    monitor = Operation("monitor", topology.timing.monitors.others, 60)
+    operations = (Operation("start", timeout=120), Operation("stop", timeout=180), monitor)
     after = (Service.HAPROXY,)
     return Resource(Service.EVACUATOR, UNIT_AGENT, operations, {"unit": _UNIT}, {"clone-max": "1"}, after=after)
 

@@ -11,6 +11,7 @@ from halab.components.services import openstack
 from halab.components.steps import Step, configured, contents, memberships, on
 from halab.components.topology import Node, Topology
 from halab.components.variant import Service
+from halab.components.variant.timers import Profile, Timing
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 PORT = 3306
@@ -23,6 +24,14 @@ CONFIG = "/etc/mysql/mariadb.conf.d/99-halab.cnf"
 _CHECK = Path(__file__).parent / "files" / "galera_check.py"
 AGENT = Path(__file__).parent / "files" / "galera.ocf"
 AGENT_PATH = "/usr/lib/ocf/resource.d/halab/galera"
+_EVS_DEFAULTS = {
+    "evs.suspect_timeout": 5,
+    "evs.inactive_timeout": 15,
+    "evs.install_timeout": 7.5,
+    "evs.inactive_check_period": 0.5,
+    "evs.keepalive_period": 1,
+    "evs.join_retrans_period": 1,
+}
 #: Under systemd: a member that finds no primary component tries again, for others may be on their way or be recovered;
 #: of what Debian runs after each start nothing is left but that the file which makes a new cluster goes. Where the unit
 #: looks for that file changes with MariaDB's updates, hence a place of our own choice.
@@ -69,24 +78,43 @@ def seed(topology: Topology) -> Node:
     return topology.running(Service.GALERA)[-1]
 
 
+def timers(timing: Timing) -> dict[str, float]:
+    """Galera's timers in seconds, as far as they differ from its defaults.
+
+    `patient`: a busy emulated guest needs several seconds for a TLS handshake (`gmcast.peer_timeout`). Two members that
+    dial one another at once drop both connections, and wait for `gmcast.time_wait`. All writes can wait for one
+    `evs.keepalive_period` when a member joins.
+    """
+    suspect = timing.galera_suspect
+    if timing.profile is Profile.UPSTREAM:
+        return {"evs.suspect_timeout": suspect, "evs.inactive_timeout": 3 * suspect}
+    contact, fast = max(3, suspect // 2), timing.profile is Profile.FAST
+    # The others evict a suspect as soon as they agree; the two longer timeouts are for members that do not agree.
+    longer = max(2 * suspect, 15 if fast else 0)
+    return {
+        "evs.suspect_timeout": suspect,
+        "evs.inactive_timeout": longer,
+        "evs.install_timeout": longer / 2 if fast else longer,
+        "evs.inactive_check_period": 0.25 if fast else 1,
+        **({"evs.keepalive_period": 0.25, "evs.join_retrans_period": 0.25} if fast else {}),
+        "gmcast.peer_timeout": contact,
+        "gmcast.time_wait": 1,
+        "pc.announce_timeout": contact,
+        "pc.wait_prim_timeout": max(6 * suspect, 120 if fast else 0),
+    }
+
+
+def _running_timers(timing: Timing) -> str:
+    """The timers that a running member can change, with the defaults of those that the profile leaves alone."""
+    wanted = _EVS_DEFAULTS | {name: seconds for name, seconds in timers(timing).items() if name in _EVS_DEFAULTS}
+    return " ".join(f"{name}=PT{seconds:g}S" for name, seconds in wanted.items())
+
+
 def provider_options(topology: Topology, node: Node) -> dict[str, str]:
-    """wsrep_provider_options: no limit may be shorter than what a busy emulated guest needs to answer, for a TLS
-    handshake (`gmcast.peer_timeout`, by itself 3 s) several seconds. `evs.keepalive_period` keeps its default of
-    one second: all writes can wait that long when a member joins."""
-    suspect = topology.stack.timers.galera_suspect
-    contact = max(3, suspect // 2)
     return {
         "gcache.size": "32M",
         "gmcast.listen_addr": f"ssl://{node.ip}:{REPLICATION_PORT}",
-        "evs.suspect_timeout": f"PT{suspect}S",
-        "evs.inactive_timeout": f"PT{2 * suspect}S",
-        "evs.install_timeout": f"PT{2 * suspect}S",
-        "evs.inactive_check_period": "PT1S",
-        "gmcast.peer_timeout": f"PT{contact}S",
-        # Two members that dial one another at once drop both connections, and wait this long.
-        "gmcast.time_wait": "PT1S",
-        "pc.announce_timeout": f"PT{contact}S",
-        "pc.wait_prim_timeout": f"PT{6 * suspect}S",
+        **{name: f"PT{seconds:g}S" for name, seconds in timers(topology.timing).items()},
         "socket.ssl": "yes",
         "socket.ssl_cert": CERTIFICATE,
         "socket.ssl_key": CERTIFICATE,
@@ -172,8 +200,9 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         "MEMBERS": members,
         "CHECK_PORT": str(CHECK_PORT),
     }
+    timed = {**env, "TIMERS": _running_timers(topology.timing)}
     configure = tuple(
-        configured(RECIPE, node.name, env=env, files=_files(topology, node), secrets=frozenset({CA_PEM, ENDPOINT_PEM}))
+        configured(RECIPE, node.name, timed, _files(topology, node), frozenset({CA_PEM, ENDPOINT_PEM}))
         for node in nodes
     )
     start: tuple[Step, ...] = ()
@@ -238,6 +267,7 @@ def resource(topology: Topology) -> Resource:
 
     HAProxy's check finds a database that is down long before a monitor, which asks the same.
     """
+    interval = topology.timing.monitors.galera
     return Resource(
         service=Service.GALERA,
         agent="ocf:halab:galera",
@@ -246,8 +276,8 @@ def resource(topology: Topology) -> Resource:
             Operation("stop", timeout=180),
             Operation("promote", timeout=900),
             Operation("demote", timeout=300),
-            Operation("monitor", 60, 90, role="Promoted"),
-            Operation("monitor", 75, 90, role="Unpromoted"),
+            Operation("monitor", interval, 90, role="Promoted"),
+            Operation("monitor", interval * 5 // 4, 90, role="Unpromoted"),
         ),
         parameters={
             "members_in": CONFIG,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from ipaddress import IPv4Address
 from pathlib import Path
 
+from halab.components.cluster import survivors
 from halab.components.parts import Listener, ServicePart
 from halab.components.recipe import File, Recipe
 from halab.components.services import haproxy, openstack, provider
@@ -55,6 +56,7 @@ table inet halab {{
         iifname $CLOUD ip saddr {topology.cloud.cidr} tcp dport {{ 22, 53 }} accept
         iifname $CLOUD ip saddr {topology.cloud.cidr} udp dport 53 accept
         iifname $CLOUD udp dport 67 accept
+        iifname $CLOUD ip saddr {topology.cloud.cidr} udp dport {survivors.PORT} accept
     }}
     chain forward {{
         type filter hook forward priority filter; policy drop;

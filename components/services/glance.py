@@ -32,7 +32,7 @@ def config(topology: Topology, node: Node) -> str:
             "glance_store": {"default_backend": "files"},
             "keystone_authtoken": openstack.authtoken(topology, GLANCE, node),
             "oslo_messaging_notifications": messaging.notifications(topology),
-            "oslo_messaging_rabbit": messaging.options(),
+            "oslo_messaging_rabbit": messaging.options(topology),
             "oslo_middleware": {"enable_proxy_headers_parsing": "true"},
             "oslo_policy": {"enforce_new_defaults": "true"},
             "os_glance_staging_store": {"filesystem_store_datadir": "/var/lib/glance/staging"},
@@ -71,7 +71,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    return openstack.resource(GLANCE, after=(Service.KEYSTONE,))
+    return openstack.resource(topology, GLANCE, after=(Service.KEYSTONE,))
 
 
 PART = ServicePart(Service.GLANCE, steps, resource, lambda topology: openstack.listener(topology, GLANCE))

@@ -15,6 +15,7 @@ from halab.components.services.registry import declared
 from halab.components.steps import Step, configured, starts
 from halab.components.topology import Node, Topology
 from halab.components.variant import Service
+from halab.components.variant.timers import Timing
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 CERTIFICATE = "/etc/haproxy/endpoint.pem"
@@ -57,12 +58,12 @@ defaults
     option srvtcpka
     srvtcpka-cnt 3
     retries 3
-    timeout connect 10s
+    timeout connect {connect}
     timeout queue 5m
     timeout client 15m
     timeout server 15m
     timeout http-request 1m
-    timeout check 10s
+    timeout check {check}
 
 # At a reload the old process tells the new one here which database takes the writes.
 peers reload
@@ -144,7 +145,7 @@ def _single(topology: Topology, listener: Listener) -> Iterator[str]:
     for node, relay in relays.items():
         yield from (f"\nlisten {relay}", f"    bind abns@{relay}", *patient)
         # A member that is gone closes nothing.
-        yield from ("    timeout server-fin 1s", "    retries 0")
+        yield from ("    timeout server-fin 1s", f"    retries {topology.timing.proxy.relay_retries}")
         yield from _servers(topology, listener, (node,), "rise 1")
 
 
@@ -152,20 +153,30 @@ def _servers(topology: Topology, listener: Listener, nodes: Iterable[Node], opti
     yield "    option httpchk"
     yield f"    http-check send meth GET uri {listener.check}"
     yield "    http-check expect status 200"
-    # Nobody takes over from the only one: while it is slow its clients wait, and are not refused.
-    fall = 3 if len(topology.running(listener.service)) > 1 else 20
-    yield (
-        f"    default-server port {listener.check_port} inter {topology.stack.timers.haproxy_check}s fastinter 1s"
-        f" downinter 1s fall {fall} observe layer4 error-limit 1 on-error fastinter {options}"
-    )
+    interval, proxy = topology.timing.haproxy_check, topology.timing.proxy
+    # Nobody takes over from the only backend: while it is slow its clients wait, and are not refused.
+    fall, retry = (proxy.fall, proxy.retry) if len(topology.running(listener.service)) > 1 else (20, 1000)
+    sooner = f" fastinter {_duration(retry)} downinter 1s" if retry else ""
+    observed = " observe layer4 error-limit 1 on-error fastinter" if proxy.observes else ""
+    yield f"    default-server port {listener.check_port} inter {interval}s{sooner} fall {fall}{observed} {options}"
     for node in nodes:
         yield f"    server {node.name} {node.ip}:{listener.backend_port} check"
+
+
+def _duration(milliseconds: int) -> str:
+    return f"{milliseconds}ms" if milliseconds % 1000 else f"{milliseconds // 1000}s"
+
+
+def exclusion(timing: Timing) -> float:
+    """Seconds, at most, until HAProxy excludes a backend that answers its checks with an error."""
+    return timing.haproxy_check + (timing.proxy.fall - 1) * (timing.proxy.retry or 1000 * timing.haproxy_check) / 1000
 
 
 def config(topology: Topology) -> str:
     """haproxy.cfg, the same on every node; every proxy is named after its service."""
     here = (one for one in listeners(topology) if one not in _self_registering(topology))
-    return "\n".join([_HEAD, HEALTH, *(_proxy(topology, listener) for listener in here)])
+    head = _HEAD.format(connect=_duration(topology.timing.proxy.connect), check=_duration(topology.timing.proxy.answer))
+    return "\n".join([head, HEALTH, *(_proxy(topology, listener) for listener in here)])
 
 
 def _self_registering(topology: Topology) -> tuple[Listener, ...]:
@@ -240,7 +251,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    operations = (Operation("start", timeout=300), Operation("stop", timeout=120), Operation("monitor", 10, 60))
+    monitor = Operation("monitor", topology.timing.monitors.haproxy, 60)
+    operations = (Operation("start", timeout=300), Operation("stop", timeout=120), monitor)
     unit = {"unit": "haproxy.service", "check": CHECK}
     return Resource(Service.HAPROXY, UNIT_AGENT, operations, unit, meta={"interleave": "true"})
 

@@ -113,7 +113,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    return openstack.resource(HORIZON, after=(Service.KEYSTONE,))
+    return openstack.resource(topology, HORIZON, after=(Service.KEYSTONE,))
 
 
 def _listener(topology: Topology) -> Listener:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 from halab.components.parts import ServicePart
@@ -10,9 +11,11 @@ from halab.components.services import haproxy
 from halab.components.steps import Step, configured, on, starts
 from halab.components.topology import Node, Topology, Vip
 from halab.components.variant import Service
+from halab.components.variant.timers import Vrrp
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 PASSWORD = "VRRP_AUTH"
+_PASSWORD = f"    authentication {{\n        auth_type PASS\n        auth_pass @{{{PASSWORD}}}\n    }}\n"
 #: Debian's unit stays down; an address would stay on a node that no longer says it has it. At a shutdown the addresses
 #: leave before HAProxy stops.
 _SUPERVISED = "[Unit]\nAfter=haproxy.service\nStartLimitIntervalSec=0\n\n[Service]\nRestart=always\nRestartSec=1\n"
@@ -20,7 +23,7 @@ _SUPERVISED = "[Unit]\nAfter=haproxy.service\nStartLimitIntervalSec=0\n\n[Servic
 #: work without a pause: of the default, 10 ms, a busy emulated guest makes an end of the process that holds addresses.
 _HEAD = """global_defs {{
     router_id {name}
-    vrrp_version 2
+    vrrp_version {version}
     vrrp_garp_master_refresh 30
     vrrp_garp_master_refresh_repeat 1
     max_auto_priority 50
@@ -38,13 +41,18 @@ vrrp_track_process haproxy {{
 
 vrrp_script haproxy_answers {{
     script "{check}"
-    interval 3
+    interval {interval}
     timeout 10
     fall 2
     rise 1
     weight 0
 }}
 """
+
+
+def _version(vrrp: Vrrp) -> int:
+    """Only version 3 has adverts less than a second apart. It has no password, so their senders are checked instead."""
+    return 3 if vrrp.advert < 1 else 2
 
 
 def _instance(topology: Topology, node: Node, vip: Vip) -> str:
@@ -55,6 +63,8 @@ def _instance(topology: Topology, node: Node, vip: Vip) -> str:
     listed = "".join(f"        {peer.ip}\n" for peer in peers)
     # A trial's only node has nobody to tell; keepalived refuses a list of none.
     unicast = f"    unicast_src_ip {node.ip}\n    unicast_peer {{\n{listed}    }}\n" if peers else ""
+    vrrp = topology.timing.vrrp
+    own = _PASSWORD if _version(vrrp) == 2 else f"    down_timer_adverts {vrrp.missed}\n    check_unicast_src\n"
     return f"""
 vrrp_instance {vip.name} {{
     state BACKUP
@@ -62,12 +72,8 @@ vrrp_instance {vip.name} {{
     interface eth0
     virtual_router_id {vip.vrid}
     priority {(200 if preferred else 150) - rank}
-    advert_int 1
-{unicast}    authentication {{
-        auth_type PASS
-        auth_pass @{{{PASSWORD}}}
-    }}
-    virtual_ipaddress {{
+    advert_int {vrrp.advert:g}
+{unicast}{own}    virtual_ipaddress {{
         {vip.ip}/{topology.cloud.cidr.prefixlen}
     }}
     track_process {{
@@ -83,7 +89,8 @@ vrrp_instance {vip.name} {{
 def config(topology: Topology, node: Node) -> str:
     """keepalived.conf of a node."""
     instances = [_instance(topology, node, vip) for vip in topology.vips if node.name in vip.nodes]
-    head = _HEAD.format(name=node.name, check=haproxy.CHECK)
+    vrrp = topology.timing.vrrp
+    head = _HEAD.format(name=node.name, check=haproxy.CHECK, version=_version(vrrp), interval=vrrp.check)
     return head + "".join(instances)
 
 
@@ -102,7 +109,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         )
         for node in nodes
     )
-    start = starts(RECIPE, configure)
+    # Nodes with different versions of VRRP ignore each other, so all of them reload at the same moment.
+    start = tuple(replace(step, after=frozenset(one.name for one in configure)) for step in starts(RECIPE, configure))
     ready = Step(
         name="keepalived.ready",
         node=nodes[0].name,

@@ -95,7 +95,7 @@ def config(topology: Topology, node: Node) -> str:
         "security_compliance": {"lockout_failure_attempts": "10", "lockout_duration": "60"},
         "token": {"provider": "fernet"},
     }
-    for name, options in _cache(memcached.NATIVE).items():
+    for name, options in _cache(memcached.native(topology)).items():
         sections.setdefault(name, {}).update(options)
     return openstack.ini(sections)
 
@@ -197,7 +197,7 @@ def resource(topology: Topology) -> Resource:
     """After all that the others of the cluster need, as the reference implementation has it (keystone.scenario)."""
     after = (Service.GALERA, Service.RABBITMQ, Service.MEMCACHED, Service.HAPROXY)
     local = topology.stack.cache is CacheScope.LOCAL
-    return openstack.resource(KEYSTONE, after, together=(Service.MEMCACHED,) if local else ())
+    return openstack.resource(topology, KEYSTONE, after, together=(Service.MEMCACHED,) if local else ())
 
 
 PART = ServicePart(Service.KEYSTONE, steps, resource, lambda topology: openstack.listener(topology, KEYSTONE))

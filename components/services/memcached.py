@@ -29,11 +29,17 @@ class Timing:
     lifetime: int
     timeout: float
     dead_retry: int
+    #: keystonemiddleware takes only whole seconds.
+    token_timeout: int
 
 
-#: A login uses five of keystone's connection pools, and each waits for a hung member once.
-NATIVE = Timing(lifetime=10, timeout=0.5, dead_retry=20)
-EMULATED = Timing(lifetime=60, timeout=3, dead_retry=60)
+EMULATED = Timing(lifetime=60, timeout=3, dead_retry=60, token_timeout=3)
+
+
+def native(topology: Topology) -> Timing:
+    """A login uses five of keystone's connection pools, and each waits for a hung member once."""
+    timing = topology.timing
+    return Timing(lifetime=10, timeout=timing.cache_timeout, dead_retry=20, token_timeout=timing.token_cache_timeout)
 
 
 def places(nodes: Iterable[Node]) -> tuple[str, ...]:
@@ -72,7 +78,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    operations = (Operation("start", timeout=300), Operation("stop", timeout=120), Operation("monitor", 60, 60))
+    monitor = Operation("monitor", topology.timing.monitors.others, 60)
+    operations = (Operation("start", timeout=300), Operation("stop", timeout=120), monitor)
     unit = {"unit": "memcached.service"}
     return Resource(Service.MEMCACHED, UNIT_AGENT, operations, unit, meta={"interleave": "true"})
 

@@ -6,6 +6,7 @@ import json
 from dataclasses import dataclass
 from pathlib import Path
 
+from halab.components.cluster import fencing
 from halab.components.recipe import File, Recipe
 from halab.components.services.registry import declared
 from halab.components.steps import Step
@@ -89,17 +90,22 @@ def url(topology: Topology, account: Account) -> str:
     return f"rabbit://{members}/{account.host}"
 
 
-def options() -> dict[str, str]:
+def options(topology: Topology) -> dict[str, str]:
     """The section oslo_messaging_rabbit: nothing that is lost with one member, and no new queue at each restart.
 
     The queue manager names queues after the process, which each unit gives in its environment. No streams for
     fanouts: a member that joins gets no replica of one, and a service that reads there loops and repeats its messages.
     """
+    timers = {
+        "kombu_reconnect_delay": topology.timing.reconnect_delay,
+        "heartbeat_timeout_threshold": fencing.silence(topology).heartbeat,
+    }
     return {
         "rabbit_quorum_queue": "true",
         "rabbit_transient_quorum_queue": "true",
         "rabbit_qos_prefetch_count": "10",
         "use_queue_manager": "true",
+        **{name: str(seconds) for name, seconds in timers.items() if seconds is not None},
     }
 
 

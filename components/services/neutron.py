@@ -40,7 +40,7 @@ def config(topology: Topology, node: Node) -> str:
             "nova": {**openstack.credentials(topology, NEUTRON), "endpoint_type": "internal"},
             "oslo_concurrency": {"lock_path": "/var/lib/neutron/tmp"},
             "oslo_messaging_notifications": messaging.notifications(topology),
-            "oslo_messaging_rabbit": messaging.options(),
+            "oslo_messaging_rabbit": messaging.options(topology),
             "oslo_middleware": {
                 "enable_proxy_headers_parsing": "true",
                 "max_request_body_size": str(openstack.BODY_LIMIT),
@@ -111,7 +111,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    return openstack.resource(NEUTRON, after=(Service.KEYSTONE,))
+    return openstack.resource(topology, NEUTRON, after=(Service.KEYSTONE,))
 
 
 PART = ServicePart(Service.NEUTRON, steps, resource, lambda topology: openstack.listener(topology, NEUTRON))

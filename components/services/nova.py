@@ -57,7 +57,7 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> dict[s
         "neutron": {**mine, "valid_interfaces": "internal"},
         "oslo_concurrency": {"lock_path": "/var/lib/nova/tmp"},
         "oslo_messaging_notifications": messaging.notifications(topology),
-        "oslo_messaging_rabbit": messaging.options(),
+        "oslo_messaging_rabbit": messaging.options(topology),
         "placement": {**mine, "valid_interfaces": "internal"},
         "service_user": {"send_service_user_token": "true", **openstack.login(topology, NOVA)},
         **openstack.added(topology, Service.NOVA),
@@ -161,7 +161,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    return openstack.resource(NOVA, after=(Service.KEYSTONE, Service.PLACEMENT))
+    return openstack.resource(topology, NOVA, after=(Service.KEYSTONE, Service.PLACEMENT))
 
 
 def _metadata(topology: Topology) -> Listener:

@@ -6,6 +6,7 @@ import json
 from ipaddress import IPv4Network
 from pathlib import Path
 
+from halab.components.cluster import fencing
 from halab.components.parts import ServicePart
 from halab.components.recipe import File, Recipe
 from halab.components.secrets import OVN_PEM
@@ -26,8 +27,8 @@ NORTHBOUND_PORT, SOUTHBOUND_PORT = 6641, 6642
 _RAFT_PORTS = {"OVN_Northbound": 6643, "OVN_Southbound": 6644}
 _FOLDER = "/var/lib/ovn"
 _CONFIG = "/etc/halab/ovn-databases.json"
-#: Milliseconds: an election after less would follow each pause of a busy emulated guest.
-_ELECTION, _PROBE = 10_000, 60_000
+#: Milliseconds after which a database probes a silent client.
+_PROBE = 60_000
 #: By it instances read their metadata, through what OVN makes for that.
 METADATA_AGENT = "neutron-ovn-metadata-agent"
 #: The name that neutron knows the floating IPs' network by, and the bridge to it.
@@ -42,6 +43,11 @@ def remotes(topology: Topology, port: int) -> str:
     return ",".join(f"ssl:{node.ip}:{port}" for node in topology.running(Service.OVN))
 
 
+def _probe(topology: Topology) -> str:
+    """Milliseconds after which a client probes a silent database."""
+    return str(1000 * fencing.silence(topology).ovn)
+
+
 def client(topology: Topology, pem: str = PEM) -> dict[str, str]:
     """The options of the section ovn by which a service speaks with both databases."""
     return {
@@ -53,7 +59,7 @@ def client(topology: Topology, pem: str = PEM) -> dict[str, str]:
             for option, path in (("private_key", pem), ("certificate", pem), ("ca_cert", CA))
         },
         "ovsdb_connection_timeout": "600",
-        "ovsdb_probe_interval": str(_PROBE),
+        "ovsdb_probe_interval": _probe(topology),
     }
 
 
@@ -117,7 +123,7 @@ def central(topology: Topology) -> tuple[Step, ...]:
         "PEM": PEM,
         "CA": CA,
         "FOLDER": _FOLDER,
-        "ELECTION": str(_ELECTION),
+        "ELECTION": str(1000 * topology.timing.ovn_election),
         "PORT": str(NORTHBOUND_PORT),
         "RAFT": " ".join(f"{name}/{port}" for name, port in _RAFT_PORTS.items()),
         "MEMBERS": " ".join(str(node.ip) for node in nodes),
@@ -153,7 +159,7 @@ def _settings(topology: Topology, node: Node) -> dict[str, str]:
         # By it neutron knows which chassis is nova's host.
         "hostname": node.name,
         "ovn-remote": remotes(topology, SOUTHBOUND_PORT),
-        "ovn-remote-probe-interval": str(_PROBE),
+        "ovn-remote-probe-interval": _probe(topology),
         "ovn-encap-type": "geneve",
         "ovn-encap-ip": str(node.ip),
     }

@@ -101,8 +101,22 @@ ready() {
     say "ovn: $(wc -w <<<"$MEMBERS") members hold both databases"
 }
 
+# retimed NAME: whether the cluster has the wanted election timer. Only its leader can change that, and at most double it.
+retimed() {
+    local status now
+    status=$(status "$1") || return 1
+    now=$(sed -n 's/^Election timer: \([0-9]*\).*/\1/p' <<<"$status")
+    [ "$now" != "$ELECTION" ] && grep -q '^Leader: self' <<<"$status" || return 0
+    ovn-appctl -t "$CONTROL" cluster/change-election-timer "$1" "$((ELECTION < 2 * now ? ELECTION : 2 * now))"
+    return 1
+}
+
 member() {
+    local database
     joined
+    for database in $RAFT; do
+        retry_until 120 "an election timer of $ELECTION ms in ${database%/*}" retimed "${database%/*}"
+    done
     say "ovn: $MEMBERS is in the cluster"
 }
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from halab.components.cluster import fencing
 from halab.components.parts import Operation, Resource, ServicePart
 from halab.components.recipe import File, Recipe
 from halab.components.services import messaging
@@ -42,7 +44,7 @@ handshake_timeout = 60000
 log.connection.level = error
 log.console = true
 log.file = false
-net_ticktime = 60
+net_ticktime = {fencing.silence(topology).tick}
 quorum_queue.continuous_membership_reconciliation.enabled = true
 quorum_queue.continuous_membership_reconciliation.target_group_size = {len(topology.voters(Service.RABBITMQ))}
 vm_memory_calculation_strategy = erlang
@@ -55,14 +57,14 @@ def advanced(topology: Topology) -> str:
     return f"[{{rabbit, [{{quorum_cluster_size, {max(3, len(topology.voters(Service.RABBITMQ)))}}}]}}].\n"
 
 
-def environment(node: Node) -> str:
-    """rabbitmq-env.conf: one scheduler that sleeps when idle, since a busy wait starves an emulated guest; a heartbeat
-    of Raft's failure detector a second, not ten, and figures of each queue and stream a minute, not every five seconds,
-    for these are most of what an idle member costs; and the start that the image prepared
-    (images/controller/halab_rabbitmq.erl)."""
+def environment(topology: Topology, node: Node) -> str:
+    """rabbitmq-env.conf: one scheduler that sleeps when idle, since a busy wait starves an emulated guest; figures of each
+    queue and stream every minute, since these and Raft's heartbeats are most of what an idle member costs; and the
+    start that the image prepared (images/controller/halab_rabbitmq.erl)."""
     address = "{" + ",".join(str(node.ip).split(".")) + "}"
     schedulers = "+S 1:1 +SDcpu 1:1 +SDio 2 +A 1 +sbwt none +sbwtdcpu none +sbwtdio none"
-    seldom = "-aten heartbeat_interval 1000 -rabbit quorum_tick_interval 60000 stream_tick_interval 60000"
+    seldom = f"-aten heartbeat_interval {topology.timing.raft_heartbeat}"
+    seldom += " -rabbit quorum_tick_interval 60000 stream_tick_interval 60000"
     return f"""NODENAME=rabbit@{node.name}
 ERL_EPMD_ADDRESS={node.ip}
 SERVER_ADDITIONAL_ERL_ARGS="{schedulers} -kernel inet_dist_use_interface {address} {seldom}"
@@ -104,7 +106,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     managed = _managed(topology, node)
     return (
         File("/etc/rabbitmq/rabbitmq.conf", config(topology, node), "root", "rabbitmq", 0o640),
-        File("/etc/rabbitmq/rabbitmq-env.conf", environment(node), "root", "rabbitmq", 0o640),
+        File("/etc/rabbitmq/rabbitmq-env.conf", environment(topology, node), "root", "rabbitmq", 0o640),
         File("/etc/rabbitmq/advanced.config", advanced(topology), "root", "rabbitmq", 0o640),
         File("/etc/rabbitmq/enabled_plugins", "[].\n", "root", "rabbitmq", 0o640),
         File("/etc/systemd/system/rabbitmq-server.service.d/halab.conf", drop_in(managed)),
@@ -165,12 +167,28 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     # started again.
     joined = {node.name: {"MEMBERS": f"{node.name}/{node.ip}", "PORT": str(PORT)} for node in nodes}
     waited = memberships(RECIPE, "member", joined, ready.name, ready.timeout)
-    return (*configure, *start, ready, *waited, *messaging.steps(topology))
+    return (*configure, *start, ready, *waited, *_refresh(topology, waited or (ready,)), *messaging.steps(topology))
+
+
+def _refresh(topology: Topology, first: Iterable[Step]) -> Iterator[Step]:
+    """Members whose files have changed restart one after another. `first`: the steps that this waits for."""
+    after = frozenset(step.name for step in first)
+    for node in topology.voters(Service.RABBITMQ):
+        name = on(RECIPE, "refresh", node.name)
+        env = {
+            **contents(_files(topology, node)),
+            "MEMBERS": f"{node.name}/{node.ip}",
+            "PORT": str(PORT),
+            "CLONE": resource(topology).clone if _managed(topology, node) else "",
+        }
+        yield Step(name, node.name, RECIPE, "refresh", env, after=after, timeout=2400)
+        after = frozenset({name})
 
 
 def resource(topology: Topology) -> Resource:
     """All members start at once (peer discovery needs them together); no failure-timeout: a re-probe costs more."""
-    operations = (Operation("start", timeout=900), Operation("stop", timeout=180), Operation("monitor", 20, 60))
+    monitor = Operation("monitor", topology.timing.monitors.rabbitmq, 60)
+    operations = (Operation("start", timeout=900), Operation("stop", timeout=180), monitor)
     return Resource(
         Service.RABBITMQ,
         "ocf:halab:rabbitmq",

@@ -1,11 +1,13 @@
 # shellcheck shell=bash
 # RabbitMQ on one node. configure: MEMBER (the one whose rebuild undoes it), PEERS (name/address ...), PORT; ready:
-# MEMBERS (name/address ...), PORT, ACCOUNT (the operator's user; its password is the secret RABBITMQ_HALAB).
+# MEMBERS (name/address ...), PORT, ACCOUNT (the operator's user; its password is the secret RABBITMQ_HALAB);
+# refresh: MEMBERS (this one), PORT, CLONE (its resource, if Pacemaker runs it).
 
 COOKIE=/var/lib/rabbitmq/.erlang.cookie
 RECORD=/var/lib/rabbitmq/mnesia/rabbit@$HOSTNAME/cluster_nodes.config
 # There if this node has joined a cluster that was at work.
 LATE=$HALAB_DIR/rabbitmq-joined-late
+APPLIED=$HALAB_DIR/applied/rabbitmq-server.service
 
 configure() {
     secret RABBITMQ_COOKIE | put_file "$COOKIE" rabbitmq rabbitmq 0400
@@ -65,9 +67,31 @@ configure_down() {
 # Only a member's very first start asks for peers: who joins or leaves later is no reason to restart all others at once.
 lasting() { grep -Ev '^(cluster_formation\.classic_config\.nodes|quorum_queue\..*target_group_size)' /etc/rabbitmq/rabbitmq.conf; }
 
+# All members take this step at once, so a member that runs is left to `refresh`.
 start() {
-    converge_unit rabbitmq-server.service <(lasting) /etc/rabbitmq/rabbitmq-env.conf "$COOKIE"
+    if systemctl is-active --quiet rabbitmq-server.service && [ -e "$APPLIED" ]; then
+        _record unit rabbitmq-server.service
+        _record reader rabbitmq-server.service restart /etc/rabbitmq/rabbitmq-env.conf "$COOKIE"
+        systemctl --no-reload enable --quiet rabbitmq-server.service
+    else
+        converge_unit rabbitmq-server.service <(lasting) /etc/rabbitmq/rabbitmq-env.conf "$COOKIE"
+    fi
     say "rabbitmq: running"
+}
+
+refresh() {
+    local sum
+    sum=$(cat <(lasting) /etc/rabbitmq/rabbitmq-env.conf "$COOKIE" | sha256sum)
+    if [ -e "$APPLIED" ] && [ "$(<"$APPLIED")" != "$sum" ]; then
+        if [ -n "$CLONE" ]; then
+            crm_resource --restart --resource "$CLONE" --node "$HOSTNAME" --timeout 900s
+        else
+            systemctl restart rabbitmq-server.service
+        fi || fail "RabbitMQ did not restart; see journalctl -u rabbitmq-server"
+        member
+    fi
+    printf '%s' "$sum" >"$APPLIED"
+    say "rabbitmq: runs with its present files"
 }
 
 # An AMQP listener answers the protocol header with a method frame, whose first octet is 1.

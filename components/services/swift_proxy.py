@@ -43,7 +43,7 @@ def config(topology: Topology, node: Node) -> str:
     if servers:
         sections["filter:memcache"] |= {
             "memcache_servers": ",".join(servers),
-            "io_timeout": str(memcached.NATIVE.timeout),
+            "io_timeout": str(memcached.native(topology).timeout),
         }
     return openstack.ini(
         {
@@ -54,8 +54,8 @@ def config(topology: Topology, node: Node) -> str:
                 "account_autocreate": "true",
                 "concurrent_gets": "true",
                 # Seconds in memcached, where a member that was silent has missed the deletions.
-                "recheck_account_existence": str(memcached.NATIVE.lifetime),
-                "recheck_container_existence": str(memcached.NATIVE.lifetime),
+                "recheck_account_existence": str(memcached.native(topology).lifetime),
+                "recheck_container_existence": str(memcached.native(topology).lifetime),
                 **swift.TIMEOUTS,
             },
             **sections,
@@ -123,7 +123,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    return openstack.resource(SWIFT, after=(Service.KEYSTONE,))
+    return openstack.resource(topology, SWIFT, after=(Service.KEYSTONE,))
 
 
 PART = ServicePart(Service.SWIFT_PROXY, steps, resource, lambda topology: openstack.listener(topology, SWIFT))

@@ -51,7 +51,7 @@ def config(topology: Topology, node: Node) -> str:
             "keystone_authtoken": openstack.authtoken(topology, TROVE, node),
             "oslo_concurrency": {"lock_path": "/var/lib/trove/tmp"},
             "oslo_messaging_notifications": {"driver": "noop"},
-            "oslo_messaging_rabbit": messaging.options(),
+            "oslo_messaging_rabbit": messaging.options(topology),
             "oslo_middleware": {"enable_proxy_headers_parsing": "true"},
             "service_credentials": {key: mine[key] for key in _CREDENTIALS},
         }
@@ -64,7 +64,7 @@ def guest(topology: Topology) -> str:
         {
             "DEFAULT": {"transport_url": messaging.url(topology, messaging.TROVE_GUEST)},
             "oslo_messaging_notifications": {"driver": "noop"},
-            "oslo_messaging_rabbit": messaging.options(),
+            "oslo_messaging_rabbit": messaging.options(topology),
             "service_credentials": {
                 "auth_url": openstack.endpoint(topology, KEYSTONE),
                 "region_name": openstack.REGION,
@@ -109,7 +109,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    return openstack.resource(TROVE, after=(Service.KEYSTONE,))
+    return openstack.resource(topology, TROVE, after=(Service.KEYSTONE,))
 
 
 PART = ServicePart(Service.TROVE, steps, resource, lambda topology: openstack.listener(topology, TROVE))

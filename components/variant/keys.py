@@ -27,6 +27,7 @@ from halab.components.variant.model import (
     VipManager,
     Vips,
 )
+from halab.components.variant.timers import Profile
 from halab.components.variant.values import Choice, Choices, Cidr, Flag, Rule, Text, Whole
 
 STACK_NAME = re.compile(r"[a-z]([a-z0-9-]{0,28}[a-z0-9])?")
@@ -174,19 +175,16 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
     "timers": _defaults(
         Timers(),
         {
+            "profile": (
+                Choice.of(Profile),
+                "the [timers of every layer](failover.md), which the keys below override",
+            ),
             "token": (Whole(1_000, 60_000, "milliseconds"), "silence after which corosync declares a member lost"),
             "stonith": (Whole(AGENT_LIMIT + 1, 900, "seconds"), "Pacemaker's stonith-timeout"),
             "recheck": (Whole(10, 3600, "seconds"), "Pacemaker's cluster-recheck-interval"),
-            "remote_monitor": (Whole(5, 300, "seconds"), "the monitor interval of a pacemaker_remote node"),
-            "haproxy_check": (
-                Whole(1, 60, "seconds"),
-                "HAProxy's check interval (1 s after a failure); three failures exclude a backend",
-            ),
-            "galera_suspect": (
-                Whole(3, 120, "seconds"),
-                "silence after which Galera suspects a member, and evicts it after twice as long; under "
-                "Pacemaker, applied at Galera's next start",
-            ),
+            "remote_monitor": (Whole(1, 300, "seconds"), "the monitor interval of a pacemaker_remote node"),
+            "haproxy_check": (Whole(1, 60, "seconds"), "HAProxy's check interval"),
+            "galera_suspect": (Whole(2, 120, "seconds"), "silence after which Galera suspects a member"),
             "vip_monitor": (Whole(1, 300, "seconds"), "the monitor interval of a VIP"),
         },
     ),

@@ -15,6 +15,7 @@ from halab.components.variant.places import meant, places, told
 from halab.components.variant.problems import Path as Keys
 from halab.components.variant.problems import Problem, StackError, did_you_mean, meets, nearest, shown
 from halab.components.variant.reading import CONFIG_KEY, read, recall, refusal
+from halab.components.variant.timers import PROFILES, Profile
 
 #: The top level of Pulumi's own stack files, and what its environment may have below it.
 _PULUMI = ("config", "secretsprovider", "encryptedkey", "encryptionsalt", "environment")
@@ -24,6 +25,7 @@ _OWN_KEYS = (CONFIG_KEY, "halab:overcommit", "halab:at-once")
 _NAMESPACE, _, _STACK = CONFIG_KEY.partition(":")
 #: How alike a namespace must be to halab's to be that one misspelt, and none of another project's.
 _ALIKE = 0.8
+_NOTE = re.compile(rf"^# The timer profile in effect: ({'|'.join(PROFILES)})\n", re.MULTILINE)
 #: A stack file's name, given for the stack's.
 _FILE = re.compile(rf"(?:.*/)?(?:Pulumi\.)?({STACK_NAME.pattern})\.ya?ml")
 
@@ -75,11 +77,23 @@ def load_deployed(name: str, file: Path) -> Stack | None:
     if not STACK_NAME.fullmatch(name):
         return None
     try:
-        tree = document.tree(file.read_bytes())
-        stack = recall(name, tree["config"][CONFIG_KEY])
+        data = file.read_bytes()
+        stack = recall(name, document.tree(data)["config"][CONFIG_KEY])
     except (OSError, ValueError, KeyError, TypeError):
         return None
-    return stack if stack.roles else None
+    return stack.with_auto(_noted_profile(data.decode(errors="replace"))) if stack.roles else None
+
+
+def noting_profile(text: str, stack: Stack) -> str:
+    """A stack file's text as the description of a cloud: its last line says which timer profile is in effect."""
+    plain = _NOTE.sub("", text).removesuffix("\n")
+    return f"{plain}\n# The timer profile in effect: {stack.timers.timing.profile}\n"
+
+
+def _noted_profile(text: str) -> Profile:
+    """Releases without profiles wrote no such line, and their timers are those of `patient`."""
+    found = _NOTE.search(text)
+    return Profile(found[1]) if found else Profile.PATIENT
 
 
 def _bytes(path: Path, source: str, name: str) -> bytes:

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from ipaddress import IPv4Network
 
 from halab.components.variant.service import Service as Service
+from halab.components.variant.timers import Profile
+from halab.components.variant.timers import Timers as Timers
 
 
 class Variant(StrEnum):
@@ -195,19 +197,6 @@ class Vips:
 
 
 @dataclass(frozen=True, slots=True)
-class Timers:
-    """Milliseconds for `token` (corosync.conf(5)), seconds for the others."""
-
-    token: int = 10_000
-    stonith: int = 120
-    recheck: int = 60
-    remote_monitor: int = 20
-    haproxy_check: int = 3
-    galera_suspect: int = 20
-    vip_monitor: int = 10
-
-
-@dataclass(frozen=True, slots=True)
 class Hypervisor:
     """`uri`: a libvirt URI, "system" (qemu:///system), "embedded", or "auto"; `domain_type`: kvm, lxc, qemu or auto.
 
@@ -242,3 +231,7 @@ class Stack:
     def cloud(self) -> str:
         """What guests and libvirt objects are named after: the stack, or the one that it is a fork of."""
         return self.fork_of or self.name
+
+    def with_auto(self, profile: Profile) -> Stack:
+        """The same stack, in which the timer profile `auto` means `profile`."""
+        return replace(self, timers=self.timers.with_auto(profile))

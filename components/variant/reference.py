@@ -8,6 +8,7 @@ from pathlib import Path
 
 from halab.components.variant.keys import SECTIONS, TOP, Key, role_keys
 from halab.components.variant.model import Role
+from halab.components.variant.timers import PROFILES
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "stack-file.md"
 BEGIN, END = "<!-- keys -->", "<!-- keys end -->"
@@ -46,6 +47,13 @@ def _plain(keys: Iterable[Key]) -> Iterator[tuple[Key, str, str]]:
     return ((key, _rule(key), _default(key)) for key in keys)
 
 
+def _of_profiles(keys: Iterable[Key]) -> Iterator[tuple[Key, str, str]]:
+    """A timer's default is its value in each profile."""
+    for key in keys:
+        values = "/".join(str(getattr(timing, key.name)) for timing in PROFILES.values())
+        yield key, _rule(key), _default(key) if key.default else values
+
+
 def tables() -> str:
     """One table of all keys, and one of the values that differ between roles."""
     keys = {role: {key.name: key for key in role_keys(role)} for role in Role}
@@ -58,7 +66,7 @@ def tables() -> str:
     lines = [_line("key", "meaning", "values", "default"), _line(*["---"] * 4)]
     lines += [*_table("", _plain(TOP)), *_table("roles.ROLE.", of_roles)]
     for section, section_keys in SECTIONS.items():
-        lines += _table(f"{section}.", _plain(section_keys))
+        lines += _table(f"{section}.", _of_profiles(section_keys) if section == "timers" else _plain(section_keys))
     alike: dict[tuple[str, ...], list[str]] = {}
     for role in Role:
         most = _rule(keys[role]["count"]).split()[2]

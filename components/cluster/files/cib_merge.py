@@ -22,7 +22,7 @@ _LISTS = {
     "utilization": "utilization",
     "operations": "operation",
 }
-_KINDS = {"resources": "resource", "constraints": "constraint", "fencing-topology": "fencing level"}
+_KINDS = {"resources": "resource", "constraints": "constraint", "fencing-topology": "fencing level", "alerts": "alert"}
 _AGENT = ("class", "provider", "type")
 _TRUE, _FALSE = ("true", "on", "yes", "y", "1"), ("false", "off", "no", "n", "0")
 #: Settings that stop resources or take them from Pacemaker, unless they have one of these values.

@@ -26,8 +26,8 @@ from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree as ET
 
-#: Seconds: between two looks, after something was done and while there is nothing to do; for one answer.
-_SOON, _PAUSE, _ANSWER = 1, 10, 120
+#: Seconds: between two looks after something was done, and while nova has work to finish; for one answer.
+_SOON, _PAUSE, _ANSWER = 0.2, 10, 120
 #: Seconds between two looks while an API refuses: each failed login is seconds of an emulated keystone's work.
 _MOST = 80
 #: Seconds until an instance is asked for again, whatever came of it, and for nova to finish one evacuation.
@@ -350,6 +350,9 @@ class Evacuator:
         self._waits: set[Step] = set()
         #: Whether nova may have a compute down that is back: nova is left alone while nothing has happened.
         self._open = True
+        #: While the CIB stays as it was at a look that found nothing to do, nova is asked only every _PAUSE seconds.
+        self._settled: tuple[Node, ...] | None = None
+        self._next_look = 0.0
 
     def turn(self) -> bool:
         """Whether anything was done. Raises one of _PROBLEMS where it sees nothing."""
@@ -361,6 +364,8 @@ class Evacuator:
         nodes = self._memory.sure(nodes, time.time())
         if not self._open and not any(node.fenced or node.held for node in nodes):
             return False
+        if nodes == self._settled and time.monotonic() < self._next_look:
+            return False
         seen = look(self._nova, nodes, self._asked)
         steps = decide(seen, self._rules)
         down = {host for host, one in seen.services.items() if one.forced_down}
@@ -370,6 +375,7 @@ class Evacuator:
             say(step)
         self._waits = waits
         done = [step for step in steps if step not in waits and not _ending() and self._carry_out(step)]
+        self._settled, self._next_look = None if done else nodes, time.monotonic() + _PAUSE
         return bool(done)
 
     def _carry_out(self, step: Step) -> bool:
@@ -425,12 +431,12 @@ def main() -> None:
         return
     # A stop waits for the request that is out: nova may carry it out without having said so.
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
-    evacuator, pause, said = Evacuator(nova, rules), 0, ""
+    evacuator, pause, said, poll = Evacuator(nova, rules), 0.0, "", config["poll"]
     while signal.sigtimedwait({signal.SIGTERM}, pause) is None:
         try:
-            pause, seen_problem = (_SOON if evacuator.turn() else _PAUSE), ""
+            pause, seen_problem = (_SOON if evacuator.turn() else poll), ""
         except _PROBLEMS as error:
-            pause, seen_problem = min(max(_PAUSE, 2 * pause), _MOST), problem(error)
+            pause, seen_problem = min(max(poll, 2 * pause), _MOST), problem(error)
             if seen_problem != said:
                 print(f"sees nothing: {seen_problem}", flush=True)
         said = seen_problem

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 
 from halab.components.variant.checks.finding import SERVICES, Finding, key, named, running
@@ -16,11 +17,10 @@ from halab.components.variant.model import (
     VipManager,
     image,
 )
+from halab.components.variant.timers import Profile
 
 #: Corosync's documented limit of full members.
 MAX_MEMBERS = 16
-#: corosync.conf(5): token_coefficient in milliseconds per member above two; consensus is 1.2 token.
-_TOKEN_COEFFICIENT, _CONSENSUS = 650, 1.2
 
 
 def membership(stack: Stack) -> Iterator[Finding]:
@@ -134,12 +134,13 @@ def timers(stack: Stack) -> Iterator[Finding]:
         ),
         default=0,
     )
-    token = stack.timers.token + _TOKEN_COEFFICIENT * max(members - 2, 0)
-    agreed = -(-token * (1 + _CONSENSUS) // 1000)
-    if members and stack.timers.stonith <= agreed:
+    # Whether `auto` means `patient` depends on the host, and the file must be valid on any.
+    timing = stack.timers.with_auto(Profile.PATIENT).timing
+    agreed = math.ceil(timing.detection(members))
+    if members and timing.stonith <= agreed:
         rule = (
             f"must be longer than the {agreed:.0f} s that {members} members need to detect a lost node with "
-            f"timers.token {stack.timers.token}: use {agreed + 1:.0f} or more, or a shorter token"
+            f"timers.token {timing.token}: use {agreed + 1:.0f} or more, or a shorter token"
         )
-        needs = ("timers.token", "roles.*.count", "roles.*.cluster", "roles.*.membership")
-        yield Finding("timers.stonith", stack.timers.stonith, rule, needs)
+        needs = ("timers.profile", "timers.token", "roles.*.count", "roles.*.cluster", "roles.*.membership")
+        yield Finding("timers.stonith", timing.stonith, rule, needs)

@@ -161,7 +161,7 @@ def by_hand(workspace: Workspace, described: object, at: str, check: Callable[[]
             until_the_end.enter_context(locked(workspace))
             _note(workspace, at, "cli", anew=anew)
             workspace.mark_touched()
-            write_text(workspace.description, yaml.safe_dump({"config": {CONFIG_KEY: described}}, sort_keys=False))
+            workspace.describe(yaml.safe_dump({"config": {CONFIG_KEY: described}}, sort_keys=False))
         if workspace.checkpoint.exists():  # else Pulumi has the state elsewhere, and the tags too
             tags.write(workspace)
         workspace.note(built="", verified="")
@@ -198,7 +198,7 @@ def _note(workspace: Workspace, at: str, engine: str, *, anew: bool) -> None:
     workspace.note(hypervisor=at, engine=engine, **begun)
     if first and not workspace.made:
         workspace.mark_untouched()
-    if workspace.text or workspace.file != workspace.description:
+    if workspace.text or workspace.file.exists():
         workspace.describe()
 
 

@@ -251,8 +251,8 @@ class DisableFencing(Fault):
 
     def inject(self, injection: Injection) -> None:
         for member in _fencers(injection, self.nodes):
-            stop, start = (["stop_devices", *fencing.DEVICES], ["start_devices", *fencing.DEVICES])
-            _call(injection, member, stop, start, persistent=True)
+            devices = fencing.devices(injection.cloud.topology)
+            _call(injection, member, ["stop_devices", *devices], ["start_devices", *devices], persistent=True)
 
 
 class Script(Fault):

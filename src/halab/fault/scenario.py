@@ -8,6 +8,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import astuple
 from functools import partial
 from pathlib import Path
 from types import TracebackType
@@ -15,6 +16,7 @@ from types import TracebackType
 from halab.admission import admission
 from halab.api.cloud import Cloud
 from halab.api.node import Node
+from halab.components.topology import Topology
 from halab.errors import HalabError, RefusedError
 from halab.fault import observers, store
 from halab.fault.boots import Boots
@@ -32,8 +34,6 @@ from halab.status.advice import next_command
 _BASELINE, _CHECKS, _EMULATED_BASELINE, _EMULATED_CHECKS = 5.0, 1.5, 20.0, 10.0
 #: Seconds for every probe to get its first answer, and for a baseline, which a busy host is slow to give.
 _FIRST_ANSWER, _BASELINE_TIMEOUT = 180.0, 600.0
-#: Seconds after which the slowest resource monitor (components/services/) has noticed a fault.
-_MONITORS = 55.0
 _TICK = 0.1
 
 
@@ -156,7 +156,7 @@ class Scenario:
         else after every failure detector has had its time.
         """
         deadline, problem = self.clock() + timeout, ""
-        settled = self._injected + max(2.2 * self.cloud.topology.stack.timers.token / 1000, _MONITORS)
+        settled = self._injected + _slowest_detector(self.cloud.topology)
         while self.wait(lambda: not self.failing(), deadline - self.clock()):
             if not any(event.kind is Kind.STEADY and event.at > self._injected for event in self._events):
                 self.note(Kind.STEADY, "all probes succeed")
@@ -287,6 +287,14 @@ def prepare(cloud: Cloud) -> None:
             f"{cloud.name} is not healthy: {_line(report.troubles)}; no fault was injected; "
             f"run {next_command(cloud.topology, report)}"
         )
+
+
+def _slowest_detector(topology: Topology) -> float:
+    """Seconds after which corosync and every resource monitor have had the time to notice a fault."""
+    timing = topology.timing
+    members = max((len(cluster.members) for cluster in topology.clusters), default=0)
+    remote = timing.remote_monitor + timing.remote_timeout
+    return max(timing.detection(members), remote, timing.vip_monitor, *astuple(timing.monitors)) + 2
 
 
 def _line(troubles: tuple[str, ...]) -> str:

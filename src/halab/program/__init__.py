@@ -37,8 +37,9 @@ def prepare(topology: Topology, description: object, preview: bool, *, add_plugi
     if os.environ.get(URI):  # ./halab has checked the stack and started its hypervisor
         if invocation.prefix(workspace.stack):
             raise RefusedError(f"{workspace.stack}: halab up builds only the cloud named like its stack; use pulumi up")
-        uri, domain_type = hypervisor(topology, preview)
-        return Host(uri, domain_type, _images(workspace, domain_type, preview), keys(topology, preview), stored)
+        uri, domain_type = _hypervisor(topology, preview)
+        found, timed = _images(workspace, domain_type, preview), workspace.timed(domain_type).topology
+        return Host(uri, domain_type, found, keys(topology, preview), stored, timed)
     from halab.program import plain
 
     with _as_refusal(topology):
@@ -46,13 +47,21 @@ def prepare(topology: Topology, description: object, preview: bool, *, add_plugi
         if preview:
             update.preview()
         built = (lambda: None) if preview else update.begin(description)
-    return Host(update.choice.uri, update.domain_type, update.images, keys(topology, preview), stored, built)
+    timed = update.workspace.topology
+    return Host(update.choice.uri, update.domain_type, update.images, keys(topology, preview), stored, timed, built)
 
 
 def take(topology: Topology, described: object, preview: bool) -> Host:
     """`prepare` as the program of halab 0.2.0 expects it."""
     sdk.speed_up()
-    return prepare(topology, described, preview, add_plugins=False)
+    host = prepare(topology, described, preview, add_plugins=False)
+    _retime(topology, host.topology)
+    return host
+
+
+def _retime(topology: Topology, timed: Topology) -> None:
+    """Released programs plan from their own topology, so it must get the cloud's timer profile in place."""
+    object.__setattr__(topology, "stack", timed.stack)
 
 
 @contextmanager
@@ -67,6 +76,12 @@ def _as_refusal(topology: Topology) -> Iterator[None]:
 
 def hypervisor(topology: Topology, preview: bool) -> tuple[str, str]:
     """The libvirt URI and the domain type that ./halab chose, else those for VMs. Raises RefusedError."""
+    uri, domain_type = _hypervisor(topology, preview)
+    _retime(topology, _workspace(topology).timed(domain_type).topology)
+    return uri, domain_type
+
+
+def _hypervisor(topology: Topology, preview: bool) -> tuple[str, str]:
     with _as_refusal(topology):
         domain_type = os.environ.get(DOMAIN_TYPE) or topology.stack.hypervisor.domain_type
         if not (uri := os.environ.get(URI)):

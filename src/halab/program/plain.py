@@ -60,7 +60,7 @@ class Update:
         if not (preview or has_file):  # `halab image build` needs a stack file
             _build_images(workspace, deployed, containers)
         images = pinned.select(workspace, deployed, containers=containers, preview=preview)
-        return cls(workspace, choice, domain_type, deployed, images)
+        return cls(workspace.timed(domain_type), choice, domain_type, deployed, images)
 
     def check(self) -> None:
         """Raises RefusedError for a change that ./halab up would refuse. Changes nothing."""

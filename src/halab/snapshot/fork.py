@@ -8,7 +8,7 @@ from pathlib import Path
 import yaml
 
 from halab.components.topology import derive
-from halab.components.variant import CONFIG_KEY, parse, stack_file
+from halab.components.variant import CONFIG_KEY, load_deployed, parse, stack_file
 from halab.components.variant.document import tree
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.errors import RefusedError
@@ -19,7 +19,7 @@ from halab.snapshot.command import SnapshotResult
 from halab.snapshot.store import Snapshot
 from halab.stack import hypervisors, intent
 from halab.stack.intent import Intent, Phase
-from halab.stack.workspace import DERIVED, DESCRIPTION, Workspace, write_text
+from halab.stack.workspace import DERIVED, DESCRIPTION, Workspace
 
 
 def run(
@@ -30,7 +30,7 @@ def run(
 
     def begin() -> None:
         """In this order, `down` can remove an interrupted fork, then `fork` can repeat it, then `up` can finish it."""
-        write_text(workspace.description, workspace.text)
+        workspace.describe()
         layers, made = store.read(snapshot).layers, str(path) if file else ""
         intent.note(workspace, Intent("restore", str(snapshot.folder), Phase.RETURNING, layers, made))
         if file:
@@ -52,6 +52,8 @@ def plan(origin: Workspace, name: str, source: str, *, file: bool) -> tuple[Work
     snapshot, path = command.find(origin, source), stack_file(origin.project, name)
     text = ("" if file else DERIVED) + document((snapshot.folder / DESCRIPTION).read_text(), origin)
     stack = parse(name, yaml.safe_load(text)["config"][CONFIG_KEY], str(path.relative_to(origin.project)))
+    if original := load_deployed(origin.stack, snapshot.folder / DESCRIPTION):
+        stack = stack.with_auto(original.timers.timing.profile)
     workspace = Workspace(origin.project, derive(stack), origin.state, text)
     _refuse_taken(workspace, path, snapshot)
     if file:

@@ -16,7 +16,8 @@ from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
 from halab.components.variant import StackError, load, load_deployed, stack_file
 from halab.components.variant.keys import STACK_NAME
-from halab.components.variant.loading import described
+from halab.components.variant.loading import described, noting_profile
+from halab.components.variant.timers import Profile
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import RefusedError
 from halab.stack.record import FILE, UNTOUCHED, checkpoint, emptied, known_record
@@ -42,8 +43,8 @@ class Workspace:
         """The stack as its file describes it. Raises StackError with every problem of that file."""
         folder = state or state_folder()
         if STACK_NAME.fullmatch(stack) and (text := _derived(file := folder / "stacks" / stack / DESCRIPTION)):
-            return cls(project, derive(described(stack, text.encode(), str(file))), folder, text)
-        return cls(project, derive(load(project, stack)), folder)
+            return cls(project, derive(described(stack, text.encode(), str(file))), folder, text).timed()
+        return cls(project, derive(load(project, stack)), folder).timed()
 
     @classmethod
     def deployed(cls, project: Path, stack: str, state: Path | None = None) -> Workspace:
@@ -56,7 +57,7 @@ class Workspace:
         if found := load_deployed(stack, file := Paths.of(stack, folder).root / DESCRIPTION):
             return cls(project, derive(found), folder, _derived(file))
         try:
-            return cls(project, derive(load(project, stack)), folder)
+            return cls(project, derive(load(project, stack)), folder).timed()
         except StackError:
             there = known_record(folder, stack) or checkpoint(folder, stack).exists()
             if not there or not (found := load_deployed(stack, stack_file(project, stack))):
@@ -66,6 +67,17 @@ class Workspace:
     def as_deployed(self) -> Workspace:
         """The same stack as it is deployed now."""
         return Workspace.deployed(self.project, self.stack, self.state)
+
+    def timed(self, domain_type: str = "") -> Workspace:
+        """The same with the timer profile `auto` resolved: an existing cloud keeps its profile, and a new one gets the
+        profile that suits its kind of node."""
+        stack = self.topology.stack
+        if self.record() is None or emptied(self.checkpoint):
+            profile = Profile.PATIENT if (domain_type or stack.hypervisor.domain_type) == "qemu" else Profile.FAST
+        else:
+            deployed = load_deployed(self.stack, self.description)
+            profile = deployed.timers.timing.profile if deployed else Profile.PATIENT
+        return replace(self, topology=replace(self.topology, stack=stack.with_auto(profile)))
 
     @property
     def stack(self) -> str:
@@ -82,9 +94,9 @@ class Workspace:
         own = stack_file(self.project, self.stack)
         return own if own.exists() and not _derived(self.description) else self.description
 
-    def describe(self) -> None:
-        """Keep the stack file's content as the description."""
-        write_text(self.description, self.text or self.file.read_text())
+    def describe(self, text: str = "") -> None:
+        """Keep the stack file's content, or `text`, as the description."""
+        write_text(self.description, noting_profile(text or self.text or self.file.read_text(), self.topology.stack))
 
     @property
     def up_lock(self) -> Path:

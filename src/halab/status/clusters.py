@@ -69,7 +69,7 @@ def own_resources(topology: Topology, cluster: Cluster) -> frozenset[str]:
     members = {node.name for node in cluster.members}
     vips = (vip.resource for vip in topology.vips if set(vip.nodes) <= members)
     services = (service for node in cluster.members for service in node.services if topology.managed(service))
-    return frozenset((*fencing.DEVICES, *vips, *services, *(node.name for node in cluster.remotes)))
+    return frozenset((*fencing.devices(topology), *vips, *services, *(node.name for node in cluster.remotes)))
 
 
 def problems(topology: Topology, cluster: Cluster, state: crm.ClusterState | None) -> Iterator[Trouble]:
@@ -130,14 +130,11 @@ def outdated(topology: Topology, cluster: Cluster, state: crm.ClusterState) -> l
     return [record for record in own_failures(topology, cluster, state) if runs_again(*record)]
 
 
-def _devices_started(state: crm.ClusterState) -> bool:
-    return all(len(state.where(device)) == 1 for device in fencing.DEVICES)
-
-
 def fence_lines(
     topology: Topology, cluster: Cluster, state: crm.ClusterState | None, proofs: Mapping[str, float]
 ) -> Iterator[FenceLine]:
-    started = state is not None and _devices_started(state)
+    devices = fencing.devices(topology)
+    started = state is not None and all(len(state.where(device)) == 1 for device in devices)
     verdict: tuple[Health, Reason | None, str] = (Health.HEALTHY, None, "started")
     if state is None:
         verdict = (Health.UNKNOWN, Reason.NOT_CHECKED, "unknown")
@@ -146,4 +143,4 @@ def fence_lines(
     elif not started:
         verdict = (Health.FAILED, Reason.RESOURCE_STOPPED, "not started")
     for node in fencing.targets(topology, cluster):
-        yield FenceLine(node.name, len(fencing.DEVICES), started, proofs.get(node.name), *verdict)
+        yield FenceLine(node.name, len(devices), started, proofs.get(node.name), *verdict)

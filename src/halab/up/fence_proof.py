@@ -58,7 +58,7 @@ _T = TypeVar("_T")
 
 @dataclass(frozen=True, slots=True)
 class Proof:
-    """`device`: the fence devices used; seconds from the request until the VM was off and on, and until all was back.
+    """`device`: the fence devices used; seconds from the request until its confirmation, and until all was back.
 
     `problem` is "" for a device that works, else what was awaited and seen.
     """
@@ -87,7 +87,6 @@ def _ended(tasks: Iterable[Iterable[asyncio.Task[Proof]]]) -> list[Proof]:
 
 
 Progress = Callable[[Proof], None]
-_DEVICE = "+".join(fencing.DEVICES)
 _ERRORS = (HalabError, OSError, TimeoutError, ValueError)
 
 
@@ -150,6 +149,7 @@ class _Prover:
     ) -> None:
         self._topology, self._cluster, self._run, self._timeout = topology, cluster, run, timeout
         self._slots, self._disposable, self._done = slots, disposable, done
+        self._device = "+".join(fencing.devices(topology))
 
     async def prove(self, chosen: frozenset[str]) -> list[Proof]:
         """A round begins when the one before has all it had in the cluster, and those before that are wholly back.
@@ -191,7 +191,9 @@ class _Prover:
                     await marks[node.name].whole.wait()
         proofs = [await task for one in tasks for task in one]
         reason = f"not tried: {', '.join(failed)} did not come back"
-        return proofs + [Proof(node.name, _DEVICE, None, None, reason) for one in order[len(tasks) :] for node in one]
+        return proofs + [
+            Proof(node.name, self._device, None, None, reason) for one in order[len(tasks) :] for node in one
+        ]
 
     async def _fence(
         self, node: Node, witness: str, before: crm.ClusterState, marks: _Marks, after: Iterable[asyncio.Event]
@@ -215,9 +217,9 @@ class _Prover:
             fenced = time.monotonic() - start
             marks.fired.set()
             await self._returned(node, old, witness, before, start, marks)
-            return Proof(node.name, _DEVICE, fenced, time.monotonic() - start)
+            return Proof(node.name, self._device, fenced, time.monotonic() - start)
         except _ERRORS as error:
-            return Proof(node.name, _DEVICE, fenced, None, str(error) or type(error).__name__)
+            return Proof(node.name, self._device, fenced, None, str(error) or type(error).__name__)
         finally:
             marks.fired.set()
             marks.whole.set()
@@ -294,5 +296,5 @@ def lost(before: crm.ClusterState, after: crm.ClusterState, node: str) -> tuple[
 
 
 def _script(node: str) -> str:
-    """stonith_admin ends when the cluster has turned the node off and on, or could not."""
+    """stonith_admin ends when the cluster has fenced the node, or could not."""
     return f"stonith_admin --reboot {shlex.quote(node)} --timeout {_FENCE_TIMEOUT} 2>&1"

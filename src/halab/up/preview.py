@@ -30,6 +30,7 @@ from halab.up.resets import Resets
 def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> bool:
     """Print the preview. Returns whether the program succeeded."""
     reporter = Reporter(console := text.console(error=as_json))
+    workspace = workspace if model_only else workspace.timed(nodes.expected(workspace))
     if not as_json:
         _show_model(workspace, console)
     summary = None if model_only else changes(workspace, reporter)

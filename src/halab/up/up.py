@@ -60,10 +60,10 @@ def run(
         checked, hypervisor = hypervisor, hypervisors.choose(workspace, containers=kind.domain_type == nodes.CONTAINERS)
         if options.doctor and hypervisor.embedded != checked.embedded:
             doctor.require(workspace, hypervisor, options.install, reporter.console)
-    engine = engines.choose(options.engine, kind.domain_type)
+    engine, workspace = engines.choose(options.engine, kind.domain_type), workspace.timed(kind.domain_type)
     if options.doctor and not hypervisor.embedded:
         sharing.require(workspace, hypervisor.uri, engine.name)
-    reporter.say(f"{engine}\n{hypervisor}\n{kind}")
+    reporter.say(f"{engine}\n{hypervisor}\n{kind}\ntimers: {workspace.topology.timing.profile}")
     before = replace(workspace, topology=workspace.as_deployed().topology if workspace.record() else workspace.topology)
     emulated, overcommit = kind.domain_type == nodes.EMULATED, options.overcommit
     with admission.admitted(workspace, hypervisor.name, engine.name, emulated, overcommit=overcommit, first=admitted):

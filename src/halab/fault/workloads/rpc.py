@@ -43,11 +43,12 @@ class RpcCalls(Workload):
         self._node = min(running(cloud, Service.KEYSTONE), key=lambda node: node in self._avoid)
         login = f"{USER}:{cloud.connection.keys.secrets.value(SECRET)}"
         members = ",".join(f"{login}@{member.ip}:{messaging.PORT}" for member in brokers(cloud, self._broker))
+        options = messaging.options(cloud.topology)
         self._config = openstack.ini(
             {
                 "DEFAULT": {"transport_url": f"rabbit://{members}/", "control_exchange": _NAME},
                 "oslo_concurrency": {"lock_path": f"/run/{_NAME}"},
-                "oslo_messaging_rabbit": {**messaging.options(), "hostname": "halab", "processname": _NAME},
+                "oslo_messaging_rabbit": {**options, "hostname": "halab", "processname": _NAME},
             }
         )
         self._run("stop; start")

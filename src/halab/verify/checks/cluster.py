@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from halab.components.cluster.fencing import DEVICES, targets
+from halab.components.cluster.fencing import FIRST, targets
 from halab.components.topology import Cluster
 from halab.verify.context import Context, converging
 from halab.verify.report import Finding, all_of
@@ -55,7 +55,7 @@ async def fencing(context: Context) -> list[Finding]:
 async def _fencing(context: Context, cluster: Cluster) -> list[Finding]:
     # Pacemaker tries twice too: a busy emulated member may miss the answer to the first.
     ask = 'listed=$(fence_xvm -o list -t 20 ${port:+-p "$port"} 2>&1)'
-    listing = f"port=$(crm_resource --resource {DEVICES[0]} --get-parameter ipport 2>/dev/null) || true\n"
+    listing = f"port=$(crm_resource --resource {FIRST} --get-parameter ipport 2>/dev/null) || true\n"
     listing += f'{ask} || {ask} || true\necho "$listed"\n'
     expected = {node.domain for node in targets(context.topology, cluster)}
     answers = await context.everywhere(tuple(node.name for node in cluster.members), listing)

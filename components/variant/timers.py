@@ -1,0 +1,202 @@
+"""The timer profiles: how long each layer waits before it acts on silence (docs/failover.md has the measurements)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, fields, replace
+from enum import StrEnum
+from typing import Any
+
+
+class Profile(StrEnum):
+    AUTO = "auto"
+    FAST = "fast"
+    UPSTREAM = "upstream"
+    PATIENT = "patient"
+
+
+@dataclass(frozen=True, slots=True)
+class Proxy:
+    """HAProxy, in milliseconds. After a failed check the next comes after `retry`; `fall` failures exclude a backend.
+
+    `observes`: a client's failed connection starts the faster checks. `relay_retries`: further attempts to reach the
+    database.
+    """
+
+    connect: int
+    answer: int
+    retry: int | None
+    fall: int
+    observes: bool = True
+    relay_retries: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Vrrp:
+    """A backup takes over after it has missed `missed` adverts, which are `advert` seconds apart.
+
+    `check`: seconds between two requests to the node's own HAProxy.
+    """
+
+    advert: float
+    missed: int
+    check: int
+
+
+@dataclass(frozen=True, slots=True)
+class Monitors:
+    """Seconds between two of Pacemaker's monitors. `others`: of memcached, the APIs and all other units."""
+
+    haproxy: int
+    galera: int
+    rabbitmq: int
+    others: int
+
+
+@dataclass(frozen=True, slots=True)
+class Silence:
+    """Seconds after which the peers of a node give up on it by themselves.
+
+    `tick`: Erlang's net_ticktime. `heartbeat`: oslo.messaging's, or None for its default. `ovn`: the probe interval of
+    OVN's clients. `neighbour`: after how long the kernel asks again for a peer's address, or None for its default.
+    """
+
+    tick: int = 60
+    heartbeat: int | None = None
+    ovn: int = 60
+    neighbour: int | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Timing:
+    """Every timer of a stack: milliseconds for `token`, `token_coefficient` and `raft_heartbeat`, otherwise seconds.
+
+    `unfenced` takes the place of `silence` where no cluster fences a lost node, so that nobody tells the survivors.
+    `prompt_fencing`: a fencing is confirmed as soon as the victim is off; it is powered on afterwards.
+    """
+
+    profile: Profile
+    token: int
+    token_coefficient: int
+    stonith: int
+    recheck: int
+    prompt_fencing: bool
+    tells_survivors: bool
+    remote_monitor: int
+    remote_timeout: int
+    remote_reconnect: int
+    evacuator_poll: int
+    vip_monitor: int
+    monitors: Monitors
+    vrrp: Vrrp
+    haproxy_check: int
+    proxy: Proxy
+    galera_suspect: int
+    raft_heartbeat: int
+    reconnect_delay: float | None
+    cache_timeout: float
+    token_cache_timeout: int
+    ovn_election: int
+    silence: Silence
+    unfenced: Silence
+
+    def detection(self, members: int) -> float:
+        """Seconds until corosync has declared one of so many members lost: a token timeout, and 1.2 for consensus."""
+        return 22 * (self.token + self.token_coefficient * max(members - 2, 0)) / 10_000
+
+
+_PATIENT = Timing(
+    profile=Profile.PATIENT,
+    token=10_000,
+    token_coefficient=650,
+    stonith=120,
+    recheck=60,
+    prompt_fencing=False,
+    tells_survivors=True,
+    remote_monitor=20,
+    remote_timeout=45,
+    remote_reconnect=60,
+    evacuator_poll=10,
+    vip_monitor=10,
+    monitors=Monitors(haproxy=10, galera=60, rabbitmq=20, others=60),
+    vrrp=Vrrp(advert=1, missed=3, check=3),
+    haproxy_check=3,
+    proxy=Proxy(connect=10_000, answer=10_000, retry=1000, fall=3),
+    galera_suspect=20,
+    raft_heartbeat=1000,
+    reconnect_delay=None,
+    cache_timeout=0.5,
+    token_cache_timeout=1,
+    ovn_election=10,
+    silence=Silence(),
+    unfenced=Silence(),
+)
+#: Where a project has no default, as HAProxy for its timeouts, the value of `patient` stays.
+_UPSTREAM = replace(
+    _PATIENT,
+    profile=Profile.UPSTREAM,
+    token=3000,
+    stonith=60,
+    recheck=900,
+    tells_survivors=False,
+    remote_monitor=60,
+    remote_timeout=30,
+    monitors=Monitors(haproxy=60, galera=10, rabbitmq=10, others=60),
+    vrrp=Vrrp(advert=1, missed=3, check=1),
+    haproxy_check=2,
+    proxy=Proxy(connect=10_000, answer=2000, retry=None, fall=3, observes=False),
+    galera_suspect=5,
+    raft_heartbeat=100,
+    cache_timeout=1,
+    token_cache_timeout=3,
+    ovn_election=1,
+)
+#: Many short attempts instead of a few long ones: a lossy link then fails single attempts, and a dead node all of them.
+_FAST = replace(
+    _PATIENT,
+    profile=Profile.FAST,
+    token=1000,
+    token_coefficient=0,
+    prompt_fencing=True,
+    remote_monitor=1,
+    remote_timeout=4,
+    remote_reconnect=15,
+    evacuator_poll=1,
+    monitors=Monitors(haproxy=2, galera=10, rabbitmq=10, others=10),
+    vrrp=Vrrp(advert=0.2, missed=10, check=1),
+    haproxy_check=1,
+    proxy=Proxy(connect=250, answer=2000, retry=100, fall=7, relay_retries=3),
+    galera_suspect=2,
+    reconnect_delay=0.1,
+    cache_timeout=0.25,
+    ovn_election=2,
+    unfenced=Silence(tick=5, heartbeat=5, ovn=5, neighbour=1),
+)
+PROFILES: Mapping[Profile, Timing] = {timing.profile: timing for timing in (_FAST, _UPSTREAM, _PATIENT)}
+
+
+@dataclass(frozen=True, slots=True)
+class Timers:
+    """The section `timers` of a stack file; None leaves a timer to the profile.
+
+    `auto` is no key: it is what the profile `auto` means for this cloud, which depends on its nodes and its past.
+    """
+
+    profile: Profile = Profile.AUTO
+    token: int | None = None
+    stonith: int | None = None
+    recheck: int | None = None
+    remote_monitor: int | None = None
+    haproxy_check: int | None = None
+    galera_suspect: int | None = None
+    vip_monitor: int | None = None
+    auto: Profile = Profile.FAST
+
+    @property
+    def timing(self) -> Timing:
+        keys = (key.name for key in fields(self) if key.name not in ("profile", "auto"))
+        given: dict[str, Any] = {key: value for key in keys if (value := getattr(self, key)) is not None}
+        return replace(PROFILES[self.auto if self.profile is Profile.AUTO else self.profile], **given)
+
+    def with_auto(self, profile: Profile) -> Timers:
+        return replace(self, auto=profile) if self.profile is Profile.AUTO else self
