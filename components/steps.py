@@ -124,6 +124,17 @@ def memberships(
     )
 
 
+def one_by_one(
+    recipe: Recipe, action: str, members: Mapping[str, Mapping[str, str]], after: Iterable[Step], timeout: int
+) -> tuple[Step, ...]:
+    """`action` on one member after the other. `members`: node to the step's env."""
+    found: list[Step] = []
+    for node, env in members.items():
+        before = frozenset(step.name for step in found[-1:] or after)
+        found.append(Step(on(recipe, action, node), node, recipe, action, env, after=before, timeout=timeout))
+    return tuple(found)
+
+
 class GraphError(ValueError):
     """Steps that cannot be ordered: a missing or doubled name, or a cycle."""
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from halab.components.parts import Listener, Operation, Resource, ServicePart
 from halab.components.recipe import File, Recipe
 from halab.components.secrets import CA_PEM, ENDPOINT_PEM
 from halab.components.services import openstack
-from halab.components.steps import Step, configured, contents, memberships, on
+from halab.components.steps import Step, configured, contents, memberships, on, one_by_one
 from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 from halab.components.variant.timers import Profile, Timing
@@ -24,14 +25,6 @@ CONFIG = "/etc/mysql/mariadb.conf.d/99-halab.cnf"
 _CHECK = Path(__file__).parent / "files" / "galera_check.py"
 AGENT = Path(__file__).parent / "files" / "galera.ocf"
 AGENT_PATH = "/usr/lib/ocf/resource.d/halab/galera"
-_EVS_DEFAULTS = {
-    "evs.suspect_timeout": 5,
-    "evs.inactive_timeout": 15,
-    "evs.install_timeout": 7.5,
-    "evs.inactive_check_period": 0.5,
-    "evs.keepalive_period": 1,
-    "evs.join_retrans_period": 1,
-}
 #: Under systemd: a member that finds no primary component tries again, for others may be on their way or be recovered;
 #: of what Debian runs after each start nothing is left but that the file which makes a new cluster goes. Where the unit
 #: looks for that file changes with MariaDB's updates, hence a place of our own choice.
@@ -79,7 +72,7 @@ def seed(topology: Topology) -> Node:
 
 
 def timers(timing: Timing) -> dict[str, float]:
-    """Galera's timers in seconds, as far as they differ from its defaults.
+    """Galera's timers in seconds.
 
     `patient`: a busy emulated guest needs several seconds for a TLS handshake (`gmcast.peer_timeout`). Two members that
     dial one another at once drop both connections, and wait for `gmcast.time_wait`. All writes can wait for one
@@ -87,7 +80,7 @@ def timers(timing: Timing) -> dict[str, float]:
     """
     suspect = timing.galera_suspect
     if timing.profile is Profile.UPSTREAM:
-        return {"evs.suspect_timeout": suspect, "evs.inactive_timeout": 3 * suspect}
+        return {"evs.suspect_timeout": suspect, "evs.inactive_timeout": 3 * suspect, "evs.inactive_check_period": 0.5}
     contact, fast = max(3, suspect // 2), timing.profile is Profile.FAST
     # The others evict a suspect as soon as they agree; the two longer timeouts are for members that do not agree.
     longer = max(2 * suspect, 15 if fast else 0)
@@ -102,12 +95,6 @@ def timers(timing: Timing) -> dict[str, float]:
         "pc.announce_timeout": contact,
         "pc.wait_prim_timeout": max(6 * suspect, 120 if fast else 0),
     }
-
-
-def _running_timers(timing: Timing) -> str:
-    """The timers that a running member can change, with the defaults of those that the profile leaves alone."""
-    wanted = _EVS_DEFAULTS | {name: seconds for name, seconds in timers(timing).items() if name in _EVS_DEFAULTS}
-    return " ".join(f"{name}=PT{seconds:g}S" for name, seconds in wanted.items())
 
 
 def provider_options(topology: Topology, node: Node) -> dict[str, str]:
@@ -200,9 +187,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         "MEMBERS": members,
         "CHECK_PORT": str(CHECK_PORT),
     }
-    timed = {**env, "TIMERS": _running_timers(topology.timing)}
     configure = tuple(
-        configured(RECIPE, node.name, timed, _files(topology, node), frozenset({CA_PEM, ENDPOINT_PEM}))
+        configured(RECIPE, node.name, env=env, files=_files(topology, node), secrets=frozenset({CA_PEM, ENDPOINT_PEM}))
         for node in nodes
     )
     start: tuple[Step, ...] = ()
@@ -257,7 +243,17 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         timeout=1200,
     )
     joined = {node.name: {**env, "ADDRESS": str(node.ip)} for node in nodes}
-    return (*configure, *start, schemas, ready, *memberships(RECIPE, "member", joined, ready.name, 1200))
+    waited = memberships(RECIPE, "member", joined, ready.name, 1200)
+    refresh = _refresh(topology, joined, waited or (ready,)) if managed else ()
+    return (*configure, *start, schemas, ready, *waited, *refresh)
+
+
+def _refresh(topology: Topology, members: Mapping[str, Mapping[str, str]], after: Iterable[Step]) -> tuple[Step, ...]:
+    """Pacemaker restarts the members that run with other timers. These two timers determine all others."""
+    seconds = timers(topology.timing)
+    wanted = " ".join(f"{seconds[f'evs.{name}']:f}" for name in ("inactive_check_period", "suspect_timeout"))
+    own = {"TIMERS": wanted, "CLONE": resource(topology).clone}
+    return one_by_one(RECIPE, "refresh", {node: {**env, **own} for node, env in members.items()}, after, 1800)
 
 
 def resource(topology: Topology) -> Resource:

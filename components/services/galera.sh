@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Galera on one node. CA_FILE, CERTIFICATE, CONFIG, ADDRESS, MEMBERS, CHECK_PORT; start: BOOTSTRAP;
-# configure: TIMERS (name=value ...); databases: DATABASES (name:SECRET ...); ready: SIZE.
+# refresh: TIMERS, CLONE; databases: DATABASES (name:SECRET ...); ready: SIZE.
 
 configure() {
     secret_file CA_PEM "$CA_FILE" root root 0644
@@ -10,23 +10,7 @@ configure() {
         useradd --system --no-create-home --home-dir /nonexistent --shell /usr/sbin/nologin --gid nogroup clustercheck
     reload_units
     converge_unit galera-check.service /etc/systemd/system/galera-check.service /usr/local/lib/halab/galera_check.py
-    retime
     say "galera: configured"
-}
-
-# A member that runs takes its timers without a restart. Galera refuses a value that conflicts with another timer's
-# present value, so it may take several rounds. A member that is not primary takes them at its next start.
-retime() {
-    local timer refused _
-    [ -S /run/mysqld/mysqld.sock ] && [ "$(status wsrep_ready)" = ON ] || return 0
-    for _ in $TIMERS; do
-        refused=
-        for timer in $TIMERS; do
-            mysql --connect-timeout=10 -e "SET GLOBAL wsrep_provider_options = '$timer'" || refused+=" $timer"
-        done
-        [ -n "$refused" ] || return 0
-    done
-    fail "Galera refuses the timers$refused; see /var/log/mysql/error.log"
 }
 
 status() { mysql --connect-timeout=10 -N -B -e "SHOW GLOBAL STATUS LIKE '$1'" | cut -f2; }
@@ -147,4 +131,17 @@ ready() {
 member() {
     retry_until 900 "the member at $ADDRESS" serves "$ADDRESS"
     say "galera: $ADDRESS serves"
+}
+
+refresh() {
+    local running
+    retry_until 900 "this member" serves "$ADDRESS"
+    running=$(mysql --connect-timeout=10 -N -B -e "SELECT CONCAT(FORMAT(@@wsrep_provider_evs_inactive_check_period, 6),
+        ' ', FORMAT(@@wsrep_provider_evs_suspect_timeout, 6))")
+    if [ "$running" != "$TIMERS" ]; then
+        crm_resource --restart --resource "$CLONE" --node "$HOSTNAME" --timeout 900s ||
+            fail "Pacemaker did not restart Galera; see $HALAB_LOG/$HALAB_STEP.log"
+        retry_until 900 "this member" serves "$ADDRESS"
+    fi
+    say "galera: runs with its present timers"
 }

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from pathlib import Path
 
 from halab.components.cluster import fencing
 from halab.components.parts import Operation, Resource, ServicePart
 from halab.components.recipe import File, Recipe
 from halab.components.services import messaging
-from halab.components.steps import Step, configured, contents, memberships, on
+from halab.components.steps import Step, configured, contents, memberships, on, one_by_one
 from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
@@ -58,9 +58,9 @@ def advanced(topology: Topology) -> str:
 
 
 def environment(topology: Topology, node: Node) -> str:
-    """rabbitmq-env.conf: one scheduler that sleeps when idle, since a busy wait starves an emulated guest; figures of each
-    queue and stream every minute, since these and Raft's heartbeats are most of what an idle member costs; and the
-    start that the image prepared (images/controller/halab_rabbitmq.erl)."""
+    """rabbitmq-env.conf: one scheduler that sleeps when idle, since a busy wait starves an emulated guest;
+    figures of each queue and stream every minute, since these and Raft's heartbeats are most of what an idle member
+    costs; and the start that the image prepared (images/controller/halab_rabbitmq.erl)."""
     address = "{" + ",".join(str(node.ip).split(".")) + "}"
     schedulers = "+S 1:1 +SDcpu 1:1 +SDio 2 +A 1 +sbwt none +sbwtdcpu none +sbwtdio none"
     seldom = f"-aten heartbeat_interval {topology.timing.raft_heartbeat}"
@@ -170,19 +170,18 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     return (*configure, *start, ready, *waited, *_refresh(topology, waited or (ready,)), *messaging.steps(topology))
 
 
-def _refresh(topology: Topology, first: Iterable[Step]) -> Iterator[Step]:
-    """Members whose files have changed restart one after another. `first`: the steps that this waits for."""
-    after = frozenset(step.name for step in first)
-    for node in topology.voters(Service.RABBITMQ):
-        name = on(RECIPE, "refresh", node.name)
-        env = {
+def _refresh(topology: Topology, after: Iterable[Step]) -> tuple[Step, ...]:
+    """Members whose files have changed restart."""
+    members = {
+        node.name: {
             **contents(_files(topology, node)),
             "MEMBERS": f"{node.name}/{node.ip}",
             "PORT": str(PORT),
             "CLONE": resource(topology).clone if _managed(topology, node) else "",
         }
-        yield Step(name, node.name, RECIPE, "refresh", env, after=after, timeout=2400)
-        after = frozenset({name})
+        for node in topology.voters(Service.RABBITMQ)
+    }
+    return one_by_one(RECIPE, "refresh", members, after, 2400)
 
 
 def resource(topology: Topology) -> Resource:

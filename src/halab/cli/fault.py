@@ -45,6 +45,7 @@ def run(
     ] = True,
     snapshot: Annotated[str, typer.Option("--from", metavar="NAME", help="Restore this snapshot first.")] = "golden",
     seed: Annotated[int | None, typer.Option(help="Repeat the random order of an earlier run.")] = None,
+    node: Annotated[str, typer.Option(metavar="NAME", help="The victim of node-lost; default: by the seed.")] = "",
     limit: Annotated[
         int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not healthy by then.")
     ] = 1800,
@@ -58,7 +59,7 @@ def run(
     from halab.fault.command import run
     from halab.fault.experiment import Options
 
-    return run(found, names, Options(snapshot if restore else "", seed, limit, confirmed), as_json=as_json)
+    return run(found, names, Options(snapshot if restore else "", seed, limit, confirmed, node=node), as_json=as_json)
 
 
 @app.command(

@@ -6,14 +6,14 @@ Goals are seconds: of a probe's longest outage, and under the released key "well
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeAlias
 
 from halab.api.node import Node
 from halab.components.services import messaging, openstack
 from halab.components.topology import Topology
-from halab.components.variant import Membership, Role, Service, VipManager
+from halab.components.variant import PROXIED, Membership, Role, Service
 from halab.errors import RefusedError
 from halab.fault import faults
 from halab.fault.injection import Fault, Together
@@ -23,6 +23,8 @@ from halab.stack.nodes import CONTAINERS
 Goals: TypeAlias = Mapping[str, float]
 #: Seconds that timed faults last. A lost node stays off for longer than oslo.messaging needs to give up on it.
 BRIEF, _STORAGE_AWAY, _LONG = 45.0, 60.0, 180.0
+#: Longer than memcached's clients avoid a silent member, so that their next attempt is measured too.
+_LOST = 30.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,6 +36,8 @@ class Entry:
     `needs_vms`: why containers cannot have the fault. `in_containers`: what they cannot show of it.
     `may_fence`: if not, a fencing fails the run. `cold_start`: a cloud without Pacemaker needs `recover` afterwards.
     `without_fencing`: seconds for which the victim's fence devices are stopped.
+    `until_steady`: after `lasts`, the fault stays for as long as a probe fails, up to that many seconds in all.
+    `victims`: the nodes among which the user may choose.
     """
 
     name: str
@@ -48,6 +52,8 @@ class Entry:
     may_fence: bool = True
     cold_start: bool = False
     without_fencing: float = 0.0
+    until_steady: float = 0.0
+    victims: Callable[[Topology], Sequence[str]] = lambda topology: ()
 
     def limitation(self, domain_type: str) -> str:
         """What a run on this kind of node cannot show, or "". A run with a limitation enters no comparison."""
@@ -62,6 +68,17 @@ class Entry:
 def core(topology: Topology) -> list[str]:
     """The nodes that the cloud's own clusters consist of."""
     return [node.name for node in topology.nodes if node.role not in (Role.STORAGE, Role.GATEWAY, Role.COMPUTE)]
+
+
+def control_plane(topology: Topology) -> list[str]:
+    """The nodes with a clustered service or an API."""
+    serving = {node.name for service in PROXIED for node in topology.running(service)}
+    return [node.name for node in topology.nodes if node.name in {*serving, *core(topology)}]
+
+
+def _lose_node(targets: Targets, chance: random.Random) -> Fault:
+    name = targets.chosen or chance.choice(control_plane(targets.cloud.topology))
+    return faults.PowerOff(targets.cloud.node(name), stay_off=True)
 
 
 def _all_off(targets: Targets, chance: random.Random, *, synced: bool = False) -> Fault:
@@ -94,8 +111,9 @@ def _goals(**seconds: float) -> Callable[[Topology], Goals]:
     return lambda topology: seconds
 
 
-def _by_vip_manager(pacemaker: Goals, keepalived: Goals) -> Callable[[Topology], Goals]:
-    return lambda topology: keepalived if topology.stack.vips.manager is VipManager.KEEPALIVED else pacemaker
+def _node_lost(topology: Topology) -> Goals:
+    """Without fencing nobody tells the survivors, and an RPC client has to time out."""
+    return {**_FIVE, "rpc": 5 if topology.clusters else 10}
 
 
 def _all_back(topology: Topology) -> Goals:
@@ -124,21 +142,28 @@ def _needs_remotes(topology: Topology) -> str:
     return _needs_instances(topology) or ("" if remotes else "no cluster fences its computes")
 
 
-_OWNER_LOST = _by_vip_manager(
-    {"ping": 25, "api": 30, "token": 30, "database": 30}, {"ping": 5, "api": 10, "token": 10, "database": 15}
-)
-_PROXY_LOST = _by_vip_manager(
-    {"ping": 20, "api": 20, "token": 20, "database": 20}, {"ping": 10, "api": 10, "token": 10, "database": 10}
-)
-_UNNOTICED = _goals(ping=5, api=5, token=5, login=5, database=5, message=5)
+_FIVE = dict.fromkeys(("ping", "api", "token", "login", "listing", "database"), 5.0)
+_UNNOTICED = _goals(**dict.fromkeys((*_FIVE, "message", "rpc"), 1.0))
+NODE_LOST = "node-lost"
 
 FAULTS = (
+    Entry(
+        NODE_LOST,
+        f"any one node of the control plane loses power, and stays off for {_LOST:.0f} s and until all probes succeed",
+        "whatever the node held moves to the survivors, and clients continue there; no write is lost",
+        _lose_node,
+        _node_lost,
+        lasts=_LOST,
+        lacking=_needs_second_owner,
+        until_steady=_LONG,
+        victims=control_plane,
+    ),
     Entry(
         "vip-owner-off",
         "hard power-off of the node that holds the database's VIP",
         "the VIPs move and the database answers from another node; Pacemaker, where it runs, fences the node",
         lambda targets, _: faults.PowerOff(targets.vip_owner()),
-        _OWNER_LOST,
+        _node_lost,
         lasts=None,
     ),
     Entry(
@@ -146,7 +171,7 @@ FAULTS = (
         f"the node that holds the database's VIP loses power and stays off for {_LONG:.0f} s",
         "as vip-owner-off, but no restarted node resets old connections, so clients must time out by themselves",
         lambda targets, _: faults.PowerOff(targets.vip_owner(), stay_off=True),
-        _OWNER_LOST,
+        _node_lost,
         lasts=_LONG,
         lacking=_needs_second_owner,
     ),
@@ -155,7 +180,7 @@ FAULTS = (
         "hard power-off of a database member that takes no writes and, if possible, holds no VIP",
         "writes pause until Galera drops the member; Pacemaker, where it runs, fences it",
         lambda targets, _: faults.PowerOff(targets.bystander(Service.GALERA)),
-        _goals(ping=5, api=5, token=5, database=15),
+        _node_lost,
         lasts=None,
     ),
     Entry(
@@ -163,21 +188,21 @@ FAULTS = (
         "kill -9 of HAProxy on the node that holds the database's VIP",
         "HAProxy is restarted or the VIPs move, whichever is sooner",
         lambda targets, _: faults.Kill(targets.vip_owner(), "haproxy"),
-        _PROXY_LOST,
+        _goals(**_FIVE),
     ),
     Entry(
         "api-kill",
         "kill -9 of one keystone",
         "HAProxy sends requests to the other keystones, and the killed keystone is restarted",
         lambda targets, _: faults.Kill(targets.bystander(Service.KEYSTONE), unit=openstack.KEYSTONE.unit),
-        _goals(api=5, token=5, well=30),
+        _goals(api=1, token=1, login=1, listing=1, well=30),
     ),
     Entry(
         "database-kill",
         "kill -9 of the MariaDB that takes the writes",
         "HAProxy moves all clients to another member; the killed member is restarted and rejoins; no write is lost",
         lambda targets, _: faults.Kill(targets.writer, "mariadbd"),
-        _goals(database=15, well=300),
+        _goals(**_FIVE, well=300),
     ),
     Entry(
         "queue-kill",
@@ -199,7 +224,7 @@ FAULTS = (
         "all links of the node that holds the database's VIP go down",
         "the VIPs move; Pacemaker, where it runs, fences the node first, so that no VIP has two owners",
         lambda targets, _: faults.LinkDown(targets.vip_owner()),
-        _OWNER_LOST,
+        _node_lost,
         lasts=None,
     ),
     Entry(
@@ -207,7 +232,7 @@ FAULTS = (
         "the node that holds the database's VIP loses all other nodes, while clients still reach both sides",
         "Pacemaker fences the node before the VIPs move; under keepalived, VIPs get two owners and the run fails",
         lambda targets, _: faults.Partition(targets.vip_owner()),
-        _OWNER_LOST,
+        _node_lost,
         lasts=None,
         lacking=_needs_second_owner,
     ),
@@ -216,7 +241,7 @@ FAULTS = (
         "the node that holds the database's VIP is paused for longer than corosync's token timeout",
         "the cloud treats the node as if it had lost power",
         lambda targets, _: faults.Pause(targets.vip_owner()),
-        _OWNER_LOST,
+        _node_lost,
         lasts=None,
     ),
     Entry(

@@ -49,7 +49,8 @@ def listing(workspace: Workspace) -> list[dict[str, object]]:
 
 
 def run(workspace: Workspace, names: Sequence[str], options: Options, *, as_json: bool) -> int:
-    return _run(workspace, [experiment.applicable(workspace, name) for name in names], options, as_json)
+    entries = [experiment.applicable(workspace, name, options.node) for name in names]
+    return _run(workspace, entries, options, as_json)
 
 
 class _Command(Fault):

@@ -13,6 +13,7 @@ from typing import Any
 from halab.admission import admission
 from halab.api.cloud import Cloud
 from halab.components.variant import Service
+from halab.components.variant.problems import shown
 from halab.errors import HalabError, RefusedError
 from halab.fault import catalog, checkers, display, faults, result, workloads
 from halab.fault.catalog import Entry
@@ -41,20 +42,25 @@ MESSAGES = "rabbitmq: every message sent once is delivered once"
 @dataclass(frozen=True, slots=True)
 class Options:
     """`restore`: the snapshot to begin with, or "" for the cloud as it is. `timeout`: seconds from the injection until
-    the cloud must be healthy. `confirmed`: the description of the only injection that is allowed, if any."""
+    the cloud must be healthy. `confirmed`: the description of the only injection that is allowed, if any. `node`:
+    the victim, for a fault that lets the user choose."""
 
     restore: str = "golden"
     seed: int | None = None
     timeout: float = 1800.0
     confirmed: str = ""
     cancel: threading.Event = field(default_factory=threading.Event)
+    node: str = ""
 
 
-def applicable(workspace: Workspace, name: str) -> Entry:
-    """Raises RefusedError for a fault that does not exist, or does not apply to the stack."""
+def applicable(workspace: Workspace, name: str, node: str = "") -> Entry:
+    """Raises RefusedError for a fault that does not exist, does not apply to the stack, or cannot hit that node."""
     entry = catalog.find(name)
     if lacking := entry.why_not(workspace.topology, nodes.expected(workspace)):
         raise RefusedError(f"NAME: {name!r}: does not apply to stack {workspace.stack}: {lacking}")
+    if node and node not in (victims := entry.victims(workspace.topology)):
+        rule = f"one of {', '.join(victims)} is needed" if victims else f"{name} chooses its own victim"
+        raise RefusedError(f"--node: {shown(node)}: {rule}")
     return entry
 
 
@@ -91,7 +97,7 @@ def _restore(cloud: Cloud, snapshot: str) -> None:
 def _run(
     cloud: Cloud, entry: Entry, options: Options, canary: workloads.Canary | None, say: Callable[[str], None]
 ) -> Result:
-    began, targets = now(), Targets(cloud)
+    began, targets = now(), Targets(cloud, options.node)
     prepare(cloud)
     fault = entry.plan(targets, random.Random(options.seed))
     if options.confirmed and options.confirmed != str(fault):
@@ -148,6 +154,7 @@ def play(scenario: Scenario, entry: Entry, fault: Fault, timeout: float) -> None
             disabled.undo()
         if entry.lasts is not None:
             scenario.sleep(entry.lasts)
+            scenario.wait(lambda: not scenario.failing(), entry.until_steady - entry.lasts)
         else:
             if not scenario.wait(lambda: all(map(scenario.restarted, fenced)), deadline - scenario.clock()):
                 waiting = ", ".join(node.name for node in fenced if not scenario.restarted(node))

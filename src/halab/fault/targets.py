@@ -54,10 +54,13 @@ def fencing_cluster(cloud: Cloud, node: Node) -> Cluster | None:
 
 
 class Targets:
-    """The roles at one moment: each is looked up once. Raises HalabError where a role has no single node."""
+    """The roles at one moment: each is looked up once. Raises HalabError where a role has no single node.
 
-    def __init__(self, cloud: Cloud) -> None:
-        self.cloud = cloud
+    `chosen` names the victim of a fault that can hit any of several nodes.
+    """
+
+    def __init__(self, cloud: Cloud, chosen: str = "") -> None:
+        self.cloud, self.chosen = cloud, chosen
 
     @cached_property
     def holders(self) -> dict[str, list[Node]]:

@@ -83,7 +83,7 @@ def problems(topology: Topology, cluster: Cluster, state: crm.ClusterState | Non
         yield Trouble(f"{name}: no quorum", Reason.NO_QUORUM, node, cluster.name)
     if not state.fencing:
         yield Trouble(f"{name}: fencing is off (stonith-enabled=false)", Reason.FENCING_OFF, node, cluster.name)
-    elif not _devices_started(state):
+    elif not _devices_started(topology, state):
         yield Trouble(f"{name}: its fence devices are not started", Reason.RESOURCE_STOPPED, node, cluster.name)
     if state.stopped:
         yield Trouble(f"{name}: stop-all-resources=true", Reason.DISABLED, node, cluster.name)
@@ -130,11 +130,14 @@ def outdated(topology: Topology, cluster: Cluster, state: crm.ClusterState) -> l
     return [record for record in own_failures(topology, cluster, state) if runs_again(*record)]
 
 
+def _devices_started(topology: Topology, state: crm.ClusterState) -> bool:
+    return all(len(state.where(device)) == 1 for device in fencing.devices(topology))
+
+
 def fence_lines(
     topology: Topology, cluster: Cluster, state: crm.ClusterState | None, proofs: Mapping[str, float]
 ) -> Iterator[FenceLine]:
-    devices = fencing.devices(topology)
-    started = state is not None and all(len(state.where(device)) == 1 for device in devices)
+    started = state is not None and _devices_started(topology, state)
     verdict: tuple[Health, Reason | None, str] = (Health.HEALTHY, None, "started")
     if state is None:
         verdict = (Health.UNKNOWN, Reason.NOT_CHECKED, "unknown")
@@ -143,4 +146,4 @@ def fence_lines(
     elif not started:
         verdict = (Health.FAILED, Reason.RESOURCE_STOPPED, "not started")
     for node in fencing.targets(topology, cluster):
-        yield FenceLine(node.name, len(devices), started, proofs.get(node.name), *verdict)
+        yield FenceLine(node.name, len(fencing.devices(topology)), started, proofs.get(node.name), *verdict)
