@@ -50,7 +50,7 @@ def _timers(timing: Timing) -> str:
         return f"    token: {token}\n"
     fast = timing.profile is Profile.FAST
     coefficient = f"    token_coefficient: {timing.token_coefficient}\n" if fast else ""
-    interval, timeout = (token // 10, token * 8 // 10) if fast else (token // 4, token // 2)
+    interval, timeout = (token // 5, token) if fast else (token // 4, token // 2)
     return f"""    token: {token}
 {coefficient}    seqno_unchanged_const: 3
     interface {{

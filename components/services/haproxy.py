@@ -138,7 +138,7 @@ def _single(topology: Topology, listener: Listener) -> Iterator[str]:
     yield "    clitcpka-cnt 3"
     # After a reload the table is empty until the old process has handed it over.
     yield "    tcp-request inspect-delay 500ms"
-    yield from ("    tcp-request content accept if { table_cnt gt 0 }", "    tcp-request content accept if WAIT_END")
+    yield "    tcp-request content accept if { table_cnt gt 0 } || { uptime gt 1 } || WAIT_END"
     yield "    default-server on-marked-down shutdown-sessions"
     for index, (node, relay) in enumerate(relays.items()):
         yield f"    server {node.name} abns@{relay} track {relay}/{node.name}{' backup' if index else ''}"

@@ -31,6 +31,8 @@ def config(topology: Topology, node: Node) -> str:
         f"cluster_formation.classic_config.nodes.{index} = rabbit@{peer.name}\n"
         for index, peer in enumerate(topology.voters(Service.RABBITMQ), start=1)
     )
+    poll = topology.timing.raft_poll
+    detector = f"raft.adaptive_failure_detector.poll_interval = {poll}\n" if poll else ""
     return f"""cluster_formation.peer_discovery_backend = classic_config
 {peers}cluster_formation.discovery_retry_limit = 600
 cluster_formation.discovery_retry_interval = 1000
@@ -47,7 +49,7 @@ log.file = false
 net_ticktime = {fencing.silence(topology).tick}
 quorum_queue.continuous_membership_reconciliation.enabled = true
 quorum_queue.continuous_membership_reconciliation.target_group_size = {len(topology.voters(Service.RABBITMQ))}
-vm_memory_calculation_strategy = erlang
+{detector}vm_memory_calculation_strategy = erlang
 vm_memory_high_watermark.relative = 0.3
 """
 

@@ -69,7 +69,8 @@ class Silence:
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """Every timer of a stack: milliseconds for `token`, `token_coefficient` and `raft_heartbeat`, otherwise seconds.
+    """Every timer of a stack: milliseconds for `token`, `token_coefficient` and RabbitMQ's `raft_*`, otherwise
+    seconds. None leaves a timer at its project's default.
 
     `unfenced` takes the place of `silence` where no cluster fences a lost node, so that nobody tells the survivors.
     `prompt_fencing`: a fencing is confirmed as soon as the victim is off; it is powered on afterwards.
@@ -93,6 +94,7 @@ class Timing:
     proxy: Proxy
     galera_suspect: int
     raft_heartbeat: int
+    raft_poll: int | None
     reconnect_delay: float | None
     cache_timeout: float
     token_cache_timeout: int
@@ -124,6 +126,7 @@ _PATIENT = Timing(
     proxy=Proxy(connect=10_000, answer=10_000, retry=1000, fall=3),
     galera_suspect=20,
     raft_heartbeat=1000,
+    raft_poll=None,
     reconnect_delay=None,
     cache_timeout=0.5,
     token_cache_timeout=1,
@@ -167,6 +170,8 @@ _FAST = replace(
     haproxy_check=1,
     proxy=Proxy(connect=250, answer=2000, retry=100, fall=7, relay_retries=3),
     galera_suspect=2,
+    raft_heartbeat=750,
+    raft_poll=500,
     reconnect_delay=0.1,
     cache_timeout=0.25,
     ovn_election=2,

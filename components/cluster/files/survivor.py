@@ -13,6 +13,7 @@ from __future__ import annotations
 import grp
 import json
 import os
+import re
 import select
 import socket
 import struct
@@ -29,10 +30,13 @@ _PROBE = 0.5
 #: A notice is a datagram, and may be lost.
 _COPIES = 3
 _ARP = 0x0806
-#: rtnetlink(7): the groups RTMGRP_NEIGH and RTMGRP_IPV4_IFADDR, and the messages RTM_NEWADDR and RTM_NEWNEIGH.
-_GROUPS, _NEW_ADDRESS, _NEW_NEIGHBOUR = 0x14, 20, 28
-#: The owner of a VIP that is on this node.
-HERE = "this node"
+#: rtnetlink(7): the groups RTMGRP_NEIGH and RTMGRP_IPV4_IFADDR, and the messages RTM_NEWADDR, RTM_DELADDR and
+#: RTM_NEWNEIGH.
+_GROUPS, _NEW_ADDRESS, _OLD_ADDRESS, _NEW_NEIGHBOUR = 0x14, 20, 21, 28
+#: The owner of a VIP that is on this node, and of one that has just left it.
+HERE, LEFT = "this node", "another node"
+#: Milliseconds by which this daemon may learn of a VIP's move after the kernel.
+_LAG = 50
 
 
 def victim(config: Mapping[str, Any], sender: tuple[str, int], name: str) -> str | None:
@@ -43,15 +47,16 @@ def victim(config: Mapping[str, Any], sender: tuple[str, int], name: str) -> str
 
 
 def owners(messages: bytes) -> Iterator[tuple[str, str]]:
-    """Each address in these rtnetlink messages, with the MAC address that has it, or with HERE."""
+    """Each address in these rtnetlink messages, with the MAC address that has it, HERE or LEFT."""
     while len(messages) >= 16:
         length, kind = struct.unpack_from("=IH", messages)
         body, messages = messages[16:length], messages[max(16, (length + 3) & ~3) :]
-        if kind in (_NEW_ADDRESS, _NEW_NEIGHBOUR) and body[0] == socket.AF_INET:
+        own = {_NEW_ADDRESS: HERE, _OLD_ADDRESS: LEFT}.get(kind)
+        if (own or kind == _NEW_NEIGHBOUR) and body[0] == socket.AF_INET:
             # Attribute 1 is the address in both; 2 is a neighbour's MAC address.
-            found = dict(_attributes(body[8 if kind == _NEW_ADDRESS else 12 :]))
+            found = dict(_attributes(body[8 if own else 12 :]))
             if 1 in found and 2 in found:
-                yield socket.inet_ntoa(found[1]), HERE if kind == _NEW_ADDRESS else found[2].hex(":")
+                yield socket.inet_ntoa(found[1]), own or found[2].hex(":")
 
 
 def _attributes(data: bytes) -> Iterator[tuple[int, bytes]]:
@@ -68,9 +73,28 @@ def _run(*command: str) -> str:
     return done.stdout
 
 
-def _drop(address: str, state: str) -> int:
+def silent_ports(listing: str, milliseconds: float) -> list[str]:
+    """The local ports of the connections in `ss --info --oneline` that have had no acknowledgement for so long."""
+    rows = ((line.split(), re.search(r" lastack:(\d+)", line)) for line in listing.splitlines())
+    return [row[2].rpartition(":")[2] for row, idle in rows if (int(idle[1]) if idle else 0) >= milliseconds]
+
+
+def _ss(*words: str) -> str:
+    return _run("ss", "--no-header", "--numeric", "--tcp", "--oneline", *words)
+
+
+def _drop_all(address: str) -> int:
     """Returns the number of connections that were ended."""
-    return len(_run("ss", "--kill", "--no-header", "--numeric", "--tcp", "state", state, "dst", address).splitlines())
+    return len(_ss("--kill", "state", "connected", "exclude", "time-wait", "dst", address).splitlines())
+
+
+def _drop_older(address: str) -> int:
+    """Spares the connections that the new owner has answered, and those that are still being opened."""
+    began, chosen = time.monotonic(), ("state", "established", "dst", address)
+    listing = _ss("--info", *chosen)
+    if ports := silent_ports(listing, _LAG + 1000 * (time.monotonic() - began)):
+        _ss("--kill", *chosen, f"and ( {' or '.join(f'sport = :{port}' for port in ports)} )")
+    return len(ports)
 
 
 class Survivor:
@@ -127,7 +151,7 @@ class Survivor:
             self._arp.bind((self._config["interface"], _ARP))
         self._fenced[address] = name
         self._route("replace", address)
-        print(f"{name} is fenced, says {sender}: {_drop(address, 'connected')} connections ended", flush=True)
+        print(f"{name} is fenced, says {sender}: {_drop_all(address)} connections ended", flush=True)
 
     def _seen(self, address: str) -> None:
         if name := self._fenced.pop(address, None):
@@ -149,11 +173,14 @@ class Survivor:
                 arp.sendto(request, (self._config["interface"], _ARP, 0, 0, b"\xff" * 6))
 
     def _owned(self, address: str, owner: str) -> None:
-        if address in self._config["vips"]:
-            former, self._owners[address] = self._owners.get(address, owner), owner
-            if former != owner:
-                # A connection that is still being opened reaches the new owner by itself.
-                print(f"{address} has moved to {owner}: {_drop(address, 'established')} connections ended", flush=True)
+        former = self._owners.get(address, owner)
+        # While this node has the address, the kernel still reports on its entry for the owner before.
+        if address not in self._config["vips"] or (former == HERE and owner != LEFT):
+            return
+        self._owners[address] = owner
+        if former not in (owner, LEFT):
+            ended = _drop_all(address) if owner == LEFT else _drop_older(address)
+            print(f"{address} has moved to {owner}: {ended} connections ended", flush=True)
 
 
 def _open_pipe(path: str) -> int:
