@@ -33,6 +33,7 @@ def properties(topology: Topology, cluster: Cluster) -> dict[str, str]:
         "no-quorum-policy": "stop",
         "dc-deadtime": "2s",
         "cluster-recheck-interval": f"{timers.recheck}s",
+        **({"transition-delay": f"{timers.transition_delay}ms"} if timers.transition_delay else {}),
         "start-failure-is-fatal": "false",
         "load-threshold": "2000%",
         "node-action-limit": "16",

@@ -69,10 +69,12 @@ class Silence:
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """Every timer of a stack: milliseconds for `token`, `token_coefficient` and RabbitMQ's `raft_*`, otherwise
-    seconds. None leaves a timer at its project's default.
+    """Every timer of a stack: milliseconds for `token`, `token_coefficient`, `transition_delay` and RabbitMQ's
+    `raft_*`, otherwise seconds. None leaves a timer at its project's default.
 
     `unfenced` takes the place of `silence` where no cluster fences a lost node, so that nobody tells the survivors.
+    `transition_delay`: Pacemaker's controller sleeps for a second each time it wants a decision while its CIB updates
+    are pending, as they are for 0.2 s after a member is lost.
     `prompt_fencing`: a fencing is confirmed as soon as the victim is off; it is powered on afterwards.
     """
 
@@ -81,6 +83,7 @@ class Timing:
     token_coefficient: int
     stonith: int
     recheck: int
+    transition_delay: int | None
     prompt_fencing: bool
     tells_survivors: bool
     remote_monitor: int
@@ -113,6 +116,7 @@ _PATIENT = Timing(
     token_coefficient=650,
     stonith=120,
     recheck=60,
+    transition_delay=None,
     prompt_fencing=False,
     tells_survivors=True,
     remote_monitor=20,
@@ -160,6 +164,7 @@ _FAST = replace(
     profile=Profile.FAST,
     token=1000,
     token_coefficient=0,
+    transition_delay=250,
     prompt_fencing=True,
     remote_monitor=1,
     remote_timeout=4,
