@@ -33,13 +33,14 @@ class Timing:
     token_timeout: int
 
 
+LIFETIME, DEAD_RETRY = 10, 20
 EMULATED = Timing(lifetime=60, timeout=3, dead_retry=60, token_timeout=3)
 
 
 def native(topology: Topology) -> Timing:
     """A login uses five of keystone's connection pools, and each waits for a hung member once."""
     timing = topology.timing
-    return Timing(lifetime=10, timeout=timing.cache_timeout, dead_retry=20, token_timeout=timing.token_cache_timeout)
+    return Timing(LIFETIME, timing.cache_timeout, DEAD_RETRY, timing.token_cache_timeout)
 
 
 def places(nodes: Iterable[Node]) -> tuple[str, ...]:

@@ -54,8 +54,8 @@ def config(topology: Topology, node: Node) -> str:
                 "account_autocreate": "true",
                 "concurrent_gets": "true",
                 # Seconds in memcached, where a member that was silent has missed the deletions.
-                "recheck_account_existence": str(memcached.native(topology).lifetime),
-                "recheck_container_existence": str(memcached.native(topology).lifetime),
+                "recheck_account_existence": str(memcached.LIFETIME),
+                "recheck_container_existence": str(memcached.LIFETIME),
                 **swift.TIMEOUTS,
             },
             **sections,

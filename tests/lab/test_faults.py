@@ -28,7 +28,7 @@ def test_the_catalog_s_fault_is_survived(cloud: Cloud, name: str) -> None:
         assert "database writer" not in result["held"][result["victims"][0]]
     if name == "vip-owner-lost":
         assert min(result["fenced"].values()) >= 180, "the victim stayed off"
-        assert outages(result)["rpc"] > 3 * outages(result)["message"], "only a real call shows oslo.messaging's hang"
+        assert outages(result)["rpc"] < 60, "without the fencing's notice, oslo.messaging waits for its heartbeat"
 
 
 def test_a_rabbitmq_whose_quorum_queues_have_stopped_is_reported_and_restarted(cloud: Cloud) -> None:

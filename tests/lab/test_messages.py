@@ -38,7 +38,7 @@ def executions(cloud: Cloud, member: str) -> set[str]:
     sections = {
         "DEFAULT": {"transport_url": f"rabbit://{login}@{cloud.topology.node(member).ip}/"},
         "oslo_concurrency": {"lock_path": "/run"},
-        "oslo_messaging_rabbit": messaging.options(),
+        "oslo_messaging_rabbit": messaging.options(cloud.topology),
     }
     program = (Path(__file__).parent / "inside/casts.py").read_text()
     for name, text in (("conf", openstack.ini(sections)), ("py", program)):

@@ -498,9 +498,9 @@ def test_fencing_works_again_while_the_compute_is_still_cut_off(state: Path) -> 
     cloud.hypervisor.answer = fence
     run = played(cloud, "fencing-broken", without_fencing=0.1)
     assert cloud.hypervisor.done == [
-        "controller-1: stop_devices fence-a fence-b",
+        "controller-1: stop_devices fence-a",
         "link down compute-2",
-        "controller-1: start_devices fence-a fence-b",
+        "controller-1: start_devices fence-a",
     ]
     assert (list(run.history.fenced), run.history.of(Kind.OPERATOR)) == (["compute-2"], ())
 

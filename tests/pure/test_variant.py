@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from halab.components.cluster import cib
-from halab.components.cluster.fencing import DEVICES
+from halab.components.cluster.fencing import FIRST
 from halab.components.plan import managed
 from halab.components.services import PARTS
 from halab.components.topology import Topology, derive
@@ -93,7 +93,7 @@ def test_what_the_rules_know_of_services_and_images_is_so() -> None:
 def test_the_rules_know_the_fence_agent_s_own_limit(collapsed: Topology) -> None:
     (cluster,) = collapsed.clusters
     tree = ElementTree.fromstring(cib.document(collapsed, cluster, managed(collapsed)))
-    device = tree.find(f".//primitive[@id='{DEVICES[0]}']/instance_attributes/nvpair[@name='timeout']")
+    device = tree.find(f".//primitive[@id='{FIRST}']/instance_attributes/nvpair[@name='timeout']")
     assert device is not None
     assert int(device.attrib["value"]) == AGENT_LIMIT
 

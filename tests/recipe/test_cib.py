@@ -135,7 +135,7 @@ def test_every_resource_starts_at_once_and_where_it_belongs(
             (owner,) = starts[vip.resource]
             assert owner in starts["haproxy"]
             assert vip.prefers in (None, owner)
-    for device in fencing.DEVICES:
+    for device in fencing.devices(topology):
         assert set(starts[device]) <= members
     for node in cluster.remotes:
         assert set(starts[node.name]) <= members

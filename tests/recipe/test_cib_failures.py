@@ -87,7 +87,7 @@ def test_a_lost_member_is_fenced_and_costs_the_others_nothing(
         (owner,) = now[vip]
         assert owner in others
     # Each is still at hand to fence the next.
-    assert now["fence-a"] | now["fence-b"] <= set(others)
+    assert now["fence-a"] <= set(others)
     for remote in cluster.remotes:
         assert now[remote.name] <= set(others)
 
@@ -116,7 +116,7 @@ def test_a_minority_fences_nobody_and_lets_go_of_everything(
     gone = [option for other in others for option in ("--node-fail", other)]
     reaction = simulation.react("--quorum", "0", *gone)
     assert reaction.fenced == set()
-    left = {name for name, nodes in simulation.running().items() if alone in nodes} - {"fence-a", "fence-b"}
+    left = {name for name, nodes in simulation.running().items() if alone in nodes} - {"fence-a"}
     assert left == set()
 
 
@@ -128,7 +128,7 @@ def test_a_lost_remote_node_is_fenced_and_nothing_else_moves(
     remote = cluster.remotes[0].name
     (host,) = simulation.running()[remote]
     # What comes after it depends on the node's being back, which no simulation knows.
-    reaction = simulation.once(*simulation.failure(remote, host, topology.stack.timers.remote_monitor))
+    reaction = simulation.once(*simulation.failure(remote, host, topology.timing.remote_monitor))
     assert reaction.fenced == {remote}
     assert {what for _, what, _ in reaction.done} <= {remote}
 

@@ -172,8 +172,8 @@ class TestKeystone:
     @pytest.mark.parametrize(
         "hang",
         [
-            pytest.param(memcached.NATIVE.lifetime + 1, marks=pytest.mark.thorough),
-            pytest.param(2 * memcached.NATIVE.dead_retry + 5, marks=pytest.mark.long),
+            pytest.param(memcached.LIFETIME + 1, marks=pytest.mark.thorough),
+            pytest.param(2 * memcached.DEAD_RETRY + 5, marks=pytest.mark.long),
         ],
     )
     def test_logins_go_on_while_a_memcached_hangs_and_nothing_deleted_returns_with_it(
@@ -215,7 +215,7 @@ class TestKeystone:
             assert max(waits) < 5
 
             # Until the clients have returned to the member.
-            end = time.monotonic() + memcached.NATIVE.dead_retry
+            end = time.monotonic() + memcached.DEAD_RETRY
             while time.monotonic() < end:
                 assert statuses(next(turns)) == {401, 404}
         cloud.wait_healthy(120)

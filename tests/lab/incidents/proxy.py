@@ -85,7 +85,7 @@ class TestProxy:
     def test_a_vip_that_is_deleted_by_hand_comes_back(self, cloud: Cloud) -> None:
         vip, node = cloud.topology.vip(Service.PLACEMENT).ip, holder(cloud, Service.PLACEMENT)
         sh(cloud, node, f"ip address del $(ip -o address show to {vip} | awk '{{print $4}}') dev eth0")
-        timeout = 4 * cloud.topology.stack.timers.vip_monitor
+        timeout = 4 * cloud.topology.timing.vip_monitor
         assert wait_for(lambda: bool(sh(cloud, node, f"ip -o address show to {vip}")), timeout, interval=1)
         cloud.wait_healthy(300)
 
