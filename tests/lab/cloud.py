@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import secrets
 import shlex
 import tempfile
@@ -12,6 +13,8 @@ from pathlib import Path
 import pytest
 
 from halab import Cloud
+from halab.components.cluster import survivors
+from halab.components.variant import Service
 from halab.project import ROOT
 from tests.lab.cli import LIMIT, Cli, cli
 
@@ -81,5 +84,17 @@ def survives_vip_owner_off(cloud: Cloud, start: str) -> str:
     assert list(result["fenced"]) == result["victims"]
     # or a query that was under way would hold its API for two hours
     assert sh(cloud, result["victims"][0], "cat /proc/sys/net/ipv4/tcp_keepalive_time") == "5"
+    assert_survivors_were_told(cloud, result["victims"][0], result["began"])
     cli(cloud).run("verify")
     return str(result["victims"][0])
+
+
+def assert_survivors_were_told(cloud: Cloud, victim: str, since: str) -> None:
+    """Every other node has blocked a fenced victim until it returned. Without a fencing no node has."""
+    journal = f"journalctl --unit {survivors.UNIT} --since {since} --output cat"
+    said = {node.name: sh(cloud, node.name, journal) for node in cloud.nodes if node.name != victim}
+    for node, lines in said.items():
+        told = re.findall(rf"^{victim} is (fenced|back)", lines, re.MULTILINE)
+        assert told[-2:] == (["fenced", "back"] if cloud.topology.clusters else []), f"{node}: {lines}"
+        assert sh(cloud, node, "ip route show type unreachable") == ""
+    assert any(f"{cloud.topology.vip(Service.GALERA).ip} has moved to" in lines for lines in said.values())

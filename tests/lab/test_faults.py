@@ -7,7 +7,7 @@ import pytest
 from halab import Cloud
 from tests.lab.catalog import IN_CONTAINERS, outages, survives
 from tests.lab.cli import LIMIT
-from tests.lab.cloud import own_cloud, sh
+from tests.lab.cloud import assert_survivors_were_told, own_cloud, sh
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
 #: For each fault that clients must notice, a probe that does. Otherwise the fault may have done nothing.
@@ -26,6 +26,8 @@ def test_the_catalog_s_fault_is_survived(cloud: Cloud, name: str) -> None:
     if name in ("member-off", "corosync-kill"):
         assert list(result["fenced"]) == result["victims"]
         assert "database writer" not in result["held"][result["victims"][0]]
+    if name == "node-lost":
+        assert_survivors_were_told(cloud, result["victims"][0], result["began"])
     if name == "vip-owner-lost":
         assert min(result["fenced"].values()) >= 180, "the victim stayed off"
         assert outages(result)["rpc"] < 60, "without the fencing's notice, oslo.messaging waits for its heartbeat"
