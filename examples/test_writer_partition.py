@@ -23,7 +23,7 @@ def no_project_lost(history: History) -> Verdict:
     return Verdict(ok=not lost, evidence=sorted(lost))
 
 
-@pytest.mark.halab("collapsed", set={"timers.token": 3000})
+@pytest.mark.halab("collapsed")
 def test_writer_partition(cloud: Cloud) -> None:
     writer = targets.galera_writer(cloud)
     load = {"projects": Projects(), "sql": workloads.SqlInserts()}

@@ -41,21 +41,14 @@ WantedBy=multi-user.target
 
 
 def config(topology: Topology) -> str:
-    """What survivor.py reads. `fencers`: the members that may report the fencing of each of their `targets`."""
-    clusters = [
-        {
-            "fencers": [str(node.ip) for node in cluster.members],
-            "targets": {node.name: str(node.ip) for node in fencing.targets(topology, cluster)},
-        }
-        for cluster in topology.clusters
-    ]
+    """What survivor.py reads. `fencers`: the nodes that may report a fencing."""
     return json.dumps(
         {
             "interface": "eth0",
             "broadcast": str(topology.cloud.cidr.broadcast_address),
             "port": PORT,
             "protocol": PROTOCOL,
-            "clusters": clusters,
+            "fencers": [str(node.ip) for cluster in topology.clusters for node in cluster.members],
             "vips": [str(vip.ip) for vip in topology.vips],
         },
         indent=1,

@@ -40,4 +40,5 @@ config:
       gateway: {count: 1, services: [gateway]}
     cluster:
       manages: [galera, rabbitmq, memcached, haproxy, cinder-volume, evacuator]
-    timers: {haproxy_check: 10}
+    # So many services starve a small host.
+    timers: {profile: patient, haproxy_check: 10}

@@ -18,6 +18,7 @@ from halab.components.secrets import NAMED
 from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
 from halab.components.variant import Service, Variant, load
+from halab.components.variant.timers import Profile
 from halab.stack.keys import Keys
 from tests.program.recorder import PROJECT, Recorded, is_secret, record, stack_config
 
@@ -41,7 +42,7 @@ def no_host(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 @pytest.fixture(scope="module", params=STACKS)
 def run(request: pytest.FixtureRequest, no_host: Path) -> tuple[Topology, StepGraph, Recorded]:
-    topology = derive(load(PROJECT, request.param))
+    topology = derive(load(PROJECT, request.param).with_auto(Profile.PATIENT))  # its nodes are emulated
     return topology, plan(topology), record(request.param)
 
 

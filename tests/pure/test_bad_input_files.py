@@ -49,7 +49,7 @@ def refusal(folder: Path, content: bytes | str, name: str = "mine") -> str:
             "4: vips.spread: appears twice, first in line 4: remove one",
         ),
         (HEAD + "    roles: &r {}\n", "4: roles: '&r': leave the anchor out: nothing may refer to it"),
-        (HEAD + "    timers: *r\n", "4: timers: '*r': a mapping of token"),
+        (HEAD + "    timers: *r\n", "4: timers: '*r': a mapping of profile, token"),
         (HEAD + "    timers: {token: *r}\n", "4: timers.token: '*r': a whole number from 1000 to 60000 milliseconds"),
         (HEAD + "    timers: {<<: {token: 5000}}\n", "4: timers.<<: write the keys themselves"),
         (HEAD + "    timers: {token: !!int '5000'}\n", "4: timers.token: 'tag:yaml.org,2002:int': leave the tag out"),
@@ -67,7 +67,7 @@ def refusal(folder: Path, content: bytes | str, name: str = "mine") -> str:
         (HEAD + f"    timers: {{token: {'9' * 5000}}}\n", f"4: timers.token: '{'9' * 60}…': a whole number"),
         (HEAD + "    timers: {token: }\n", "4: timers.token: nothing: a whole number"),
         (HEAD + "    timers: {token: '10000'}\n", "4: timers.token: '10000': a whole number"),
-        (HEAD + "    timers: [10000]\n", "4: timers: a list: a mapping of token"),
+        (HEAD + "    timers: [10000]\n", "4: timers: a list: a mapping of profile, token"),
         (
             HEAD + "    suite: 2025-08-09\n",
             "4: suite: '2025-08-09': trixie (there is no other) is needed; write it in quotes",

@@ -16,6 +16,7 @@ from halab import Cloud
 from halab.compare import command as action
 from halab.compare import comparison, figures, headline
 from halab.compare import pages as display
+from halab.compare.campaign import Campaign
 from halab.compare.comparison import Comparison, compare
 from halab.compare.figures import Figures
 from halab.components.topology import Topology, derive
@@ -141,7 +142,7 @@ def project(topologies: dict[str, Topology], tmp_path: Path) -> Path:
         result.write(workspace, run(workspace.stack, "vip-owner-off", 12.0))
         result.write(workspace, run(workspace.stack, "vip-owner-off", 40.507, began="2026-11-22T15:00:00Z"))
         result.write(workspace, run(workspace.stack, "all-off", 90.0, well=None, ok=False, problem="no quorum"))
-    assert action.run(workspaces, [], carry_out=False, written=workspaces, as_json=False) == 0
+    assert action.run(workspaces, Campaign(), carry_out=False, written=workspaces, as_json=False) == 0
     return tmp_path / "project"
 
 
@@ -161,9 +162,9 @@ def cell(found: Comparison, fault: str, measure: str, stack: str) -> Any:
 
 def test_the_worst_of_all_runs_stands_beside_the_goal(found: Comparison) -> None:
     worst = cell(found, "vip-owner-off", "ping", "collapsed")
-    assert (worst.seconds, worst.runs, worst.goal, worst.missed) == (40.5, 2, 25, True)
-    assert display.words(worst) == "40 s ✗ (≤ 25), 2 runs"
-    assert display.words(replace(worst, seconds=25.2), usual_runs=2) == "over 25 s ✗ (≤ 25)"
+    assert (worst.seconds, worst.runs, worst.goal, worst.missed) == (40.5, 2, 5, True)
+    assert display.words(worst) == "26 s / 40 s ✗ (≤ 5), 2 runs"
+    assert display.words(replace(worst, seconds=25.2, goal=25, median=None), usual_runs=2) == "over 25 s ✗ (≤ 25)"
     other = cell(found, "vip-owner-off", "ping", "keepalived")
     assert (other.seconds, other.goal, other.missed) == (4.0, 5, False)
     assert display.words(other) == "4.0 s (≤ 5)"
@@ -215,16 +216,16 @@ def test_what_is_there_is_written_without_a_run(topologies: dict[str, Topology],
     (tmp_path / "project" / "docs").mkdir(parents=True)
     workspaces = [Workspace(tmp_path / "project", topology, state) for topology in topologies.values()]
     with pytest.raises(RefusedError, match="no fault has run"):
-        action.run(workspaces, [], carry_out=False, written=workspaces, as_json=False)
+        action.run(workspaces, Campaign(), carry_out=False, written=workspaces, as_json=False)
     for workspace in workspaces:
         write_json(workspace.build, up("2026-11-20", 400.0, names=step_names(workspace), galera=100))
         write_json(workspace.times, up("2026-11-21", 40.0, 5, galera=10))
         result.write(workspace, run(workspace.stack, "vip-owner-off", 12.0))
-    assert action.run(workspaces, [], carry_out=False, written=workspaces, as_json=False) == 0
+    assert action.run(workspaces, Campaign(), carry_out=False, written=workspaces, as_json=False) == 0
     docs = tmp_path / "project" / "docs"
     text = (docs / "comparison.md").read_text()
     assert "|build time|1 min 40 s|1 min 40 s|" in text, "a later up that did a part is none to compare"
-    assert "12 s (≤ 25)" in text
+    assert "12 s ✗ (≤ 5)" in text
     assert sorted(path.suffix for path in docs.glob("comparison.*")) == [".json", ".md"]
 
 
@@ -356,7 +357,7 @@ def test_a_run_with_a_limitation_changes_no_comparison(
     stored = result.read(result.write(workspaces[0], later))
     assert stored
     assert stored.limitation == NO_LOSS
-    assert action.run(workspaces, [], carry_out=False, written=workspaces, as_json=False) == 0
+    assert action.run(workspaces, Campaign(), carry_out=False, written=workspaces, as_json=False) == 0
     assert documents(project) == before
 
 
@@ -375,8 +376,8 @@ def test_compare_runs_no_fault_that_has_a_limitation(
     monkeypatch.setattr(Cloud, "update", lambda cloud, **_: done.append("up"))
     monkeypatch.setattr(Cloud, "down", lambda cloud: done.append("down"))
     workspaces = [Workspace(state / "project", topologies["collapsed"], state)]
-    assert action.run(workspaces, ["all-off", "all-reset"], carry_out=True, written=[], as_json=False) == 0
-    assert done == ["up", *faults, "down"]
+    assert action.run(workspaces, Campaign(["all-off", "all-reset"]), carry_out=True, written=[], as_json=False) == 0
+    assert [done[0], *sorted(done[1:-1]), done[-1]] == ["up", *faults, "down"]
 
 
 def test_a_machine_without_results_writes_the_same_documents_again(
@@ -387,7 +388,7 @@ def test_a_machine_without_results_writes_the_same_documents_again(
     assert "40 s" in before["comparison.md"]
     assert "2 min 13 s" in before["comparison.md"]
     workspaces = on(project, "second", topologies)
-    assert action.run(workspaces, [], carry_out=False, written=workspaces, as_json=False) == 0
+    assert action.run(workspaces, Campaign(), carry_out=False, written=workspaces, as_json=False) == 0
     assert documents(project) == before
 
 
@@ -412,15 +413,16 @@ def test_newer_runs_take_the_place_of_kept_ones_and_older_ones_do_not(
     }
     result.write(workspaces[0], run("collapsed", "vip-owner-off", 3.0, **newer))
     result.write(workspaces[1], run("keepalived", "vip-owner-off", 1.0, began="2026-11-01T08:00:00Z"))
-    assert action.run(workspaces, [], carry_out=False, written=workspaces, as_json=False) == 0
+    assert action.run(workspaces, Campaign(), carry_out=False, written=workspaces, as_json=False) == 0
     text = documents(project)["comparison.md"]
-    assert "|vip-owner-off|ping|3.0 s (≤ 25)|41 s ✗ (≤ 5), 2 runs|" in text
+    assert "|vip-owner-off|ping|3.0 s (≤ 5)|another table|" in text
+    assert "|vip-owner-off|ping|another table|26 s / 41 s ✗ (≤ 5), 2 runs|" in text
     first = "Some CPU, 2 cores, 23.5 GiB, Linux 6.1, guests emulated (TCG)"
-    assert [line for line in text.splitlines() if " CPU, " in line] == [
+    assert [line for line in text.splitlines() if " CPU, " in line and line.startswith("-")] == [
         f"- up: 2026-11-20, {first}",
-        f"- vip-owner-off (keepalived): 2026-11-21 to 2026-11-22, {first}, commit abc",
-        f"- all-off: 2026-11-21, {first}, commit abc",
-        "- vip-owner-off (collapsed): 2026-12-17, Other CPU, 2 cores, 23.5 GiB, Linux 6.1, KVM, commit abc",
+        f"- vip-owner-off (keepalived): 2026-11-21 to 2026-11-22, {first}, commit abc, timers patient",
+        f"- all-off: 2026-11-21, {first}, commit abc, timers patient",
+        "- vip-owner-off (collapsed): 2026-12-17, Other CPU, 2 cores, 23.5 GiB, Linux 6.1, KVM, commit abc, timers patient",
     ]
 
 
@@ -430,16 +432,16 @@ def test_stacks_that_are_not_compared_keep_their_place_in_the_documents(
     before = documents(project)
     everything = on(project, "second", topologies)
     result.write(everything[1], run("keepalived", "vip-owner-off", 1.0, began="2026-12-17T08:00:00Z"))
-    assert action.run(everything[:1], [], carry_out=False, written=everything, as_json=False) == 0
+    assert action.run(everything[:1], Campaign(), carry_out=False, written=everything, as_json=False) == 0
     assert documents(project) == before, "a newer run of a stack that was left out is not told"
 
 
 def test_stacks_that_are_not_compared_keep_their_figures(project: Path, topologies: dict[str, Topology]) -> None:
     before = documents(project)
     everything = on(project, "second", topologies)
-    assert action.run(everything[:1], [], carry_out=False, written=everything[:1], as_json=False) == 0
+    assert action.run(everything[:1], Campaign(), carry_out=False, written=everything[:1], as_json=False) == 0
     assert "keepalived" not in documents(project)["comparison.md"]
-    assert action.run(everything, [], carry_out=False, written=everything, as_json=False) == 0
+    assert action.run(everything, Campaign(), carry_out=False, written=everything, as_json=False) == 0
     assert documents(project) == before
 
 
@@ -466,7 +468,7 @@ def test_a_damaged_file_of_figures_is_refused_in_a_line_before_anything_is_carri
     file.write_text(text)
     workspaces = on(tmp_path, "state", topologies)
     with pytest.raises(RefusedError) as refused:
-        action.run(workspaces, [], carry_out=True, written=workspaces, as_json=False)
+        action.run(workspaces, Campaign(), carry_out=True, written=workspaces, as_json=False)
     assert str(refused.value).startswith(f"{file}: ")
     assert said in str(refused.value)
     assert "\n" not in str(refused.value)

@@ -58,8 +58,9 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(observers.PowerStates, "timeout", 1e4)
     monkeypatch.setattr(scenarios, "stopwatch", stopwatch)
     monkeypatch.setattr(scenarios, "next_command", lambda *_: "./halab recover")
-    for name, seconds in (("_TICK", 0.005), ("_BASELINE", 0.1), ("_CHECKS", 0.1), ("_MONITORS", 0.0)):
+    for name, seconds in (("_TICK", 0.005), ("_BASELINE", 0.1), ("_CHECKS", 0.1)):
         monkeypatch.setattr(scenarios, name, seconds)
+    monkeypatch.setattr(scenarios, "_slowest_detector", lambda topology: topology.timing.detection(3))
     monkeypatch.setattr(experiment, "_LEAST", 0.1)
 
 

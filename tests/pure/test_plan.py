@@ -10,6 +10,7 @@ import pytest
 
 from halab.components import dot
 from halab.components.plan import plan
+from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
 from halab.components.variant import Membership, Role, RoleSpec, Service, load
 
@@ -95,7 +96,8 @@ def test_the_same_action_on_two_nodes_is_not_ordered_without_need(topology: Topo
             s.name for s in graph.steps if (s.stage, s.action) == (step.stage, step.action) and s.node != step.node
         }
         # a gate comes last; the first members make the ring, or a database without Pacemaker, that the others join
-        if not step.is_gate and not step.name.startswith(("galera.start@", "corosync.start@")):
+        ordered = step.action == "refresh" or step.name.startswith(("galera.start@", "corosync.start@"))
+        if not step.is_gate and not ordered:
             assert not twins & graph.ancestors(step.name), step.name
 
 
@@ -164,9 +166,15 @@ def test_only_stacks_with_a_cluster_have_cluster_steps(topology: Topology) -> No
     assert ("remote" in stages) is any(node.membership is Membership.REMOTE for node in topology.nodes)
 
 
+def chain(graph: StepGraph) -> int:
+    """The steps on the critical path of a build, in which the members' restarts one by one have nothing to do."""
+    free = {step.name: 0.0 for step in graph.steps if step.action == "refresh"}
+    return sum(step.name not in free for step in graph.critical_path(free))
+
+
 def test_a_large_cloud_has_no_longer_chain_than_a_small_one() -> None:
     small, big = plan(derive(load(PROJECT, "collapsed"))), plan(large())
-    assert len(big.waves()) == len(small.waves())
+    assert chain(big) == chain(small)
     assert len([s for s in big.steps if s.stage == "machine"]) == 2 * (15 + 100 + 1 + 1)
 
 

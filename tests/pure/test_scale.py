@@ -14,6 +14,7 @@ from halab.components.recipe import File
 from halab.components.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, TIERS, Membership, Role, Stack, load, parse
 from tests.pure import test_topology as rules
+from tests.pure.test_plan import chain
 
 PROJECT = Path(__file__).resolve().parents[2]
 EXAMPLES = sorted((PROJECT / "stacks" / "examples").glob("Pulumi.*.yaml"))
@@ -78,7 +79,7 @@ def test_database_and_messaging_share_a_cluster_and_all_else_is_collapsed() -> N
 def test_the_critical_path_is_as_long_whatever_the_number_of_nodes(name: str) -> None:
     stack = load(PROJECT, name)
     lengths = {
-        (controllers, computes): len(plan(sized(stack, controllers, computes)).critical_path())
+        (controllers, computes): chain(plan(sized(stack, controllers, computes)))
         for controllers in (3, 7, 15)
         for computes in (1, 10, 100)
     }
@@ -90,7 +91,7 @@ def test_a_deeper_stack_of_services_makes_the_critical_path_longer() -> None:
     above = {"glance", "placement", "nfs"}
     roles = (replace(spec, services=tuple(s for s in spec.services if s not in above)) for spec in stack.roles)
     flat, deep = plan(derive(replace(stack, roles=tuple(roles)))), plan(derive(stack))
-    assert len(flat.critical_path()) < len(deep.critical_path())
+    assert chain(flat) < chain(deep)
 
 
 def test_no_step_of_a_node_waits_for_a_step_of_each_other_node_in_turn() -> None:

@@ -115,7 +115,7 @@ class Site:
         ca = root / "ca.pem"
         ca.write_text(Secrets(b"a" * 32, datetime(2026, 1, 1, tzinfo=UTC)).ca_pem)
         asked = {"keystone": url, "nova": url, "ca": str(ca), "user": "evacuator", "password": "secret"}
-        self.config.write_text(json.dumps({**asked, "marked": True, "computes": 2, "window": 600}))
+        self.config.write_text(json.dumps({**asked, "marked": True, "computes": 2, "window": 600, "poll": 1}))
 
     def made(self) -> evacuator.Evacuator:
         """As Pacemaker starts it, here or on another node."""

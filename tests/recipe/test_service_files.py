@@ -86,6 +86,11 @@ def program(name: str) -> str:
     return found
 
 
+def for_this_host(config: str) -> str:
+    """Debian 12 has HAProxy 2.6, without the sample `uptime` of the nodes' 3.0."""
+    return config.replace(" haproxy\n", " root\n").replace("{ uptime gt", "{ date gt")
+
+
 def accepts(command: list[str]) -> None:
     done = subprocess.run(command, capture_output=True, text=True, timeout=110)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -105,8 +110,7 @@ def put(tmp_path: Path) -> Callable[[str, str], Path]:
 def test_haproxy_reads_its_configuration(placed: Placed, put: Callable[[str, str], Path], tmp_path: Path) -> None:
     pem = put("endpoint.pem", base64.b64decode(SECRETS.endpoint_pem(["a.halab"], [])).decode())
     text = placed.text().replace("/etc/haproxy/endpoint.pem", str(pem))
-    text = text.replace("user haproxy", "user root").replace("group haproxy", "group root")
-    accepts([program("haproxy"), "-c", "-f", str(put("haproxy.cfg", text))])
+    accepts([program("haproxy"), "-c", "-f", str(put("haproxy.cfg", for_this_host(text)))])
 
 
 @texts("/etc/keepalived/halab.conf.in")
@@ -302,7 +306,7 @@ def test_haproxy_reads_what_backends_enter_beside_its_own_file(
     }
     (tmp_path / "entered").mkdir()
     main = configs.pop("haproxy.cfg")
-    first = put("haproxy.cfg", main.replace("user haproxy", "user root").replace("group haproxy", "group root"))
+    first = put("haproxy.cfg", for_this_host(main))
     command = [program("haproxy"), "-c", "-f", str(first), "-f", str(tmp_path / "entered")]
     accepts(command)
     for name, text in configs.items():

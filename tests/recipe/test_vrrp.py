@@ -31,7 +31,7 @@ TOPOLOGY = derive(load(PROJECT, "endpoint"))
 NODES = tuple(TOPOLOGY.node(name) for name in TOPOLOGY.vips[0].nodes)
 VIP = TOPOLOGY.vips[0].ip
 CHECK = PROJECT / "components" / "services" / "files" / "haproxy_check.sh"
-CHANGES = {"interval 3": "interval 1", "interface eth0": "interface cloud0", "@{VRRP_AUTH}": "8letters"}
+CHANGES = {"interface eth0": "interface cloud0"}
 #: A partition: neither hears the other's advertisements.
 CUT = "table inet cut { chain input { type filter hook input priority 0; ip protocol vrrp drop; }; }\n"
 #: keepalived refuses a script that anybody else could change: it gets a folder of its own that only root can write to.
@@ -48,7 +48,7 @@ def until(seen: Callable[[], T], wanted: Callable[[T], bool], seconds: float = 6
 
 def at_once() -> list[str]:
     """What goes before a command for a busy host not to keep it waiting, where that is allowed: a node that gets no
-    processor for three seconds is, for its rival, gone.
+    processor for two seconds is, for its rival, gone.
     """
     command = ["chrt", "--fifo", "1"]
     return [] if subprocess.run([*command, "true"], stderr=subprocess.DEVNULL).returncode else command

@@ -39,11 +39,12 @@ HERE, LEFT = "this node", "another node"
 _LAG = 50
 
 
-def victim(config: Mapping[str, Any], sender: tuple[str, int], name: str) -> str | None:
-    """The address of the named node, if the sender is the daemon of a member whose cluster fences that node."""
-    address, port = sender
-    clusters = (cluster for cluster in config["clusters"] if address in cluster["fencers"] and port == config["port"])
-    return next((cluster["targets"].get(name) for cluster in clusters), None)
+def victim(config: Mapping[str, Any], hosts: str, sender: tuple[str, int], name: str) -> str | None:
+    """The node's address in the text of /etc/hosts, if the sender is the daemon of a cluster member."""
+    if sender[0] not in config["fencers"] or sender[1] != config["port"]:
+        return None
+    rows = (line.partition("#")[0].split() for line in hosts.splitlines())
+    return next((row[0] for row in rows if name in row[1:]), None)
 
 
 def owners(messages: bytes) -> Iterator[tuple[str, str]]:
@@ -130,7 +131,8 @@ class Survivor:
             self._broadcast(os.read(self._pipe, 4096).split())
         if self._notices in ready:
             data, sender = self._notices.recvfrom(256)
-            if address := victim(self._config, sender, name := data.decode(errors="replace")):
+            name = data.decode(errors="replace")
+            if address := victim(self._config, Path("/etc/hosts").read_text(), sender, name):
                 self._block(name, address, sender[0])
         if self._kernel in ready:
             for address, owner in owners(self._kernel.recv(65536)):

@@ -20,7 +20,7 @@ from halab.host.doctor import Check, Demand, Verdict
 from halab.provider import ProviderError
 from halab.screen import text
 from halab.screen.model import table
-from halab.stack import engines, hypervisors
+from halab.stack import engines, hypervisors, starved
 from halab.stack.workspace import Workspace
 
 _ROOM = frozenset({"memory", "cgroup", "disk"})
@@ -37,7 +37,8 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
         _pulumi(yes, console)
     about_host = host.examine(demand(workspace, embedded))
     supported = not host.failed(about_host[:1])
-    about_stack = [*needs.rows(workspace), *_beside_others(workspace)] if supported else []
+    danger = starved.check(workspace.topology)
+    about_stack = [*needs.rows(workspace), *_beside_others(workspace), *filter(None, [danger])] if supported else []
     bad = host.failed([*about_host, *about_stack])
     if as_json:
         rows = [

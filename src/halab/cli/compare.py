@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+import secrets
+from pathlib import Path
+from typing import Annotated, Literal
 
 import typer
 
 from halab.cli import options
+from halab.errors import RefusedError
 
 HELP = options.prose(
     """Compare the architectures: the outages that each fault causes, and the time to build each cloud.
 
 Shows the results that ./halab fault run has stored on this host, and those in docs/comparison.json. With --run, halab
-first brings each stack up, runs every fault from a restored cloud, and takes the stack down."""
+first brings each stack up, runs the faults in random order, and takes the stack down. It restores a cloud only after a
+run has failed."""
 )
 
 EPILOG = """Examples:
@@ -21,9 +25,12 @@ EPILOG = """Examples:
 
 ./halab compare --run --write             takes hours
 
-./halab compare --run --stack collapsed --stack keepalived --fault vip-owner-off
+./halab compare --run --stack collapsed --fault node-lost --runs 12
 
-Exit code 1 when a stack did not come up or did not recover from a fault. A missed goal is only reported."""
+./halab compare --run --fault database-kill --baseline docs/comparison.json
+
+Exit code 1 when a stack did not come up or did not recover from a fault, and on a regression against --baseline. A
+missed goal is only reported."""
 
 
 def compare(
@@ -34,15 +41,30 @@ def compare(
         list[str] | None, typer.Option(metavar="NAME", help="Run only this fault; may be repeated.")
     ] = None,
     carry_out: Annotated[bool, typer.Option("--run", help="Run the faults first.")] = False,
+    runs: Annotated[
+        int, typer.Option(min=1, max=1000, metavar="N", help="Runs of each fault; node-lost hits every node anyway.")
+    ] = 1,
+    seed: Annotated[int | None, typer.Option(help="Repeat or resume the runs of an earlier --run.")] = None,
+    profile: Annotated[
+        Literal["fast", "upstream", "patient"] | None, typer.Option(help="Run under this timer profile.")
+    ] = None,
+    baseline: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="Fail if this host's results are worse than a comparison.json.")
+    ] = None,
     write: Annotated[
         bool, typer.Option("--write", help="Write comparison.json, comparison.md and headline.svg in docs/.")
     ] = False,
     as_json: options.Json = False,
 ) -> int:
+    from halab.compare.campaign import Campaign
     from halab.compare.command import run
     from halab.components.variant import Variant
 
+    if not carry_out and (runs != 1 or seed is not None or profile):
+        raise RefusedError("--runs, --seed and --profile need --run")
     chosen = stack or list(Variant)
     found = {name: options.workspace(name) for name in dict.fromkeys([*Variant, *chosen] if write else chosen)}
     written = list(found.values()) if write else []
-    return run([found[name] for name in chosen], fault or [], carry_out=carry_out, written=written, as_json=as_json)
+    campaign = Campaign(fault or [], runs, secrets.randbelow(10**6) if seed is None else seed, profile or "")
+    compared = [found[name] for name in chosen]
+    return run(compared, campaign, carry_out=carry_out, written=written, as_json=as_json, against=baseline)

@@ -12,11 +12,15 @@ from typing import Any
 
 from rich.console import Console
 
+from halab.api import inputs
 from halab.api.cloud import Cloud
-from halab.compare import comparison, figures, headline
+from halab.compare import baseline, comparison, figures, headline
+from halab.compare import campaign as campaigns
 from halab.compare import pages as display
+from halab.compare.campaign import Campaign, Run
 from halab.compare.comparison import Comparison
 from halab.compare.figures import Figures
+from halab.components.variant.problems import shown
 from halab.errors import DONE, FAILED, HalabError, RefusedError
 from halab.fault import display as fault_display
 from halab.fault import experiment, result
@@ -25,31 +29,37 @@ from halab.fault.result import Result
 from halab.host import owner
 from halab.screen import text
 from halab.screen.progress import Reporter
-from halab.stack import nodes
+from halab.stack import nodes, provenance
 from halab.stack.timing import whole
 from halab.stack.workspace import Workspace
 
 
 def run(
     workspaces: Sequence[Workspace],
-    faults: Sequence[str],
+    campaign: Campaign,
     *,
     carry_out: bool,
     written: Sequence[Workspace],
     as_json: bool,
+    against: Path | None = None,
 ) -> int:
-    """An empty `faults` means all. `written` lists the stacks that the documents show; if empty, nothing is written.
+    """`written` lists the stacks that the documents show; if empty, nothing is written. `against`: a baseline.
 
-    Raises RefusedError, before any fault runs, for an unknown fault or a damaged comparison.json.
+    Raises RefusedError, before any fault runs, for an unknown fault or a damaged file of figures.
     """
     console = text.console(error=as_json)
-    for name in faults:
+    for name in campaign.faults:
         find(name, "--fault")
     docs = (workspaces[0].project / "stacks").resolve().with_name("docs")
     kept = _kept(docs / "comparison.json")
+    if against and not against.is_file():
+        raise RefusedError(f"--baseline: {shown(str(against), 200)}: a file like docs/comparison.json is needed")
+    before = _kept(against) if against else None
     if written:
         owner.require_writable(docs / "comparison.json")
-    problems = _all(workspaces, faults, console) if carry_out else []
+    problems = _all(workspaces, campaign, console) if carry_out else []
+    if before:
+        problems += baseline.regressions(_found(workspaces, Figures()).faults, before)
     found = _found(workspaces, kept)
     if written:
         _write(docs, found, kept, written, console)
@@ -64,7 +74,7 @@ def run(
 
 def _kept(file: Path) -> Figures:
     try:
-        return figures.read(file.read_text())
+        return figures.read(file.read_text(encoding="utf-8-sig"))
     except FileNotFoundError:
         return Figures()
     except OSError as error:
@@ -105,25 +115,46 @@ def _write(folder: Path, found: Comparison, kept: Figures, written: Sequence[Wor
     if not found.series:
         raise RefusedError("--write: no fault has run on these stacks yet; add --run")
     keep = comparison.to_keep(found, kept)
-    shown = _compare(written, [], {}, keep)
-    picture = headline.chart(shown)
+    published = _compare(written, [], {}, keep)
+    picture = headline.chart(published)
     if picture is None:
         console.print(f"headline.svg is unchanged: it needs {headline.FAULT} on all stacks, on one machine and commit")
     for name, content in (
         *([("headline.svg", picture)] if picture else []),
         ("comparison.json", figures.write(keep)),
-        ("comparison.md", display.markdown(shown)),
+        ("comparison.md", display.markdown(published)),
     ):
         owner.write(folder / name, content)
         console.print(f"written: {folder / name}")
 
 
-def _all(workspaces: Sequence[Workspace], faults: Sequence[str], console: Console) -> list[str]:
-    """For each stack in turn: up (from its golden cloud, if there is one), every fault, down. Returns what failed."""
+def _all(workspaces: Sequence[Workspace], campaign: Campaign, console: Console) -> list[str]:
+    """For each stack in turn: up, the runs that have no result yet, down. Returns what failed."""
     for workspace in workspaces:
         if workspace.record() is not None:
             raise RefusedError(f"{workspace.stack} is up: run ./halab down --stack {workspace.stack} first")
-    problems, reporter = list[str](), Reporter(console)
+    by_name = {workspace.stack: _under(workspace, campaign.profile) for workspace in workspaces}
+    console.print(f"seed {campaign.seed}: after an interruption, the same command with --seed {campaign.seed} resumes")
+    problems = []
+    for workspace in map(by_name.__getitem__, campaigns.order(by_name, campaign)):
+        planned = campaigns.runs(workspace.topology, _comparable(workspace, campaign.faults, console), campaign)
+        stored = result.read_all(workspace.state, [workspace.stack])
+        pending = campaigns.pending(planned, stored, provenance.versions(workspace))
+        console.print(f"{workspace.stack}: {len(pending)} of {text.counted(len(planned), 'run')} to do")
+        problems += _on_one_cloud(workspace, pending, console) if pending else []
+    return problems
+
+
+def _under(workspace: Workspace, profile: str) -> Workspace:
+    if not profile:
+        return workspace.timed(nodes.expected(workspace))
+    stack = workspace.stack
+    return inputs.workspace(stack, stack, {"timers.profile": profile}, workspace.project, workspace.state)
+
+
+def _on_one_cloud(workspace: Workspace, runs: Sequence[Run], console: Console) -> list[str]:
+    """A run that passes has seen the cloud healthy, so only after a failure does the next run restore it."""
+    problems, reporter, restore = list[str](), Reporter(console), ""
 
     @contextmanager
     def attempt(what: str) -> Iterator[None]:
@@ -133,16 +164,19 @@ def _all(workspaces: Sequence[Workspace], faults: Sequence[str], console: Consol
         except HalabError as error:
             problems.append(f"{what} failed: {error}")
 
-    for workspace in workspaces:
-        with Cloud(workspace, reporter) as cloud:
+    with Cloud(workspace, reporter) as cloud:
+        try:
             with attempt(f"{workspace.stack}: up"):
                 cloud.update(fence_proof=False)
-                for entry in _comparable(workspace, faults, console):
-                    with attempt(f"{workspace.stack}: {entry.name}"):
-                        (found,) = experiment.run(cloud, [entry], experiment.Options(), reporter.say)
+                for run in runs:
+                    options, restore = experiment.Options(restore, run.seed, node=run.node), "golden"
+                    with attempt(f"{workspace.stack}: {run.entry.name}"):
+                        (found,) = experiment.run(cloud, [run.entry], options, reporter.say)
                         console.print(fault_display.outcome(found))
                         if not found.ok:
                             raise HalabError(found.problem)
+                        restore = ""
+        finally:
             with attempt(f"{workspace.stack}: down"):
                 cloud.down()
     return problems

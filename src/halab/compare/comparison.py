@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+import statistics
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -29,6 +30,7 @@ class Cell:
     runs: int
     goal: float | None
     note: str = ""
+    median: float | None = None
 
     @property
     def missed(self) -> bool:
@@ -67,7 +69,7 @@ def compare(
 
     The `kept` figures are used where this machine has none, or only older ones.
     """
-    faults = {name: _faults(name, results, kept.faults.get(name, {})) for name in topologies}
+    faults = {name: _faults(topology, results, kept.faults.get(name, {})) for name, topology in topologies.items()}
     ups = {name: _cost(topology, steps[name], times.get(name)) for name, topology in topologies.items()}
     costs = (max(cost, kept.ups.get(name, cost), key=lambda up: up.built) for name, cost in ups.items())
     return Comparison(tuple(topologies), tuple(_rows(topologies, faults)), tuple(costs), faults)
@@ -80,20 +82,31 @@ def to_keep(comparison: Comparison, kept: Figures) -> Figures:
     return Figures({**kept.ups, **ups}, {**kept.faults, **faults})
 
 
-def _faults(stack: str, results: Iterable[Result], kept: Mapping[str, Series]) -> dict[str, Series]:
+def _faults(topology: Topology, results: Iterable[Result], kept: Mapping[str, Series]) -> dict[str, Series]:
+    """Runs under another timer profile than the stack's own are a series apart, such as "node-lost (upstream)"."""
     runs: dict[str, list[Result]] = {}
     for result in results:
-        if result.stack == stack and not result.limitation:
-            runs.setdefault(result.fault, []).append(result)
-    local = {fault: _series(found) for fault, found in runs.items()}
+        if result.stack == topology.stack.name and not result.limitation:
+            own = result.profile in ("", topology.timing.profile)
+            runs.setdefault(result.fault if own else f"{result.fault} ({result.profile})", []).append(result)
+    local = {fault: _series(_comparable(found)) for fault, found in runs.items()}
     newer = {fault: old for fault, old in kept.items() if fault not in local or max(old.runs) > max(local[fault].runs)}
     return dict(sorted((local | newer).items()))
+
+
+def _comparable(runs: Sequence[Result]) -> list[Result]:
+    """The newest run, and those with its machine, kind of node and commit."""
+    origins = [(machine(run.host, run.accelerator), run.versions.get("halab")) for run in runs]
+    newest = max(zip(runs, origins, strict=True), key=lambda pair: pair[0].began)[1]
+    return [run for run, origin in zip(runs, origins, strict=True) if origin == newest]
 
 
 def _series(runs: Sequence[Result]) -> Series:
     measures = dict.fromkeys([*(probe for run in runs for probe in run.probes), HEALTHY])
     return Series(
-        seconds={measure: _worst(runs, measure) for measure in measures},
+        seconds={measure: _summary(runs, measure, max) for measure in measures},
+        median={measure: _summary(runs, measure, statistics.median) for measure in measures},
+        profile=runs[-1].profile or "patient",
         runs=dict(Counter(run.began[:10] for run in runs)),
         machines=tuple(sorted({machine(run.host, run.accelerator) for run in runs})),
         halab=tuple(sorted({run.versions.get("halab", "") for run in runs})),
@@ -105,17 +118,17 @@ def _series(runs: Sequence[Result]) -> Series:
     )
 
 
-def _worst(runs: Sequence[Result], measure: str) -> float | None:
+def _summary(runs: Sequence[Result], measure: str, of: Callable[[list[float]], float]) -> float | None:
     """None, a cloud that never recovered, is worse than any number. Runs without the probe do not count."""
     measured = [run.measured(measure) for run in runs if measure == HEALTHY or measure in run.probes]
-    return None if None in measured else max(seconds or 0.0 for seconds in measured)
+    return None if None in measured else round(of([seconds or 0.0 for seconds in measured]), 3)
 
 
 def _rows(topologies: Mapping[str, Topology], faults: Mapping[str, Mapping[str, Series]]) -> Iterator[Row]:
     """The catalog's faults in its order, then the user's own."""
     catalog = {fault.name: fault for fault in FAULTS}
     for name in dict.fromkeys([*catalog, *(name for series in faults.values() for name in series)]):
-        fault = catalog.get(name)
+        fault = catalog.get(name.partition(" (")[0])
         lacking = [fault.lacking(topology) if fault else "" for topology in topologies.values()]
         goals = [fault.goals(topology) if fault else {} for topology in topologies.values()]
         series = [faults[stack].get(name) for stack in topologies]
@@ -131,7 +144,8 @@ def _cell(measure: str, series: Series | None, goal: float | None, lacking: str)
         return Cell(None, 0, None, lacking)
     if series is None or measure not in series.seconds:
         return Cell(None, 0, goal, "not run")
-    return Cell(series.seconds[measure], series.count, goal, next(iter(series.problems.values()), ""))
+    problem = next(iter(series.problems.values()), "")
+    return Cell(series.seconds[measure], series.count, goal, problem, series.median.get(measure))
 
 
 def _cost(topology: Topology, steps: int, times: Mapping[str, Any] | None) -> Cost:

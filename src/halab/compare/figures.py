@@ -16,7 +16,7 @@ Seconds = Annotated[float, Field(ge=0, allow_inf_nan=False)]
 
 @dataclass(frozen=True, slots=True)
 class Series:
-    """All runs of one fault on one stack."""
+    """The runs of one fault on one stack."""
 
     #: The worst value of each measure, or None where the cloud did not recover.
     seconds: Mapping[str, Seconds | None]
@@ -32,6 +32,15 @@ class Series:
     clouds: tuple[str, ...] = ()
     #: Why runs failed, by their start time.
     problems: Mapping[str, str] = field(default_factory=dict)
+    #: The median of each measure; older files have none.
+    median: Mapping[str, Seconds | None] = field(default_factory=dict)
+    #: The timer profile; before there were profiles, the timers were those of `patient`.
+    profile: str = "patient"
+
+    @property
+    def origin(self) -> str:
+        commits = " and ".join(commit or "unknown" for commit in self.halab)
+        return f"{' and '.join(self.machines)}, commit {commits}"
 
     @property
     def count(self) -> int:

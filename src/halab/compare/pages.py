@@ -14,8 +14,9 @@ from halab.screen.text import counted, duration
 
 _MARKDOWN = """# The architectures compared
 
-Each cell has the longest outage of a [probe](faults.md), or the time until the cloud was healthy, in the worst run.
-The goal is in brackets, and ✗ marks a miss. Most of these seconds are [timers](architectures.md#failover-time).
+Each cell has the longest outage of a [probe](faults.md), or the time until the cloud was healthy, in the worst run; of
+several runs the median comes first. The goal is in brackets, and ✗ marks a miss. Most of these seconds are
+[timers](failover.md).
 `./halab compare --write` writes this page.
 
 {faults}
@@ -30,12 +31,14 @@ others. The build time covers the steps alone, not [a whole `up`](measured.md#th
 
 
 def words(cell: Cell, usual_runs: int = 1) -> str:
-    """For example `12 s (≤ 30)`, `48 s ✗ (≤ 30), 2 runs` or `not run`. The usual number of runs is not shown."""
+    """For example `12 s (≤ 30)`, `20 s / 48 s ✗ (≤ 30), 3 runs` or `not run`. The usual number of runs is not shown."""
     if not cell.runs:
         return cell.note
     seconds = "did not recover" if cell.seconds is None else duration(cell.seconds)
     if cell.missed and cell.goal is not None and seconds == duration(cell.goal):
         seconds = f"over {seconds}"
+    if cell.runs > 1 and cell.median is not None:
+        seconds = f"{duration(cell.median)} / {seconds}"
     goal = f" (≤ {cell.goal:.0f})" if cell.goal is not None else ""
     runs = counted(cell.runs, "run")
     return f"{seconds}{' ✗' if cell.missed else ''}{goal}" + (f", {runs}" if cell.runs != usual_runs else "")
@@ -43,8 +46,8 @@ def words(cell: Cell, usual_runs: int = 1) -> str:
 
 def screen(comparison: Comparison) -> RenderableType:
     parts: list[RenderableType] = []
-    for head, *rows in (_faults(comparison), _costs(comparison)):
-        parts += [shown := table(*head), ""]
+    for caption, (head, *rows) in (*_by_origin(comparison), ("", list(_costs(comparison)))):
+        parts += [*([Text(caption)] if caption else []), shown := table(*head), ""]
         for row in rows:
             shown.add_row(*(Text(cell, style="red" if "✗" in cell else "") for cell in row))
     return Group(*parts, *map(Text, _notes(comparison)))
@@ -52,7 +55,8 @@ def screen(comparison: Comparison) -> RenderableType:
 
 def markdown(comparison: Comparison) -> str:
     notes = "\n".join(f"- {note}" for note in _notes(comparison))
-    return _MARKDOWN.format(faults=_table(*_faults(comparison)), costs=_table(*_costs(comparison)), notes=notes)
+    faults = "\n\n".join(f"{caption}\n\n{_table(*rows)}".lstrip() for caption, rows in _by_origin(comparison))
+    return _MARKDOWN.format(faults=faults, costs=_table(*_costs(comparison)), notes=notes)
 
 
 def _table(head: Sequence[str], *rows: Sequence[str]) -> str:
@@ -60,13 +64,22 @@ def _table(head: Sequence[str], *rows: Sequence[str]) -> str:
     return "\n".join(f"|{line}|" for line in lines)
 
 
-def _faults(comparison: Comparison) -> Iterator[Sequence[str]]:
-    """The heading, and the rows of the faults that have run on any stack."""
+def _by_origin(comparison: Comparison) -> Iterator[tuple[str, list[Sequence[str]]]]:
+    """A caption and a table for each machine, kind of node and commit. A single table needs no caption."""
+    origins = sorted({series.origin for series in comparison.series})
+    for origin in origins:
+        yield f"{origin}:" if len(origins) > 1 else "", list(_faults(comparison, origin))
+
+
+def _faults(comparison: Comparison, origin: str) -> Iterator[Sequence[str]]:
+    """The heading, and the rows of the faults that have run there on any stack."""
     yield "fault", "measure", *comparison.stacks
     previous, usual = "", _usual_runs(comparison)
     for row in comparison.rows:
-        if any(row.fault in faults for faults in comparison.faults.values()):
-            cells = (words(cell, usual) for cell in row.cells)
+        origins = [runs.origin if (runs := faults.get(row.fault)) else "" for faults in comparison.faults.values()]
+        if origin in origins:
+            columns = zip(row.cells, origins, strict=True)
+            cells = (words(cell, usual) if its in ("", origin) else "another table" for cell, its in columns)
             yield row.fault if row.fault != previous else "", label(row.measure), *cells
             previous = row.fault
 
@@ -113,8 +126,7 @@ def _sources(comparison: Comparison) -> Iterator[str]:
         measured = {"up": f"{cost.built}, {cost.machine or 'unknown machine'}"} if cost.built else {}
         for fault, runs in comparison.faults[stack].items():
             days = " to ".join(sorted({min(runs.runs), max(runs.runs)}))
-            commits = " and ".join(commit or "unknown" for commit in runs.halab)
-            measured[fault] = f"{days}, {' and '.join(runs.machines)}, commit {commits}"
+            measured[fault] = f"{days}, {runs.origin}, timers {runs.profile}"
         for name, source in measured.items():
             sources.setdefault(source, {}).setdefault(name, []).append(stack)
     for source, names in sorted(sources.items()):

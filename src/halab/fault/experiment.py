@@ -131,6 +131,7 @@ def _run(
         key=golden.known_key(workspace, "embedded" if embedded else "system")[:12],
         limitation=entry.limitation(domain_type),
         history=str(scenario.path),
+        profile=str(cloud.topology.timing.profile),
         **result.timeline(history),
         **findings(history, report),
     )

@@ -23,7 +23,7 @@ class Result:
     `well`: seconds until the cloud was healthy, also a key of `goals`. `fenced`: seconds until each node that was
     fenced or powered off ran again. `hands`: what an operator would have had to do. `held`: each victim's roles.
     `key`: the beginning of the golden cloud's key. `limitation`: what this kind of node cannot show of the fault.
-    `verdict`: "pass", "fail" or "unknown"; "" in results of older releases.
+    `verdict`: "pass", "fail" or "unknown", and `profile`: of the timers; both are "" in results of older releases.
     """
 
     fault: str
@@ -56,6 +56,7 @@ class Result:
     held: Mapping[str, Sequence[str]] = field(default_factory=dict)
     stuck: tuple[str, ...] = ()
     history: str = ""
+    profile: str = ""
     version: int = VERSION
 
     def measured(self, what: str) -> float | None:

@@ -5,10 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections import defaultdict
 from collections.abc import Mapping
+from dataclasses import replace
 from functools import partial
 
 from halab.errors import HalabError
-from halab.stack import account, nodes
+from halab.stack import account, nodes, starved
 from halab.stack.connection import Connection, stamps
 from halab.stack.keys import Keys
 from halab.stack.remote import Remote
@@ -51,7 +52,9 @@ async def ask(workspace: Workspace, remote: Remote, vms: Mapping[str, str]) -> t
     answers, shared = await Poll(topology, remote, Keys.of(workspace), vms, timeout).collect(apis)
     _ANSWERS[cloud], record = answers, workspace.record()
     proofs = record.fenced if record else {}
-    return answers, assess.report(topology, answers, proofs, shared, containers=nodes.contained(workspace))
+    report = assess.report(topology, answers, proofs, shared, containers=nodes.contained(workspace))
+    danger = starved.check(topology)
+    return answers, replace(report, warnings=(f"{danger.seen}; {danger.fix}",) if danger else ())
 
 
 def usual_timeout(workspace: Workspace) -> float:

@@ -151,7 +151,8 @@ class FenceLine:
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """`problems` belong to no single line. `history` holds past failures, which do not count against health."""
+    """`problems` belong to no single line. `history` holds past failures and `warnings` dangers; neither counts
+    against health."""
 
     stack: str
     nodes: tuple[NodeLine, ...]
@@ -162,6 +163,7 @@ class Report:
     problems: tuple[Trouble, ...]
     limits: tuple[Limit, ...] = ()
     history: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
 
     @property
     def health(self) -> Health:
