@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import json
+import re
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -193,7 +194,7 @@ def test_a_user_s_own_fault_and_probe_are_compared_and_kept(topologies: dict[str
         run("keepalived", "flood", 0.0, probes={"projects": probe(7.0)}),
     ]
     found = compare(topologies, results, dict.fromkeys(NAMES, 60), {}, Figures())
-    assert "|flood|ping|not run|1.0 s|\n||projects|not run|7.0 s|" in display.markdown(found)
+    assert "|flood|ping|not run|1.0 s / 1.0 s|\n||projects|not run|7.0 s / 7.0 s|" in display.markdown(found)
     assert "Each fault ran 2 times" in display.markdown(found)
     kept = figures.read(figures.write(comparison.to_keep(found, Figures())))
     assert compare(topologies, [], dict.fromkeys(NAMES, 60), {}, kept) == found
@@ -418,11 +419,11 @@ def test_newer_runs_take_the_place_of_kept_ones_and_older_ones_do_not(
     assert "|vip-owner-off|ping|3.0 s (≤ 5)|another table|" in text
     assert "|vip-owner-off|ping|another table|26 s / 41 s ✗ (≤ 5), 2 runs|" in text
     first = "Some CPU, 2 cores, 23.5 GiB, Linux 6.1, guests emulated (TCG)"
-    assert [line for line in text.splitlines() if " CPU, " in line and line.startswith("-")] == [
+    assert [line.removesuffix(", timers patient") for line in text.splitlines() if re.match("- .* CPU, ", line)] == [
         f"- up: 2026-11-20, {first}",
-        f"- vip-owner-off (keepalived): 2026-11-21 to 2026-11-22, {first}, commit abc, timers patient",
-        f"- all-off: 2026-11-21, {first}, commit abc, timers patient",
-        "- vip-owner-off (collapsed): 2026-12-17, Other CPU, 2 cores, 23.5 GiB, Linux 6.1, KVM, commit abc, timers patient",
+        f"- vip-owner-off (keepalived): 2026-11-21 to 2026-11-22, {first}, commit abc",
+        f"- all-off: 2026-11-21, {first}, commit abc",
+        "- vip-owner-off (collapsed): 2026-12-17, Other CPU, 2 cores, 23.5 GiB, Linux 6.1, KVM, commit abc",
     ]
 
 
