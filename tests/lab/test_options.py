@@ -14,6 +14,7 @@ from halab import children
 from halab.components.services import galera, haproxy
 from halab.components.topology import derive
 from halab.components.variant import Service, load
+from halab.components.variant.timers import Profile
 from halab.image import build, spec
 from tests.recipe.test_service_files import PLACED, PROJECT, SECRETS
 
@@ -85,7 +86,8 @@ def test_haproxy_has_not_even_a_warning(tmp_path: Path) -> None:
 
 
 def test_haproxy_lets_go_of_who_waits_for_a_lost_writer_and_keeps_the_next_one_over_a_reload(tmp_path: Path) -> None:
-    topology = derive(load(PROJECT, "keepalived"))
+    """Under `fast` the first check would exclude the silent writer before a client could wait for it."""
+    topology = derive(load(PROJECT, "keepalived").with_auto(Profile.PATIENT))
     (tmp_path / "haproxy.cfg").write_text(haproxy.config(topology))
     members = [str(node.ip) for node in topology.running(Service.GALERA)]
     reached = with_certificate(
