@@ -294,7 +294,8 @@ def _slowest_detector(topology: Topology) -> float:
     timing = topology.timing
     members = max((len(cluster.members) for cluster in topology.clusters), default=0)
     remote = timing.remote_monitor + timing.remote_timeout
-    return max(timing.detection(members), remote, timing.vip_monitor, *astuple(timing.monitors)) + 2
+    monitors: tuple[int, ...] = astuple(timing.monitors)
+    return max(timing.detection(members), remote, timing.vip_monitor, *monitors) + 2
 
 
 def _line(troubles: tuple[str, ...]) -> str:
