@@ -59,7 +59,7 @@ def lost(read: Any, written: dict[str, Any]) -> list[str]:
 
 def test_the_kept_stack_file_still_loads_and_gives_the_same_nodes(workspace: Workspace) -> None:
     shutil.copy(workspace.description, workspace.project / "stacks" / f"Pulumi.{STACK}.yaml")
-    assert load(workspace.project, STACK) == workspace.topology.stack
+    assert load(workspace.project, STACK).with_auto(Profile.PATIENT) == workspace.topology.stack
     nodes = {node.name: [node.domain, node.uuid, str(node.ip), node.nics[0].mac] for node in workspace.topology.nodes}
     assert nodes == stored(workspace.project / "expected.json")["nodes"]
 

@@ -11,6 +11,7 @@ from halab.components.topology import derive
 from halab.components.variant import CONFIG_KEY, load_deployed, parse, stack_file
 from halab.components.variant.document import tree
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
+from halab.components.variant.loading import noting_profile
 from halab.errors import RefusedError
 from halab.host import owner
 from halab.screen.progress import Reporter
@@ -19,7 +20,7 @@ from halab.snapshot.command import SnapshotResult
 from halab.snapshot.store import Snapshot
 from halab.stack import hypervisors, intent
 from halab.stack.intent import Intent, Phase
-from halab.stack.workspace import DERIVED, DESCRIPTION, Workspace
+from halab.stack.workspace import DERIVED, DESCRIPTION, Workspace, write_text
 
 
 def run(
@@ -30,7 +31,7 @@ def run(
 
     def begin() -> None:
         """In this order, `down` can remove an interrupted fork, then `fork` can repeat it, then `up` can finish it."""
-        workspace.describe()
+        write_text(workspace.description, noting_profile(workspace.text, workspace.topology.stack))
         layers, made = store.read(snapshot).layers, str(path) if file else ""
         intent.note(workspace, Intent("restore", str(snapshot.folder), Phase.RETURNING, layers, made))
         if file:
