@@ -17,6 +17,7 @@ from rich.console import Console
 from halab.admission import tags
 from halab.cli.app import run
 from halab.components.variant import load
+from halab.components.variant.timers import Profile
 from halab.fault import display, result
 from halab.snapshot import manifest, state, store
 from halab.stack import hypervisors, intent, record

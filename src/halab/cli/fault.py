@@ -45,7 +45,7 @@ def run(
     ] = True,
     snapshot: Annotated[str, typer.Option("--from", metavar="NAME", help="Restore this snapshot first.")] = "golden",
     seed: Annotated[int | None, typer.Option(help="Repeat the random order of an earlier run.")] = None,
-    node: Annotated[str, typer.Option(metavar="NAME", help="The victim of node-lost; default: by the seed.")] = "",
+    node: Annotated[str, typer.Option(metavar="NAME", help="The victim of node-lost; default: the writer.")] = "",
     limit: Annotated[
         int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not healthy by then.")
     ] = 1800,

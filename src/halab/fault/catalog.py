@@ -77,8 +77,8 @@ def control_plane(topology: Topology) -> list[str]:
 
 
 def _lose_node(targets: Targets, chance: random.Random) -> Fault:
-    name = targets.chosen or chance.choice(control_plane(targets.cloud.topology))
-    return faults.PowerOff(targets.cloud.node(name), stay_off=True)
+    victim = targets.cloud.node(targets.chosen) if targets.chosen else targets.writer
+    return faults.PowerOff(victim, stay_off=True)
 
 
 def _all_off(targets: Targets, chance: random.Random, *, synced: bool = False) -> Fault:
@@ -149,7 +149,7 @@ NODE_LOST = "node-lost"
 FAULTS = (
     Entry(
         NODE_LOST,
-        f"any one node of the control plane loses power, and stays off for {_LOST:.0f} s and until all probes succeed",
+        f"the database's writer, or --node, loses power and stays off for {_LOST:.0f} s and until all probes succeed",
         "whatever the node held moves to the survivors, and clients continue there; no write is lost",
         _lose_node,
         _node_lost,
