@@ -72,8 +72,8 @@ def core(topology: Topology) -> list[str]:
 
 def control_plane(topology: Topology) -> list[str]:
     """The nodes with a clustered service or an API."""
-    serving = {node.name for service in PROXIED for node in topology.running(service)}
-    return [node.name for node in topology.nodes if node.name in {*serving, *core(topology)}]
+    clustered = core(topology)
+    return [node.name for node in topology.nodes if node.name in clustered or set(PROXIED) & set(node.services)]
 
 
 def _lose_node(targets: Targets, chance: random.Random) -> Fault:
@@ -144,11 +144,10 @@ def _needs_remotes(topology: Topology) -> str:
 
 _FIVE = dict.fromkeys(("ping", "api", "token", "login", "listing", "database"), 5.0)
 _UNNOTICED = _goals(**dict.fromkeys((*_FIVE, "message", "rpc"), 1.0))
-NODE_LOST = "node-lost"
 
 FAULTS = (
     Entry(
-        NODE_LOST,
+        "node-lost",
         f"the database's writer, or --node, loses power and stays off for {_LOST:.0f} s and until all probes succeed",
         "whatever the node held moves to the survivors, and clients continue there; no write is lost",
         _lose_node,

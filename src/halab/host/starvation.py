@@ -7,8 +7,8 @@ import re
 from contextlib import suppress
 from pathlib import Path
 
-#: The load per core up to which the profile `fast` is tested.
-LOAD_PER_CORE = 10
+#: An estimate: the lab tests pass under `fast` at about this load per core; where false alarms begin is not measured.
+_LOAD_PER_CORE = 10
 #: Percent of the last minute in which all processes waited for memory.
 _THRASHING = 10
 _PROC = Path("/proc")
@@ -18,7 +18,7 @@ def seen() -> str:
     """What shows that this host is starved, or "". A kernel without pressure files is judged by its load alone."""
     cores, signs = os.cpu_count() or 1, []
     with suppress(OSError, ValueError, IndexError):
-        if (load := float((_PROC / "loadavg").read_text().split()[0])) > LOAD_PER_CORE * cores:
+        if (load := float((_PROC / "loadavg").read_text().split()[0])) > _LOAD_PER_CORE * cores:
             signs.append(f"the load is {load:.0f} on {cores} cores")
     with suppress(OSError):
         stalled = re.search(r"^full .*avg60=([\d.]+)", (_PROC / "pressure" / "memory").read_text(), re.MULTILINE)

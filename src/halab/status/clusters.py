@@ -145,5 +145,6 @@ def fence_lines(
         verdict = (Health.FAILED, Reason.FENCING_OFF, "off")
     elif not started:
         verdict = (Health.FAILED, Reason.RESOURCE_STOPPED, "not started")
+    devices = len(fencing.devices(topology))
     for node in fencing.targets(topology, cluster):
-        yield FenceLine(node.name, len(fencing.devices(topology)), started, proofs.get(node.name), *verdict)
+        yield FenceLine(node.name, devices, started, proofs.get(node.name), *verdict)
