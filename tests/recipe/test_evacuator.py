@@ -125,7 +125,10 @@ class Site:
         text = self.cib.read_text()
         (line,) = (line for line in text.splitlines() if f'id="{name}"' in line and "node_fenced" in line)
         before, _, after = line.partition('node_fenced="')
-        self.cib.write_text(text.replace(line, f'{before}node_fenced="{since}{after[after.index(chr(34)) :]}'))
+        # A waiting compute may read the CIB at any moment.
+        changed = self.cib.with_name("changed.xml")
+        changed.write_text(text.replace(line, f'{before}node_fenced="{since}{after[after.index(chr(34)) :]}'))
+        changed.replace(self.cib)
 
     def awaited(self, name: str) -> subprocess.Popen[bytes]:
         """What nova-compute waits for on its node."""

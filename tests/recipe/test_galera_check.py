@@ -38,7 +38,7 @@ class Connection:
 def connect(**options):
     assert options["unix_socket"] == "/run/mysqld/mysqld.sock" and "password" not in options
     if not _STATE.read_text(): raise MySQLError(2002)
-    _CONNECTS.write_text(_CONNECTS.read_text() + "x")
+    with _CONNECTS.open("a") as connects: connects.write("x")
     return Connection()
 """
 
@@ -49,7 +49,9 @@ class Check:
     port: int
 
     def state(self, text: str) -> None:
-        (self.root / "state").write_text(text)
+        # An empty file means a server that is down, so the check must never see a truncated file.
+        (self.root / "next").write_text(text)
+        (self.root / "next").replace(self.root / "state")
 
     def status(self) -> int:
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
