@@ -76,6 +76,9 @@ def test_the_page_shows_a_cloud_and_a_fault_is_run_only_when_it_was_confirmed(fo
         assert all(node in seen for node in ("controller-1", "storage-1", "compute-1"))
         assert "an outage of 12 s" in seen
         assert browser.run("document.documentElement.scrollWidth") <= 390, "a telephone need not scroll sideways"
+        browser.run("document.getElementById('run-api-kill').closest('li').dispatchEvent(new Event('pointerenter'))")
+        affected = browser.run("[...document.querySelectorAll('.affected h3')].map(name => name.innerText)")
+        assert affected == ["api", "token", "login"]
         browser.run("document.getElementById('run-vip-owner-off').click()")
         assert browser.run("document.getElementById('confirm-description').innerText") == DESCRIPTION
         browser.run("document.activeElement.click()")  # Enter, without a look

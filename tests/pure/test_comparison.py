@@ -399,8 +399,40 @@ def test_the_table_and_the_chart_in_docs_are_those_of_the_figures_kept_there() -
     topologies = {str(name): derive(load(ROOT, name)) for name in Variant}
     found = compare(topologies, [], dict.fromkeys(topologies, 0), {}, kept)
     assert (docs / "comparison.md").read_text() == display.markdown(found), "./halab compare --write"
-    assert (docs / "headline.svg").read_text() == headline.chart(found)
+    assert (docs / "headline.svg").read_text() == headline.chart(found, topologies)
     assert figures.write(comparison.to_keep(found, kept)) == (docs / "comparison.json").read_text()
+
+
+def losses(outages: Sequence[float], **more: Any) -> list[Result]:
+    """On each stack, controller-1 is lost with the first outage, controller-2 with the second, and so on."""
+    return [
+        run(stack, "node-lost", outage, victims=(f"controller-{number}",), **more)
+        for stack in NAMES
+        for number, outage in enumerate(outages, 1)
+    ]
+
+
+def chart(topologies: dict[str, Topology], results: Sequence[Result]) -> str | None:
+    return headline.chart(compare(topologies, results, dict.fromkeys(topologies, 0), {}, Figures()), topologies)
+
+
+def test_the_chart_shows_the_worst_loss_of_any_node_under_fast_beside_upstream(topologies: dict[str, Topology]) -> None:
+    drawn = chart(topologies, [*losses([3.0, 4.5, 1.0], profile="fast"), *losses([9, 8, 50], profile="upstream")])
+    assert re.findall(r">([^<]* runs\))<", drawn or "") == ["4.5 s (fast, 3 runs)", "50 s (upstream, 3 runs)"] * 2
+
+
+@pytest.mark.parametrize(
+    "results",
+    [
+        losses([3.0, 4.5]),
+        losses([3.0, 4.5, 1.0])[:3],
+        losses([3.0, 4.5, 1.0], ok=False, problem="a write was lost"),
+        losses([3.0, 4.5, 1.0])[:3] + losses([3.0, 4.5, 1.0], versions={"halab": "def"})[3:],
+    ],
+    ids=["a spared node", "a missing stack", "a failed run", "two commits"],
+)
+def test_no_chart_is_drawn_from_runs_that_are_not_alike(topologies: dict[str, Topology], results: list[Result]) -> None:
+    assert chart(topologies, results) is None
 
 
 def test_newer_runs_take_the_place_of_kept_ones_and_older_ones_do_not(

@@ -116,9 +116,10 @@ def _write(folder: Path, found: Comparison, kept: Figures, written: Sequence[Wor
         raise RefusedError("--write: no fault has run on these stacks yet; add --run")
     keep = comparison.to_keep(found, kept)
     published = _compare(written, [], {}, keep)
-    picture = headline.chart(published)
+    picture = headline.chart(published, {workspace.stack: workspace.topology for workspace in written})
     if picture is None:
-        console.print(f"headline.svg is unchanged: it needs {headline.FAULT} on all stacks, on one machine and commit")
+        needs = f"{headline.FAULT} of every node of all stacks, on one machine and commit"
+        console.print(f"headline.svg is unchanged: it needs {needs}")
     for name, content in (
         *([("headline.svg", picture)] if picture else []),
         ("comparison.json", figures.write(keep)),

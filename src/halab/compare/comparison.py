@@ -107,6 +107,7 @@ def _series(runs: Sequence[Result]) -> Series:
         seconds={measure: _summary(runs, measure, max) for measure in measures},
         median={measure: _summary(runs, measure, statistics.median) for measure in measures},
         profile=runs[-1].profile or "patient",
+        victims=tuple(sorted({node for run in runs for node in run.victims})),
         runs=dict(Counter(run.began[:10] for run in runs)),
         machines=tuple(sorted({machine(run.host, run.accelerator) for run in runs})),
         halab=tuple(sorted({run.versions.get("halab", "") for run in runs})),

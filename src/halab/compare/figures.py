@@ -36,6 +36,8 @@ class Series:
     median: Mapping[str, Seconds | None] = field(default_factory=dict)
     #: The timer profile; before there were profiles, the timers were those of `patient`.
     profile: str = "patient"
+    #: Every node that any run hit; older files have none.
+    victims: tuple[str, ...] = ()
 
     @property
     def origin(self) -> str:

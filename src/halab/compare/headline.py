@@ -1,42 +1,64 @@
-"""The README's chart: how long clients notice that a node is switched off, by architecture."""
+"""The README's chart: the longest outage after the loss of any one node, by architecture and timer profile."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
 from xml.sax.saxutils import escape
 
 from halab.compare.comparison import HEALTHY, Comparison
+from halab.compare.figures import Series
+from halab.components.topology import Topology
+from halab.components.variant.timers import Profile
+from halab.fault.catalog import find
+from halab.screen.text import counted, duration
 
-FAULT = "vip-owner-off"
-_WIDTH, _LEFT, _TOP, _STEP = 760, 130, 66, 30
+FAULT = "node-lost"
+_COLOURS: Mapping[str, str] = {Profile.FAST: "#2563eb", Profile.UPSTREAM: "#94a3b8", Profile.PATIENT: "#d97706"}
+_WIDTH, _LEFT, _LONGEST, _TOP, _BAR, _GAP = 760, 130, 410, 66, 20, 10
 
 
-def chart(comparison: Comparison) -> str | None:
-    """The SVG, or None unless every stack survived that fault on the same machine and commit."""
-    series = {stack: faults[FAULT] for stack, faults in comparison.faults.items() if FAULT in faults}
-    origins = {(machine, commit) for runs in series.values() for machine in runs.machines for commit in runs.halab}
-    if len(series) < len(comparison.stacks) or len(origins) != 1 or any(runs.problems for runs in series.values()):
+def chart(comparison: Comparison, topologies: Mapping[str, Topology]) -> str | None:
+    """The SVG, or None unless every stack has survived the loss of each of its nodes on one machine and commit.
+
+    Runs under further profiles get a bar if they meet the same conditions.
+    """
+    complete = {stack: list(_complete(faults, topologies[stack])) for stack, faults in comparison.faults.items()}
+    origins = [{series.origin for series in found} for found in complete.values()]
+    if not (shared := set.intersection(*origins)):
         return None
-    ((machine, commit),) = origins
-    outages = {
-        stack: max(seconds or 0.0 for measure, seconds in runs.seconds.items() if measure != HEALTHY)
-        for stack, runs in series.items()
-    }
-    scale, height = (_WIDTH - _LEFT - 70) / max(*outages.values(), 1.0), _TOP + _STEP * len(outages) + 26
+    origin = next(series.origin for found in complete.values() for series in found if series.origin in shared)
+    bars = {stack: [series for series in found if series.origin == origin] for stack, found in complete.items()}
+    scale = _LONGEST / max(1.0, *(_outage(series) for found in bars.values() for series in found))
+    rows, top = [], _TOP
+    for stack, found in bars.items():
+        rows.append(_text(16, top + 14, 14, stack))
+        for series in found:
+            width, colour = max(1, round(_outage(series) * scale)), _COLOURS.get(series.profile, "#0f172a")
+            words = f"{duration(_outage(series))} ({series.profile}, {counted(series.count, 'run')})"
+            rows.append(f'<rect x="{_LEFT}" y="{top}" width="{width}" height="18" rx="3" fill="{colour}"/>')
+            rows.append(_text(_LEFT + width + 8, top + 14, 14, words))
+            top += _BAR
+        top += _GAP
     parts = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_WIDTH} {height}" font-family="sans-serif">',
-        f'<rect width="{_WIDTH}" height="{height}" rx="8" fill="#fff" stroke="#cbd5e1"/>',
-        _text(16, 28, 17, "A node is switched off: how long do clients notice?"),
-        _text(16, 48, 12, "The node holds the database's VIP. The bar is the longest outage of any probe."),
-        _text(16, height - 12, 12, f"{machine}, commit {commit[:7]}"),
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_WIDTH} {top + 26}" font-family="sans-serif">',
+        f'<rect width="{_WIDTH}" height="{top + 26}" rx="8" fill="#fff" stroke="#cbd5e1"/>',
+        _text(16, 28, 17, "A node loses power: how long do clients notice?"),
+        _text(16, 48, 12, "Each control-plane node is lost in turn. A bar is the longest outage of any probe."),
+        _text(16, top + 14, 12, origin),
     ]
-    for row, (stack, seconds) in enumerate(outages.items()):
-        top, width = _TOP + row * _STEP, round(seconds * scale)
-        parts += [
-            _text(16, top + 14, 14, stack),
-            f'<rect x="{_LEFT}" y="{top}" width="{width}" height="18" rx="3" fill="#2563eb"/>',
-            _text(_LEFT + width + 8, top + 14, 14, f"{seconds:.0f} s"),
-        ]
-    return "\n".join([*parts, "</svg>\n"])
+    return "\n".join([*parts, *rows, "</svg>\n"])
+
+
+def _complete(faults: Mapping[str, Series], topology: Topology) -> Iterator[Series]:
+    """The series in which every node was a victim and every run passed; the stack's own profile comes first."""
+    nodes = set(find(FAULT).victims(topology))
+    for name in (FAULT, *(f"{FAULT} ({profile})" for profile in _COLOURS)):
+        if (series := faults.get(name)) and nodes <= set(series.victims) and not series.problems:
+            yield series
+
+
+def _outage(series: Series) -> float:
+    return max(seconds or 0.0 for measure, seconds in series.seconds.items() if measure != HEALTHY)
 
 
 def _text(x: int, y: int, size: int, words: str) -> str:

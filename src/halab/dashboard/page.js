@@ -89,10 +89,11 @@ function clients(state) {
     const word = now === undefined ? "…" : now === null ? "no answer" : milliseconds(now);
     const out = client.outages.length > 0;
     const times = client.median === null ? "" : `median ${milliseconds(client.median)}, worst ${milliseconds(client.worst)}`;
-    return make("article", { class: "card client" },
+    const goal = state.pointed?.goals[client.name];
+    return make("article", { id: `client-${client.name}`, class: goal === undefined ? "card client" : "card client affected" },
       make("h3", {}, client.name),
       make("p", { class: now === null ? "now bad" : "now" }, word),
-      make("p", { class: "quiet" }, client.request),
+      make("p", { class: "quiet" }, goal === undefined ? client.request : `${state.pointed.name}: the goal is ≤ ${goal} s`),
       chart(client, state.window),
       make("p", { class: out ? "quiet bad" : "quiet" }, outages(client)),
       make("p", { class: "quiet" }, times));
@@ -165,16 +166,40 @@ async function topology(state) {
 
 // --- faults
 
-const goals = (fault) => Object.entries(fault.goals).map(([name, seconds]) => `${name} ≤ ${seconds} s`).join(", ");
+/** As `ping, api ≤ 5 s; healthy ≤ 300 s (its source)`. */
+function goals(fault) {
+  const names = new Map();
+  for (const [name, seconds] of Object.entries(fault.goals)) {
+    names.set(seconds, [...(names.get(seconds) ?? []), name === "well" ? "healthy" : name]);
+  }
+  return `${[...names].map(([seconds, probes]) => `${probes.join(", ")} ≤ ${seconds} s`).join("; ")} (${fault.goal_source})`;
+}
+
+let latest = null;
+let pointed = null;
+
+/** Marks the probes that a fault affects: the fault under the pointer or the focus, or else the last injected fault. */
+function showClients() {
+  const fault = pointed ?? latest.faults.find(({ name }) => name === latest.injected?.fault);
+  show("clients", { clients: latest.clients, window: latest.window, pointed: fault }, clients);
+}
+
+function point(fault) {
+  pointed = fault;
+  showClients();
+}
 
 function faults({ faults: all, hits, busy }) {
-  return all.map((fault) => {
+  return [...all.filter((fault) => fault.applies), ...all.filter((fault) => !fault.applies)].map((fault) => {
     const button = make("button", { id: `run-${fault.name}`, "aria-label": `Run ${fault.name}` }, "Run …");
     button.disabled = busy || !hits[fault.name];
     button.addEventListener("click", () => confirmFault(fault, hits[fault.name]));
     const text = [fault.does, fault.applies ? `goals: ${goals(fault)}` : `does not apply: ${fault.why_not}`];
     if (fault.applies && fault.limitation) text.push(`inconclusive here: ${fault.limitation}`);
-    return row(fault.name, null, text.map((one) => make("span", { class: "line" }, one)), fault.applies ? button : null);
+    const made = row(fault.name, null, text.map((one) => make("span", { class: "line" }, one)), fault.applies ? button : null);
+    for (const event of ["pointerenter", "focusin"]) made.addEventListener(event, () => point(fault.applies ? fault : null));
+    for (const event of ["pointerleave", "focusout"]) made.addEventListener(event, () => point(null));
+    return made;
   });
 }
 
@@ -197,7 +222,8 @@ async function inject(name, description) {
   });
   refusal = answer.ok ? "" : await answer.text();
   await look();
-  at(refusal ? "notice" : "injected").focus();
+  // The probes stay in view.
+  at(refusal ? "notice" : "injected").focus({ preventScroll: !refusal });
 }
 
 let refusal = "";
@@ -282,15 +308,15 @@ async function render(state) {
   at("injected").hidden = !state.injected;
   at("course")?.scrollTo(0, 1e6);
   if (!state.report) return;
-  show("clients", { clients: state.clients, window: state.window }, clients);
+  latest = state;
+  showClients();
   show("nodes", state.report, nodes);
   show("services", state.report, services);
   show("limits", state.report, limits);
   at("limits-section").hidden = !state.report.limits.length;
   const busy = Boolean(state.injected?.running);
-  at("faults-note").textContent = busy ? "One at a time." : name === "healthy"
-    ? "Each is measured until the cloud is healthy again. You are asked before anything happens."
-    : "Faults are injected only into a healthy cloud.";
+  at("faults-note").textContent = busy ? "one fault at a time" : name === "healthy"
+    ? "after a confirmation" : "only while the cloud is healthy";
   show("faults", { faults: state.faults, hits: state.hits, busy }, faults);
   await topology(state);
 }

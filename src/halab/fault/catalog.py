@@ -37,7 +37,7 @@ class Entry:
     `may_fence`: if not, a fencing fails the run. `cold_start`: a cloud without Pacemaker needs `recover` afterwards.
     `without_fencing`: seconds for which the victim's fence devices are stopped.
     `until_steady`: after `lasts`, the fault stays for as long as a probe fails, up to that many seconds in all.
-    `victims`: the nodes among which the user may choose.
+    `victims`: the nodes among which the user may choose. `goal_source`: where the goal for its outages comes from.
     """
 
     name: str
@@ -54,6 +54,7 @@ class Entry:
     without_fencing: float = 0.0
     until_steady: float = 0.0
     victims: Callable[[Topology], Sequence[str]] = lambda topology: ()
+    goal_source: str = "halab's own"
 
     def limitation(self, domain_type: str) -> str:
         """What a run on this kind of node cannot show, or "". A run with a limitation enters no comparison."""
@@ -122,7 +123,7 @@ def _all_back(topology: Topology) -> Goals:
 
 def _evacuated(topology: Topology) -> Goals:
     """Without an evacuator, an instance is away for as long as its compute."""
-    return {"api": 5, "token": 5, **({"instance": 120} if topology.running(Service.EVACUATOR) else {}), "well": 600}
+    return {"api": 5, "token": 5, **({"instance": 25} if topology.running(Service.EVACUATOR) else {}), "well": 600}
 
 
 def _needs_cluster(topology: Topology) -> str:
@@ -143,6 +144,9 @@ def _needs_remotes(topology: Topology) -> str:
 
 
 _FIVE = dict.fromkeys(("ping", "api", "token", "login", "listing", "database"), 5.0)
+_YARDSTICK = "OPNFV Yardstick "
+#: Yardstick sets 5 s for listings.
+_POWER_LOSS = f"{_YARDSTICK}TC025, extended by halab to writes and RPC"
 _UNNOTICED = _goals(**dict.fromkeys((*_FIVE, "message", "rpc"), 1.0))
 
 FAULTS = (
@@ -156,6 +160,7 @@ FAULTS = (
         lacking=_needs_second_owner,
         until_steady=_LONG,
         victims=control_plane,
+        goal_source=_POWER_LOSS,
     ),
     Entry(
         "vip-owner-off",
@@ -163,6 +168,7 @@ FAULTS = (
         "the VIPs move and the database answers from another node; Pacemaker, where it runs, fences the node",
         lambda targets, _: faults.PowerOff(targets.vip_owner()),
         _node_lost,
+        goal_source=_POWER_LOSS,
         lasts=None,
     ),
     Entry(
@@ -172,6 +178,7 @@ FAULTS = (
         lambda targets, _: faults.PowerOff(targets.vip_owner(), stay_off=True),
         _node_lost,
         lasts=_LONG,
+        goal_source=_POWER_LOSS,
         lacking=_needs_second_owner,
     ),
     Entry(
@@ -180,6 +187,7 @@ FAULTS = (
         "writes pause until Galera drops the member; Pacemaker, where it runs, fences it",
         lambda targets, _: faults.PowerOff(targets.bystander(Service.GALERA)),
         _node_lost,
+        goal_source=_POWER_LOSS,
         lasts=None,
     ),
     Entry(
@@ -188,6 +196,7 @@ FAULTS = (
         "HAProxy is restarted or the VIPs move, whichever is sooner",
         lambda targets, _: faults.Kill(targets.vip_owner(), "haproxy"),
         _goals(**_FIVE),
+        goal_source=f"{_YARDSTICK}TC053",
     ),
     Entry(
         "api-kill",
@@ -202,13 +211,14 @@ FAULTS = (
         "HAProxy moves all clients to another member; the killed member is restarted and rejoins; no write is lost",
         lambda targets, _: faults.Kill(targets.writer, "mariadbd"),
         _goals(**_FIVE, well=300),
+        goal_source=f"{_YARDSTICK}TC090",
     ),
     Entry(
         "queue-kill",
         "kill -9 of the RabbitMQ that the probes use, which leads their queues",
         "the quorum queues elect new leaders; the killed member is restarted and rejoins",
         lambda targets, _: faults.Kill(targets.bystander(Service.RABBITMQ), "beam.smp"),
-        _goals(api=5, token=5, message=10, rpc=10, well=180),
+        _goals(api=5, token=5, message=5, rpc=5, well=180),
     ),
     Entry(
         "corosync-kill",
@@ -334,7 +344,7 @@ FAULTS = (
         f"SIGSTOP to one memcached for {BRIEF:.0f} s",
         "the APIs time out on that cache and continue without it",
         lambda targets, _: faults.Hang(targets.bystander(Service.MEMCACHED), "memcached"),
-        _goals(api=5, token=10, login=10, well=120),
+        _goals(api=5, token=5, login=5, well=120),
         lasts=BRIEF,
         lacking=lambda topology: "" if topology.running(Service.MEMCACHED) else "no node runs memcached",
     ),

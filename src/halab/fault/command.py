@@ -43,6 +43,7 @@ def listing(workspace: Workspace) -> list[dict[str, object]]:
             "why_not": fault.why_not(topology, domain_type),
             "limitation": fault.limitation(domain_type),
             "goals": dict(fault.goals(topology)),
+            "goal_source": fault.goal_source,
         }
         for fault in catalog.FAULTS
     ]

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from itertools import groupby
 
 from rich.console import Group, RenderableType
 from rich.text import Text
 
 from halab.components.topology import Topology
-from halab.fault.catalog import FAULTS
+from halab.fault.catalog import FAULTS, Goals
 from halab.fault.history import Event, Kind
 from halab.fault.result import Result, label
 from halab.screen.model import table
@@ -21,7 +22,7 @@ def listing(topology: Topology, domain_type: str) -> RenderableType:
     found = table("fault", "does", "expects", "goals")
     for fault in FAULTS:
         lacking = fault.why_not(topology, domain_type)
-        goals = ", ".join(f"{label(name)} ≤ {seconds:.0f} s" for name, seconds in fault.goals(topology).items())
+        goals = f"{_goals(fault.goals(topology))} ({fault.goal_source})"
         if lacking:
             last = Text(f"does not apply: {lacking}", style="yellow")
         elif limitation := fault.limitation(domain_type):
@@ -30,6 +31,12 @@ def listing(topology: Topology, domain_type: str) -> RenderableType:
             last = Text(goals)
         found.add_row(fault.name, fault.does, fault.expects, last)
     return found
+
+
+def _goals(goals: Goals) -> str:
+    """For example `ping, api ≤ 5 s; healthy ≤ 300 s`."""
+    by_seconds = groupby(goals, goals.__getitem__)
+    return "; ".join(f"{', '.join(map(label, names))} ≤ {seconds:.0f} s" for seconds, names in by_seconds)
 
 
 def outcome(result: Result) -> RenderableType:
