@@ -48,4 +48,5 @@ END
 # to announce a shutdown: its peers would hold it to that after the next boot. On cgroup2 hosts cgroup2.py does this.
 sh -c 'trap "kill -KILL -1" TERM; sleep infinity & wait' power-switch </dev/null >/dev/null 2>&1 &
 # Nobody reads the console: once that is full, systemd would wait there for good.
-exec /sbin/init --show-status=no --log-target=journal
+# systemd survives both signals, and libvirt would wait 1.6 s before its own KILL. So it dies with its parent, libvirt_lxc.
+exec setpriv --pdeathsig KILL /sbin/init --show-status=no --log-target=journal
