@@ -11,7 +11,7 @@ from halab.components.recipe import File, Recipe
 from halab.components.steps import Step, configured, contents, on
 from halab.components.topology import Cluster, Node, Topology
 from halab.components.variant import Role
-from halab.components.variant.timers import Profile, Timing
+from halab.components.variant.timers import DEFAULT_COEFFICIENT, Timing
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 _NODE = "    node {{\n        name: {name}\n        nodeid: {nodeid}\n        ring0_addr: {address}\n    }}\n"
@@ -45,12 +45,12 @@ def _timers(timing: Timing) -> str:
     half of corosync's processor time on an emulated member. By itself knet takes half of `token` to call a link up, and
     calls it down after two lost pings.
     """
-    token = timing.token
-    if timing.profile is Profile.UPSTREAM:
-        return f"    token: {token}\n"
-    fast = timing.profile is Profile.FAST
-    coefficient = f"    token_coefficient: {timing.token_coefficient}\n" if fast else ""
-    interval, timeout = (token // 5, token) if fast else (token // 4, token // 2)
+    token, knet = timing.token, timing.knet
+    given = timing.token_coefficient != DEFAULT_COEFFICIENT
+    coefficient = f"    token_coefficient: {timing.token_coefficient}\n" if given else ""
+    if knet is None:
+        return f"    token: {token}\n{coefficient}"
+    interval, timeout = token // knet.pings, int(token * knet.timeout)
     return f"""    token: {token}
 {coefficient}    seqno_unchanged_const: 3
     interface {{

@@ -12,7 +12,7 @@ from halab.components.services import openstack
 from halab.components.steps import Step, configured, contents, memberships, on, one_by_one
 from halab.components.topology import Node, Topology
 from halab.components.variant import Service
-from halab.components.variant.timers import Profile, Timing
+from halab.components.variant.timers import Timing
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 PORT = 3306
@@ -78,22 +78,22 @@ def timers(timing: Timing) -> dict[str, float]:
     dial one another at once drop both connections, and wait for `gmcast.time_wait`. All writes can wait for one
     `evs.keepalive_period` when a member joins.
     """
-    suspect = timing.galera_suspect
-    if timing.profile is Profile.UPSTREAM:
+    suspect, evs = timing.galera_suspect, timing.evs
+    if evs is None:
         return {"evs.suspect_timeout": suspect, "evs.inactive_timeout": 3 * suspect, "evs.inactive_check_period": 0.5}
-    contact, fast = max(3, suspect // 2), timing.profile is Profile.FAST
+    contact = max(3, suspect // 2)
     # The others evict a suspect as soon as they agree; the two longer timeouts are for members that do not agree.
-    longer = max(2 * suspect, 15 if fast else 0)
+    longer = max(2 * suspect, evs.inactive)
     return {
         "evs.suspect_timeout": suspect,
         "evs.inactive_timeout": longer,
-        "evs.install_timeout": longer / 2 if fast else longer,
-        "evs.inactive_check_period": 0.25 if fast else 1,
-        **({"evs.keepalive_period": 0.25, "evs.join_retrans_period": 0.25} if fast else {}),
+        "evs.install_timeout": longer * evs.install,
+        "evs.inactive_check_period": evs.check,
+        **({"evs.keepalive_period": evs.resend, "evs.join_retrans_period": evs.resend} if evs.resend else {}),
         "gmcast.peer_timeout": contact,
         "gmcast.time_wait": 1,
         "pc.announce_timeout": contact,
-        "pc.wait_prim_timeout": max(6 * suspect, 120 if fast else 0),
+        "pc.wait_prim_timeout": max(6 * suspect, evs.wait_primary),
     }
 
 

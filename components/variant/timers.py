@@ -7,12 +7,37 @@ from dataclasses import dataclass, fields, replace
 from enum import StrEnum
 from typing import Any
 
+#: corosync's own `token_coefficient`, in milliseconds.
+DEFAULT_COEFFICIENT = 650
+
 
 class Profile(StrEnum):
     AUTO = "auto"
     FAST = "fast"
     UPSTREAM = "upstream"
     PATIENT = "patient"
+
+
+@dataclass(frozen=True, slots=True)
+class Knet:
+    """corosync's links: the `pings` per token timeout, and the share of that timeout after which a link is down."""
+
+    pings: int
+    timeout: float
+
+
+@dataclass(frozen=True, slots=True)
+class Evs:
+    """Galera's membership, in seconds. `check`: between two searches for silent members. `resend`: between two
+    keepalives or join messages, or None for the default. `install`: a share of the inactive timeout.
+    `inactive` and `wait_primary` are lower bounds for timeouts that grow with `galera_suspect`.
+    """
+
+    check: float
+    resend: float | None = None
+    install: float = 1
+    inactive: int = 0
+    wait_primary: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -81,6 +106,7 @@ class Timing:
     profile: Profile
     token: int
     token_coefficient: int
+    knet: Knet | None
     stonith: int
     recheck: int
     transition_delay: int | None
@@ -96,6 +122,7 @@ class Timing:
     haproxy_check: int
     proxy: Proxy
     galera_suspect: int
+    evs: Evs | None
     raft_heartbeat: int
     raft_poll: int | None
     reconnect_delay: float | None
@@ -113,7 +140,8 @@ class Timing:
 _PATIENT = Timing(
     profile=Profile.PATIENT,
     token=10_000,
-    token_coefficient=650,
+    token_coefficient=DEFAULT_COEFFICIENT,
+    knet=Knet(pings=4, timeout=0.5),
     stonith=120,
     recheck=60,
     transition_delay=None,
@@ -129,6 +157,7 @@ _PATIENT = Timing(
     haproxy_check=3,
     proxy=Proxy(connect=10_000, answer=10_000, retry=1000, fall=3),
     galera_suspect=20,
+    evs=Evs(check=1),
     raft_heartbeat=1000,
     raft_poll=None,
     reconnect_delay=None,
@@ -143,6 +172,7 @@ _UPSTREAM = replace(
     _PATIENT,
     profile=Profile.UPSTREAM,
     token=3000,
+    knet=None,
     stonith=60,
     recheck=900,
     tells_survivors=False,
@@ -153,6 +183,7 @@ _UPSTREAM = replace(
     haproxy_check=2,
     proxy=Proxy(connect=10_000, answer=2000, retry=None, fall=3, observes=False),
     galera_suspect=5,
+    evs=None,
     raft_heartbeat=100,
     cache_timeout=1,
     token_cache_timeout=3,
@@ -164,6 +195,7 @@ _FAST = replace(
     profile=Profile.FAST,
     token=1000,
     token_coefficient=0,
+    knet=Knet(pings=5, timeout=1),
     transition_delay=250,
     prompt_fencing=True,
     remote_monitor=1,
@@ -175,6 +207,7 @@ _FAST = replace(
     haproxy_check=1,
     proxy=Proxy(connect=250, answer=2000, retry=100, fall=7, relay_retries=3),
     galera_suspect=2,
+    evs=Evs(check=0.25, resend=0.25, install=0.5, inactive=15, wait_primary=120),
     raft_heartbeat=750,
     raft_poll=500,
     reconnect_delay=0.1,
