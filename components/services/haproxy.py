@@ -85,7 +85,9 @@ def listeners(topology: Topology) -> tuple[Listener, ...]:
 def _proxy(topology: Topology, listener: Listener) -> str:
     vip = topology.vip(listener.service)
     tls = f" ssl crt {CERTIFICATE} alpn http/1.1" if listener.tls else ""
-    lines = [f"listen {listener.proxy}", f"    bind {vip.ip}:{listener.port}{tls}", f"    mode {listener.mode}"]
+    # Only a transparent socket can still send its answer, or a reset, after the VIP has left this node.
+    bind = f"    bind {vip.ip}:{listener.port} transparent{tls}"
+    lines = [f"listen {listener.proxy}", bind, f"    mode {listener.mode}"]
     lines += _single(topology, listener) if listener.single else _balanced(topology, listener)
     return "\n".join(lines) + "\n"
 
