@@ -155,12 +155,13 @@ def _servers(topology: Topology, listener: Listener, nodes: Iterable[Node], opti
     yield "    option httpchk"
     yield f"    http-check send meth GET uri {listener.check}"
     yield "    http-check expect status 200"
-    interval, proxy = topology.timing.haproxy_check, topology.timing.proxy
+    proxy = topology.timing.proxy
+    interval = _duration(1000 * topology.timing.haproxy_check // (proxy.database_checks if listener.single else 1))
     # Nobody takes over from the only backend: while it is slow its clients wait, and are not refused.
     fall, retry = (proxy.fall, proxy.retry) if len(topology.running(listener.service)) > 1 else (20, 1000)
     sooner = f" fastinter {_duration(retry)} downinter 1s" if retry else ""
     observed = " observe layer4 error-limit 1 on-error fastinter" if proxy.observes else ""
-    yield f"    default-server port {listener.check_port} inter {interval}s{sooner} fall {fall}{observed} {options}"
+    yield f"    default-server port {listener.check_port} inter {interval}{sooner} fall {fall}{observed} {options}"
     for node in nodes:
         yield f"    server {node.name} {node.ip}:{listener.backend_port} check"
 
