@@ -19,6 +19,8 @@ SCHEMA = "pacemaker-4.0"
 _SLOW = 90
 #: The interface in the cloud network (components/seed.py names it on every node).
 _CLOUD_NIC = "eth0"
+#: Seconds for which a fenced compute stays off, so that its boot does not slow down the evacuation.
+_EVACUATION = 25
 #: The node attribute of a member that is shutting down (files/shutdown.sh). It goes when the member has left.
 DRAINING = "halab-draining"
 
@@ -101,7 +103,10 @@ def _remote(parent: ET.Element, topology: Topology, node: Node) -> None:
     monitor = Operation("monitor", timing.remote_monitor, timing.remote_timeout)
     operations = [Operation("start", timeout=120), Operation("stop", timeout=60), monitor]
     parameters = {"server": str(node.ip), "reconnect_interval": f"{timing.remote_reconnect}s"}
-    _primitive(parent, node.name, "ocf:pacemaker:remote", parameters, operations)
+    # The survivors' route to a fenced node fails each start at once. Without a threshold Pacemaker would retry without
+    # a pause; with it, each member tries once per `reconnect_interval`.
+    meta = {"migration-threshold": "1"} if timing.tells_survivors else {}
+    _primitive(parent, node.name, "ocf:pacemaker:remote", parameters, operations, meta)
 
 
 def _clone(parent: ET.Element, cluster: Cluster, resource: Resource) -> None:
@@ -172,11 +177,17 @@ def _not_on_draining(parent: ET.Element, vips: list[Vip]) -> None:
     ET.SubElement(rule, "expression", {"id": "vips-not-on-draining-set", "attribute": DRAINING, "operation": "defined"})
 
 
-def _alert(parent: ET.Element, topology: Topology) -> None:
+def _alert(parent: ET.Element, topology: Topology, cluster: Cluster) -> None:
     alert = ET.SubElement(parent, "alert", id="fenced", path=survivors.ALERT)
     ET.SubElement(ET.SubElement(alert, "select"), "select_fencing")
-    _set(alert, "meta_attributes", "fenced-meta", {"timeout": f"{topology.timing.stonith}s"})
-    _set(alert, "instance_attributes", "fenced-params", {"power_on": str(topology.timing.prompt_fencing).lower()})
+    prompt, timeout = topology.timing.prompt_fencing, topology.timing.stonith
+    parameters = {"power_on": str(prompt).lower()}
+    if prompt and topology.running(Service.EVACUATOR):
+        computes = (node.name for node in topology.running(Service.COMPUTE) if node in cluster.remotes)
+        parameters |= {"evacuated": " ".join(computes), "evacuation": str(_EVACUATION)}
+        timeout += _EVACUATION
+    _set(alert, "meta_attributes", "fenced-meta", {"timeout": f"{timeout}s"})
+    _set(alert, "instance_attributes", "fenced-params", parameters)
 
 
 def _properties(parent: ET.Element, values: Mapping[str, str]) -> None:
@@ -214,7 +225,7 @@ def configuration(topology: Topology, cluster: Cluster, managed: Iterable[Resour
     _set(ET.SubElement(root, "rsc_defaults"), "meta_attributes", "rsc-defaults", defaults)
     _set(ET.SubElement(root, "op_defaults"), "meta_attributes", "op-defaults", {"timeout": "120s"})
     if topology.timing.tells_survivors:
-        _alert(ET.SubElement(root, "alerts"), topology)
+        _alert(ET.SubElement(root, "alerts"), topology, cluster)
     return root
 
 

@@ -102,7 +102,8 @@ def test_libvirt_sets_up_the_tap_of_a_new_instance_that_open_vswitch_has_left_do
 @pytest.mark.parametrize("name", WITH_INSTANCES)
 def test_the_catalog_s_fault_is_survived(cloud: Cloud, name: str) -> None:
     result = survives(cloud, name, 900)
-    assert {"port", "volume", "server", "instance"} <= result["probes"].keys()
+    assert "instance" in result["probes"]
+    assert ({"port", "volume", "server"} <= result["probes"].keys()) == (name != "compute-off")
     assert ("NFS" in result["limitation"]) is (name == "storage-cut")
     if result["fenced"]:
         assert result["probes"]["instance"]["outage"] > 0

@@ -89,7 +89,13 @@ def test_an_evacuation_ends_with_the_compute_that_had_begun_with_it() -> None:
 def test_one_that_failed_is_asked_for_again_after_a_while_as_long_as_its_compute_is_away() -> None:
     failed = replace(VM, state="error")
     assert steps(HELD, moves=[moving("error")], instances=[failed], asked={"vm": NOW - 1}) == []
-    assert steps(HELD, moves=[moving("error")], instances=[failed], asked={"vm": NOW - AGAIN - 1}) == [(Do.MOVE, "vm")]
+    long_ago = replace(HELD, fenced=int(NOW) - 2 * AGAIN)
+    again = steps(long_ago, moves=[moving("error")], instances=[failed], asked={"vm": NOW - AGAIN - 1})
+    assert again == [(Do.MOVE, "vm")]
+
+
+def test_an_instance_that_has_just_been_evacuated_leaves_at_once_when_its_new_compute_is_fenced() -> None:
+    assert steps(HELD, asked={"vm": NOW - 60}) == [(Do.MOVE, "vm")]
     assert steps(replace(HELD, fenced=0), moves=[moving("error")]) == [(Do.RELEASE, "")]
 
 

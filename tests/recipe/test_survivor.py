@@ -120,6 +120,15 @@ def test_a_connection_that_the_new_owner_has_answered_is_spared() -> None:
     assert survivor.silent_ports("\n".join(rows), 60) == ["1"]
 
 
+@pytest.mark.parametrize(("evacuated", "pause"), [("other peer", "25"), ("peer-2", "0")])
+def test_a_compute_stays_off_while_its_instances_are_evacuated(tmp_path: Path, evacuated: str, pause: str) -> None:
+    for program in ("sleep", "stonith_admin"):
+        (tmp_path / program).write_text(f'#!/bin/sh\necho "$1" >>{tmp_path}/calls\n')
+        (tmp_path / program).chmod(0o755)
+    alert(tmp_path / "pipe", "reboot", power_on="true", evacuated=evacuated, evacuation="25")
+    assert (tmp_path / "calls").read_text().split() == [pause, "--unfence"]
+
+
 @pytest.mark.parametrize(
     ("action", "status", "power_on", "told", "powered"),
     [

@@ -12,6 +12,8 @@ if [ -p "$pipe" ]; then printf '%s\n' "$node" 1<>"$pipe"; fi
 
 if [[ $action == reboot && ${power_on:-} == true ]]; then
     # The survivors finish their failover before the victim's boot competes for the host.
-    sleep "${HALAB_PAUSE:-3}"
+    pause=${HALAB_PAUSE:-3}
+    if [[ " ${evacuated:-} " == *" $node "* ]]; then pause=${evacuation:?}; fi
+    sleep "$pause"
     PATH=$PATH:/usr/sbin exec stonith_admin --unfence "$node" --tag halab-power-on
 fi

@@ -162,7 +162,8 @@ def _next(node: Node, service: Service, seen: Seen, rules: Rules) -> Iterator[St
             yield Step(Do.HOLD, node.name)
         elif service.forced_down:
             for one in staying:
-                if seen.now - seen.asked.get(one.id, 0) > AGAIN:
+                # A request from before this fencing moved the instance here.
+                if (asked := seen.asked.get(one.id, 0)) < node.fenced or seen.now - asked > AGAIN:
                     yield Step(Do.MOVE, node.name, one.id)
     if node.held and not moving and (why or not (node.fenced and staying)):
         yield Step(Do.RELEASE, node.name)

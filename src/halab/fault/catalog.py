@@ -38,6 +38,7 @@ class Entry:
     `without_fencing`: seconds for which the victim's fence devices are stopped.
     `until_steady`: after `lasts`, the fault stays for as long as a probe fails, up to that many seconds in all.
     `victims`: the nodes among which the user may choose. `goal_source`: where the goal for its outages comes from.
+    `lifecycles`: whether ports, volumes and servers are created meanwhile, which on a small host delays an evacuation.
     """
 
     name: str
@@ -55,6 +56,7 @@ class Entry:
     until_steady: float = 0.0
     victims: Callable[[Topology], Sequence[str]] = lambda topology: ()
     goal_source: str = "halab's own"
+    lifecycles: bool = True
 
     def limitation(self, domain_type: str) -> str:
         """What a run on this kind of node cannot show, or "". A run with a limitation enters no comparison."""
@@ -355,6 +357,7 @@ FAULTS = (
         lambda targets, _: faults.PowerOff(targets.busiest_compute),
         _evacuated,
         lasts=None,
+        lifecycles=False,
         lacking=_needs_instances,
     ),
     Entry(

@@ -104,6 +104,7 @@ def _run(
         raise RefusedError(f"{entry.name}: no fault was injected: {options.confirmed!r} was confirmed, not '{fault}'")
     held = {node.name: targets.roles(node) for node in fault.nodes}
     load, commentary = standard_workloads(cloud, fault, canary), display.commentary(say)
+    load = {name: workload for name, workload in load.items() if entry.lifecycles or name not in _LIFECYCLES}
     with Scenario(cloud, load, seed=options.seed, progress=commentary, cancel=options.cancel) as scenario:
         play(scenario, entry, fault, options.timeout)
     history = scenario.history

@@ -13,7 +13,7 @@ from halab.fault.runner import Workload
 from halab.host.waiting import wait_for
 
 #: Seconds between two looks at a resource, and for which the final read waits for a resource to leave its transition.
-_POLL, _GRACE = 0.5, 30.0
+_POLL, _GRACE = 1.0, 30.0
 
 
 class _Lifecycle(Workload):
@@ -42,7 +42,7 @@ class _Lifecycle(Workload):
             stuck = {line: moving for line, moving in self._stuck() if line not in self._before}
             return not any(stuck.values())
 
-        wait_for(settled, _GRACE, 4 * _POLL)
+        wait_for(settled, _GRACE, 2 * _POLL)
         return sorted(stuck)
 
     def teardown(self) -> None:
