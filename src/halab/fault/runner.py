@@ -97,8 +97,11 @@ class Runner:
         """Requests are sent from the calling thread's network namespace."""
         self._thread.start()
 
-    def hurry(self) -> None:
-        """A fault is being injected."""
+    def hurry(self, *, injected: bool = False) -> None:
+        """Call it before and after an injection. A workload with time for only one extra request sends it afterwards,
+        so that it measures a new request and not work under way on the victim."""
+        if injected != (self._pace.fast_interval > QUIET):
+            return
         with self._changed:
             self._hurry_until = self._clock() + QUIET
             self._changed.notify()

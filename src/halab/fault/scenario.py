@@ -117,6 +117,8 @@ class Scenario:
             runner.hurry()
         try:
             fault.inject(injection)
+            for runner in self._runners.values():
+                runner.hurry(injected=True)
             yield injection
         finally:
             injection.undo()
