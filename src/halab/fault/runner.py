@@ -41,14 +41,15 @@ class Workload:
 
     `interval`: seconds between the starts of two requests, of which at most `concurrency` are under way at once.
     `fast_interval`: a shorter interval, if any, for the second after an injection and while requests fail outright.
-    While they time out, `interval` doubles instead: a server that hangs answers the waiting requests as soon as it
-    recovers, and a backlog of abandoned requests would prolong its outage.
+    While they time out, `interval` is multiplied by `backoff` instead: a server that hangs answers the waiting requests
+    as soon as it recovers, and a backlog of abandoned requests would prolong its outage.
     `timeout`: seconds after which a request's outcome is unknown.
     `probe`: whether a failed request is an outage, for whose end a scenario waits.
     """
 
     interval: float = 0.5
     fast_interval: float | None = 0.1
+    backoff: float = 2.0
     timeout: float = 10.0
     concurrency: int = 32
     probe: bool = True
@@ -167,7 +168,8 @@ class Runner:
         else:
             self._last_failure, self.error = max(self._last_failure, start), error
             hung = outcome is Outcome.UNKNOWN and end - start > pace.timeout / 2
-            self._interval = 2 * pace.interval if hung and pace.fast_interval < pace.interval else pace.fast_interval
+            slow = self._workload.backoff * pace.interval
+            self._interval = slow if hung and pace.fast_interval < pace.interval else pace.fast_interval
         self._record(Operation(n, round(start, 4), round(end, 4), outcome, value, error))
 
 

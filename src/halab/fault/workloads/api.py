@@ -100,9 +100,12 @@ class Keystone:
 
 
 class _Requests(Workload):
-    """Workloads that share a `keystone` share its token, and all stop at the first refused password."""
+    """Workloads that share a `keystone` share its token, and all stop at the first refused password.
 
-    timeout = 2.0
+    At ten requests a second each, they would saturate two cores just when the APIs return, and prolong the outage.
+    """
+
+    fast_interval, timeout = 0.25, 2.0
 
     def __init__(self, keystone: Keystone | None = None) -> None:
         self._shared = keystone
@@ -121,7 +124,7 @@ class ApiRequests(_Requests):
 class Logins(_Requests):
     """Logins by password, which need the database. Each costs a password hash, so they are at least 0.5 s apart."""
 
-    interval, fast_interval = 1.0, 0.5
+    interval, fast_interval, backoff = 1.0, 0.5, 1.0
 
     def pace(self, cloud: Cloud) -> Pace:
         """An emulated node hashes for seconds. More frequent logins would queue in front of the other probes."""
