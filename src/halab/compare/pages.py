@@ -21,8 +21,7 @@ several runs the median comes first. The goal is in brackets, and ✗ marks a mi
 
 {faults}
 
-The holder of the database's VIP is only a load balancer in `segregated` and `endpoint`, and a whole controller in the
-others. The build time covers the steps alone, not [a whole `up`](measured.md#the-default-cloud).
+The build time covers the steps alone, not [a whole `up`](measured.md#the-default-cloud).
 
 {costs}
 
@@ -72,15 +71,19 @@ def _by_origin(comparison: Comparison) -> Iterator[tuple[str, list[Sequence[str]
 
 
 def _faults(comparison: Comparison, origin: str) -> Iterator[Sequence[str]]:
-    """The heading, and the rows of the faults that have run there on any stack."""
+    """The heading, and the rows of the faults that have run there on any stack. A fault's first row counts its runs."""
     yield "fault", "measure", *comparison.stacks
     previous, usual = "", _usual_runs(comparison)
     for row in comparison.rows:
         origins = [runs.origin if (runs := faults.get(row.fault)) else "" for faults in comparison.faults.values()]
         if origin in origins:
             columns = zip(row.cells, origins, strict=True)
-            cells = (words(cell, usual) if its in ("", origin) else "another table" for cell, its in columns)
-            yield row.fault if row.fault != previous else "", label(row.measure), *cells
+            first = row.fault != previous
+            cells = (
+                words(cell, usual if first else cell.runs) if its in ("", origin) else "another table"
+                for cell, its in columns
+            )
+            yield row.fault if first else "", label(row.measure), *cells
             previous = row.fault
 
 
