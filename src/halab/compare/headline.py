@@ -14,7 +14,7 @@ from halab.screen.text import counted, duration
 
 FAULT = "node-lost"
 _COLOURS: Mapping[str, str] = {Profile.FAST: "#2563eb", Profile.UPSTREAM: "#94a3b8", Profile.PATIENT: "#d97706"}
-_WIDTH, _LEFT, _LONGEST, _TOP, _BAR, _GAP = 760, 130, 410, 66, 20, 10
+_WIDTH, _LEFT, _LONGEST, _TOP, _BAR, _GAP = 760, 130, 380, 66, 20, 10
 
 
 def chart(comparison: Comparison, topologies: Mapping[str, Topology]) -> str | None:
