@@ -51,8 +51,9 @@ def _timers(timing: Timing) -> str:
     if knet is None:
         return f"    token: {token}\n{coefficient}"
     interval, timeout = token // knet.pings, int(token * knet.timeout)
+    retransmits = f"    token_retransmits_before_loss_const: {knet.retransmits}\n" if knet.retransmits else ""
     return f"""    token: {token}
-{coefficient}    seqno_unchanged_const: 3
+{coefficient}{retransmits}    seqno_unchanged_const: 3
     interface {{
         linknumber: 0
         knet_ping_interval: {min(500, interval)}

@@ -20,10 +20,15 @@ class Profile(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Knet:
-    """corosync's links: the `pings` per token timeout, and the share of that timeout after which a link is down."""
+    """corosync's links: the `pings` per token timeout, and the share of that timeout after which a link is down.
+
+    `retransmits`: of a lost token within that timeout, or None for the default, 4. More of them wake an idle ring more
+    often.
+    """
 
     pings: int
     timeout: float
+    retransmits: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -197,7 +202,7 @@ _FAST = replace(
     profile=Profile.FAST,
     token=1000,
     token_coefficient=0,
-    knet=Knet(pings=5, timeout=1),
+    knet=Knet(pings=5, timeout=1, retransmits=6),
     transition_delay=250,
     prompt_fencing=True,
     remote_monitor=1,
