@@ -90,7 +90,7 @@ function clients(state) {
     const out = client.outages.length > 0;
     const times = client.median === null ? "" : `median ${milliseconds(client.median)}, worst ${milliseconds(client.worst)}`;
     const goal = state.pointed?.goals[client.name];
-    return make("article", { id: `client-${client.name}`, class: goal === undefined ? "card client" : "card client affected" },
+    return make("article", { class: goal === undefined ? "card client" : "card client affected" },
       make("h3", {}, client.name),
       make("p", { class: now === null ? "now bad" : "now" }, word),
       make("p", { class: "quiet" }, goal === undefined ? client.request : `${state.pointed.name}: the goal is ≤ ${goal} s`),
