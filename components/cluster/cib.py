@@ -19,8 +19,6 @@ SCHEMA = "pacemaker-4.0"
 _SLOW = 90
 #: The interface in the cloud network (components/seed.py names it on every node).
 _CLOUD_NIC = "eth0"
-#: Seconds for which a fenced compute stays off, so that its boot does not slow down the evacuation.
-_EVACUATION = 25
 #: The node attribute of a member that is shutting down (files/shutdown.sh). It goes when the member has left.
 DRAINING = "halab-draining"
 
@@ -181,11 +179,11 @@ def _alert(parent: ET.Element, topology: Topology, cluster: Cluster) -> None:
     alert = ET.SubElement(parent, "alert", id="fenced", path=survivors.ALERT)
     ET.SubElement(ET.SubElement(alert, "select"), "select_fencing")
     prompt, timeout = topology.timing.prompt_fencing, topology.timing.stonith
-    parameters = {"power_on": str(prompt).lower()}
+    parameters = {"pause": str(prompt.pause)} if prompt else {}
     if prompt and topology.running(Service.EVACUATOR):
         computes = (node.name for node in topology.running(Service.COMPUTE) if node in cluster.remotes)
-        parameters |= {"evacuated": " ".join(computes), "evacuation": str(_EVACUATION)}
-        timeout += _EVACUATION
+        parameters |= {"evacuated": " ".join(computes), "evacuation": str(prompt.evacuation)}
+        timeout += prompt.evacuation
     _set(alert, "meta_attributes", "fenced-meta", {"timeout": f"{timeout}s"})
     _set(alert, "instance_attributes", "fenced-params", parameters)
 

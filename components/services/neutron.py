@@ -23,6 +23,7 @@ _RULES = '"default": "rule:admin_or_owner or rule:service_api"\n'
 
 def config(topology: Topology, node: Node) -> str:
     """neutron.conf. There are no agents that it speaks with through RabbitMQ: it only announces there what it did."""
+    events = topology.timing.port_events
     return openstack.ini(
         {
             "DEFAULT": {
@@ -34,6 +35,7 @@ def config(topology: Topology, node: Node) -> str:
                 "dhcp_agent_notification": "false",
                 "notify_nova_on_port_status_changes": "true",
                 "notify_nova_on_port_data_changes": "true",
+                **({} if events is None else {"send_events_interval": str(events)}),
             },
             "database": openstack.database(topology, NEUTRON.user, threads=True),
             "keystone_authtoken": openstack.authtoken(topology, NEUTRON, node),

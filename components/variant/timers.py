@@ -100,6 +100,17 @@ class Silence:
 
 
 @dataclass(frozen=True, slots=True)
+class PromptFencing:
+    """A fencing is confirmed as soon as the victim is off, and the victim is powered on `pause` seconds later.
+
+    `evacuation`: the pause of a compute whose instances are evacuated, which its boot would slow down.
+    """
+
+    pause: int
+    evacuation: int
+
+
+@dataclass(frozen=True, slots=True)
 class Timing:
     """Every timer of a stack: milliseconds for `token`, `token_coefficient`, `transition_delay` and RabbitMQ's
     `raft_*`, otherwise seconds. None leaves a timer at its project's default.
@@ -107,7 +118,7 @@ class Timing:
     `unfenced` takes the place of `silence` where no cluster fences a lost node, so that nobody tells the survivors.
     `transition_delay`: Pacemaker's controller sleeps for a second each time it wants a decision while its CIB updates
     are pending, as they are for 0.2 s after a member is lost.
-    `prompt_fencing`: a fencing is confirmed as soon as the victim is off; it is powered on afterwards.
+    `port_events`: for how long neutron collects changes of ports before it tells nova, which waits for them.
     """
 
     profile: Profile
@@ -117,12 +128,13 @@ class Timing:
     stonith: int
     recheck: int
     transition_delay: int | None
-    prompt_fencing: bool
+    prompt_fencing: PromptFencing | None
     tells_survivors: bool
     remote_monitor: int
     remote_timeout: int
     remote_reconnect: int
     evacuator_poll: int
+    port_events: int | None
     vip_monitor: int
     monitors: Monitors
     vrrp: Vrrp
@@ -152,12 +164,13 @@ _PATIENT = Timing(
     stonith=120,
     recheck=60,
     transition_delay=None,
-    prompt_fencing=False,
+    prompt_fencing=None,
     tells_survivors=True,
     remote_monitor=20,
     remote_timeout=45,
     remote_reconnect=60,
     evacuator_poll=10,
+    port_events=None,
     vip_monitor=10,
     monitors=Monitors(haproxy=10, galera=60, rabbitmq=20, others=60),
     vrrp=Vrrp(advert=1, missed=3, check=3),
@@ -204,11 +217,12 @@ _FAST = replace(
     token_coefficient=0,
     knet=Knet(pings=5, timeout=1, retransmits=6),
     transition_delay=250,
-    prompt_fencing=True,
+    prompt_fencing=PromptFencing(pause=3, evacuation=25),
     remote_monitor=1,
     remote_timeout=4,
     remote_reconnect=15,
     evacuator_poll=1,
+    port_events=0,
     monitors=Monitors(haproxy=2, galera=10, rabbitmq=10, others=10),
     vrrp=Vrrp(advert=0.2, missed=10, check=1),
     haproxy_check=1,
@@ -220,7 +234,7 @@ _FAST = replace(
     reconnect_delay=0.1,
     cache_timeout=0.25,
     ovn_election=2,
-    unfenced=Silence(tick=5, heartbeat=5, ovn=5, neighbour=1),
+    unfenced=Silence(tick=5, heartbeat=4, ovn=5, neighbour=1),
 )
 PROFILES: Mapping[Profile, Timing] = {timing.profile: timing for timing in (_FAST, _UPSTREAM, _PATIENT)}
 

@@ -86,10 +86,18 @@ def test_heartbeats_are_short_only_where_nobody_tells_the_survivors() -> None:
 def test_a_fenced_node_is_powered_on_by_a_second_device_or_by_the_alert(profile: Profile) -> None:
     topology = under(profile)
     root = cib.configuration(topology, topology.clusters[0], managed(topology))
-    by_alert = root.find("alerts//nvpair[@name='power_on'][@value='true']") is not None
+    by_alert = root.find("alerts//nvpair[@name='pause']") is not None
     only_off = root.find("resources//nvpair[@name='pcmk_reboot_action']") is not None
     assert by_alert == only_off == (len(fencing.devices(topology)) == 1)
     assert (root.find("alerts") is None) == (profile is Profile.UPSTREAM)
+
+
+@pytest.mark.parametrize("profile", PROFILES)
+def test_a_member_with_a_route_against_a_fenced_compute_dials_it_once_per_interval(profile: Profile) -> None:
+    topology = under(profile)
+    root = cib.configuration(topology, topology.clusters[0], managed(topology))
+    threshold = root.find("resources/primitive[@id='compute-1']//nvpair[@name='migration-threshold'][@value='1']")
+    assert (threshold is not None) == topology.timing.tells_survivors
 
 
 @pytest.mark.parametrize(

@@ -79,7 +79,7 @@ def world(tmp_path: Path) -> Iterator[World]:
 def alert(pipe: Path, action: str, status: int = 0, **more: str) -> None:
     told = {"CRM_alert_kind": "fencing", "CRM_alert_rc": str(status), "CRM_alert_node": "peer"}
     told |= {"CRM_alert_desc": f"Operation {action} of peer by own for pacemaker-controld.1@own: OK"}
-    told |= {"HALAB_FENCED": str(pipe), "HALAB_PAUSE": "0", "PATH": f"{pipe.parent}:{os.environ['PATH']}", **more}
+    told |= {"HALAB_FENCED": str(pipe), "PATH": f"{pipe.parent}:{os.environ['PATH']}", **more}
     subprocess.run(["bash", FILES / "fenced.sh"], env=told, check=True, timeout=60)
 
 
@@ -125,26 +125,26 @@ def test_a_compute_stays_off_while_its_instances_are_evacuated(tmp_path: Path, e
     for program in ("sleep", "stonith_admin"):
         (tmp_path / program).write_text(f'#!/bin/sh\necho "$1" >>{tmp_path}/calls\n')
         (tmp_path / program).chmod(0o755)
-    alert(tmp_path / "pipe", "reboot", power_on="true", evacuated=evacuated, evacuation="25")
+    alert(tmp_path / "pipe", "reboot", pause="0", evacuated=evacuated, evacuation="25")
     assert (tmp_path / "calls").read_text().split() == [pause, "--unfence"]
 
 
 @pytest.mark.parametrize(
-    ("action", "status", "power_on", "told", "powered"),
+    ("action", "status", "pause", "told", "powered"),
     [
-        ("reboot", 0, "true", True, True),
-        ("reboot", 0, "false", True, False),
-        ("off", 0, "true", True, False),
-        ("on", 0, "true", False, False),
-        ("reboot", -62, "true", False, False),
+        ("reboot", 0, "0", True, True),
+        ("reboot", 0, "", True, False),
+        ("off", 0, "0", True, False),
+        ("on", 0, "0", False, False),
+        ("reboot", -62, "0", False, False),
     ],
 )
 def test_the_alert_acts_only_on_a_confirmed_power_off(
-    tmp_path: Path, action: str, status: int, power_on: str, told: bool, powered: bool
+    tmp_path: Path, action: str, status: int, pause: str, told: bool, powered: bool
 ) -> None:
     (tmp_path / "stonith_admin").write_text(f"#!/bin/sh\ntouch {tmp_path}/powered\n")
     (tmp_path / "stonith_admin").chmod(0o755)
     os.mkfifo(pipe := tmp_path / "pipe")
     with open(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
-        alert(pipe, action, status, power_on=power_on)
+        alert(pipe, action, status, pause=pause)
         assert (reader.read(), (tmp_path / "powered").exists()) == (b"peer\n" * told, powered)
