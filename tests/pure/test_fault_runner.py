@@ -97,10 +97,9 @@ def test_a_costly_workload_hurries_at_an_injection_and_while_it_fails() -> None:
         assert wait_for(lambda: len(recorded) > before, 60)
 
 
-def test_a_workload_with_time_for_one_extra_request_sends_it_after_the_injection() -> None:
-    with running(lambda n: None, Pace(600, 1.1, 600)) as (runner, recorded):
+def test_a_workload_that_spares_the_victim_hurries_only_after_the_injection() -> None:
+    with running(lambda n: None, Pace(600, 0.05, 600), spares_victim=True) as (runner, recorded):
         assert wait_for(lambda: recorded, 60)
-        time.sleep(1.1)
         runner.hurry()
         assert not wait_for(lambda: len(recorded) > 1, 0.2)
         runner.hurry(injected=True)

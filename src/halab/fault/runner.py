@@ -45,6 +45,8 @@ class Workload:
     as soon as it recovers, and a backlog of abandoned requests would prolong its outage.
     `timeout`: seconds after which a request's outcome is unknown.
     `probe`: whether a failed request is an outage, for whose end a scenario waits.
+    `spares_victim`: whether it hurries only once a fault is in place, so that its extra request is a new request and
+    not work under way on the victim.
     """
 
     interval: float = 0.5
@@ -53,6 +55,7 @@ class Workload:
     timeout: float = 10.0
     concurrency: int = 32
     probe: bool = True
+    spares_victim: bool = False
 
     def pace(self, cloud: Cloud) -> Pace:
         """Emulated nodes get fewer requests, and more time for each."""
@@ -99,9 +102,8 @@ class Runner:
         self._thread.start()
 
     def hurry(self, *, injected: bool = False) -> None:
-        """Call it before and after an injection. A workload with time for only one extra request sends it afterwards,
-        so that it measures a new request and not work under way on the victim."""
-        if injected != (self._pace.fast_interval > QUIET):
+        """Call it before and after an injection."""
+        if injected != self._workload.spares_victim:
             return
         with self._changed:
             self._hurry_until = self._clock() + QUIET

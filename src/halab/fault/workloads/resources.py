@@ -26,12 +26,14 @@ class _Lifecycle(Workload):
     and the other probes then report outages that the fault did not cause.
     """
 
-    kind, concurrency = "", 3
+    kind, concurrency, spares_victim = "", 3, True
     at_rest: tuple[str, ...] = ()
 
     def setup(self, cloud: Cloud) -> None:
         self._timeout, self._name = self.pace(cloud).timeout, f"halab-fault-{secrets.token_hex(4)}"
         self._api: Any = cloud.openstack(timeout=self._timeout)
+        # A request on a pooled connection to a lost VIP would fail, whatever the cloud does.
+        self._api.session.additional_headers["Connection"] = "close"
         self._before = {line for line, _ in self._stuck()}
 
     def final_read(self) -> list[str]:
