@@ -16,9 +16,9 @@ from halab.host.waiting import wait_for
 
 @contextmanager
 def running(
-    invoke: Callable[[int], object], pace: Pace, concurrency: int = 32
+    invoke: Callable[[int], object], pace: Pace, concurrency: int = 32, **attributes: object
 ) -> Iterator[tuple[Runner, list[Operation]]]:
-    workload = type("Load", (Workload,), {"invoke": staticmethod(invoke), "concurrency": concurrency})()
+    workload = type("Load", (Workload,), {"invoke": staticmethod(invoke), "concurrency": concurrency, **attributes})()
     recorded: list[Operation] = []
     runner = Runner(workload, pace, stopwatch(), recorded.append)
     runner.start()

@@ -166,15 +166,6 @@ async function topology(state) {
 
 // --- faults
 
-/** As `ping, api ≤ 5 s; healthy ≤ 300 s (its source)`. */
-function goals(fault) {
-  const names = new Map();
-  for (const [name, seconds] of Object.entries(fault.goals)) {
-    names.set(seconds, [...(names.get(seconds) ?? []), name === "well" ? "healthy" : name]);
-  }
-  return `${[...names].map(([seconds, probes]) => `${probes.join(", ")} ≤ ${seconds} s`).join("; ")} (${fault.goal_source})`;
-}
-
 let latest = null;
 let pointed = null;
 
@@ -194,7 +185,7 @@ function faults({ faults: all, hits, busy }) {
     const button = make("button", { id: `run-${fault.name}`, "aria-label": `Run ${fault.name}` }, "Run …");
     button.disabled = busy || !hits[fault.name];
     button.addEventListener("click", () => confirmFault(fault, hits[fault.name]));
-    const text = [fault.does, fault.applies ? `goals: ${goals(fault)}` : `does not apply: ${fault.why_not}`];
+    const text = [fault.does, fault.applies ? `goals: ${fault.goal_text}` : `does not apply: ${fault.why_not}`];
     if (fault.applies && fault.limitation) text.push(`inconclusive here: ${fault.limitation}`);
     const made = row(fault.name, null, text.map((one) => make("span", { class: "line" }, one)), fault.applies ? button : null);
     for (const event of ["pointerenter", "focusin"]) made.addEventListener(event, () => point(fault.applies ? fault : null));

@@ -44,6 +44,7 @@ def listing(workspace: Workspace) -> list[dict[str, object]]:
             "limitation": fault.limitation(domain_type),
             "goals": dict(fault.goals(topology)),
             "goal_source": fault.goal_source,
+            "goal_text": display.goal_text(fault, topology),
         }
         for fault in catalog.FAULTS
     ]

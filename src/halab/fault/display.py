@@ -9,7 +9,7 @@ from rich.console import Group, RenderableType
 from rich.text import Text
 
 from halab.components.topology import Topology
-from halab.fault.catalog import FAULTS, Goals
+from halab.fault.catalog import FAULTS, Entry
 from halab.fault.history import Event, Kind
 from halab.fault.result import Result, label
 from halab.screen.model import table
@@ -22,7 +22,7 @@ def listing(topology: Topology, domain_type: str) -> RenderableType:
     found = table("fault", "does", "expects", "goals")
     for fault in FAULTS:
         lacking = fault.why_not(topology, domain_type)
-        goals = f"{_goals(fault.goals(topology))} ({fault.goal_source})"
+        goals = goal_text(fault, topology)
         if lacking:
             last = Text(f"does not apply: {lacking}", style="yellow")
         elif limitation := fault.limitation(domain_type):
@@ -33,10 +33,12 @@ def listing(topology: Topology, domain_type: str) -> RenderableType:
     return found
 
 
-def _goals(goals: Goals) -> str:
-    """For example `ping, api ≤ 5 s; healthy ≤ 300 s`."""
+def goal_text(fault: Entry, topology: Topology) -> str:
+    """For example `ping, api ≤ 5 s; healthy ≤ 300 s (halab's own)`."""
+    goals = fault.goals(topology)
     by_seconds = groupby(goals, goals.__getitem__)
-    return "; ".join(f"{', '.join(map(label, names))} ≤ {seconds:.0f} s" for seconds, names in by_seconds)
+    text = "; ".join(f"{', '.join(map(label, names))} ≤ {seconds:.0f} s" for seconds, names in by_seconds)
+    return f"{text} ({fault.goal_source})"
 
 
 def outcome(result: Result) -> RenderableType:
