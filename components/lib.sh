@@ -154,18 +154,26 @@ converge_unit() {
 # refresh_unit UNIT HOW FILE...: a unit that others start and stop takes a change of any FILE, by systemctl HOW (reload,
 # restart). Nothing is done to one that does not run.
 refresh_unit() {
-    local unit=$1 how=$2 stamp=$HALAB_DIR/applied/$1 sum
+    local unit=$1 how=$2
     shift 2
     _record reader "$unit" "$how" "$@"
-    sum=$(cat "$@" | sha256sum)
+    if_changed "$unit" "$(cat "$@" | sha256sum)" _refresh_running "$unit" "$how"
+}
+
+_refresh_running() {
+    case $(systemctl is-active "$1") in
+        active | activating | reloading)
+            systemctl "$2" "$1" || fail "$1 did not take its configuration; see journalctl -u $1"
+            ;;
+    esac
+}
+
+# if_changed UNIT SUM COMMAND...: runs COMMAND if another SUM is recorded for UNIT, and then records this SUM.
+if_changed() {
+    local stamp=$HALAB_DIR/applied/$1 sum=$2
+    shift 2
     mkdir -p "${stamp%/*}"
-    if [ -e "$stamp" ] && [ "$(<"$stamp")" != "$sum" ]; then
-        case $(systemctl is-active "$unit") in
-            active | activating | reloading)
-                systemctl "$how" "$unit" || fail "$unit did not take its configuration; see journalctl -u $unit"
-                ;;
-        esac
-    fi
+    if [ -e "$stamp" ] && [ "$(<"$stamp")" != "$sum" ]; then "$@"; fi
     printf '%s' "$sum" >"$stamp"
 }
 

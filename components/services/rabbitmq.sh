@@ -79,18 +79,17 @@ start() {
     say "rabbitmq: running"
 }
 
+restart() {
+    if [ -n "$CLONE" ]; then
+        crm_resource --restart --resource "$CLONE" --node "$HOSTNAME" --timeout 900s
+    else
+        systemctl restart rabbitmq-server.service
+    fi || fail "RabbitMQ did not restart; see journalctl -u rabbitmq-server"
+    member
+}
+
 refresh() {
-    local sum
-    sum=$(cat <(lasting) /etc/rabbitmq/rabbitmq-env.conf "$COOKIE" | sha256sum)
-    if [ -e "$APPLIED" ] && [ "$(<"$APPLIED")" != "$sum" ]; then
-        if [ -n "$CLONE" ]; then
-            crm_resource --restart --resource "$CLONE" --node "$HOSTNAME" --timeout 900s
-        else
-            systemctl restart rabbitmq-server.service
-        fi || fail "RabbitMQ did not restart; see journalctl -u rabbitmq-server"
-        member
-    fi
-    printf '%s' "$sum" >"$APPLIED"
+    if_changed rabbitmq-server.service "$(cat <(lasting) /etc/rabbitmq/rabbitmq-env.conf "$COOKIE" | sha256sum)" restart
     say "rabbitmq: runs with its present files"
 }
 
