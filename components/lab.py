@@ -10,9 +10,6 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import pulumi
-from pulumi_command import Provider, local
-
-from halab.components import clients, invocation, naming, plugins
 from halab.components.bootstrap import Bootstrap
 from halab.components.cluster import fencing
 from halab.components.images import Image, Tree
@@ -22,6 +19,9 @@ from halab.components.seed import seed
 from halab.components.steps import StepGraph
 from halab.components.topology import Topology
 from halab.components.variant import CONFIG_KEY, Fencing
+from pulumi_command import Provider, local
+
+from halab.components import clients, invocation, naming, plugins
 
 T = TypeVar("T")
 

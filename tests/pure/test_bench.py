@@ -13,16 +13,16 @@ from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
+from halab.components.plan import plan
+from halab.components.topology import Topology, derive
+from halab.components.variant import load, parse
 from rich.console import Console
 
-from halab.bench import builds, cluster, commands, lab
+from halab.bench import builds, cluster, commands, failover, lab
 from halab.bench.command import NAMES
 from halab.bench.display import screen
 from halab.bench.figures import Figure, Result, interleaved, ratio
 from halab.cli.app import run
-from halab.components.plan import plan
-from halab.components.topology import Topology, derive
-from halab.components.variant import load, parse
 from halab.errors import HalabError, RefusedError
 from halab.verify.client import Rejected
 
@@ -287,6 +287,27 @@ def test_a_bench_that_is_none_is_refused_before_anything_is_made(
 def state_folder(state: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("HALAB_STATE", str(state / "s"))
     return state / "s"
+
+
+@pytest.mark.parametrize("name", failover.NAMES)
+def test_a_benchmark_of_instances_is_refused_for_a_stack_without_them(
+    name: str, state_folder: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert run(["bench", name, "--stack", "collapsed"]) == 2
+    assert f"WHAT: '{name}': needs a stack with" in capsys.readouterr().err
+    assert not (state_folder / "bench").exists()
+
+
+def test_a_failed_request_is_reported_and_repeated_but_not_for_ever() -> None:
+    told: list[str] = []
+    flaky, broken = (
+        Mock(**{"invoke.side_effect": [OSError("503"), None]}),
+        Mock(**{"invoke.side_effect": OSError("500")}),
+    )
+    assert list(failover.side_by_side({"port": flaky}, told.append)) == ["port"]
+    assert [(line.startswith("a port request failed after"), line[-3:]) for line in told] == [(True, "503")]
+    with pytest.raises(HalabError, match=r"gave up after 5 attempts; a volume request failed after .*: 500"):
+        failover.side_by_side({"volume": broken}, told.append)
 
 
 def test_the_names_of_benches_are_those_the_help_lists(capsys: pytest.CaptureFixture[str]) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pytest
-
 from halab.components.cmdline import EMULATED, GUEST, canonical
 
 

@@ -11,6 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from halab.components.topology import Topology, derive
+from halab.components.variant import Variant, load
 from rich.console import Console, RenderableType
 
 from halab import Cloud
@@ -20,8 +22,6 @@ from halab.compare import pages as display
 from halab.compare.campaign import Campaign
 from halab.compare.comparison import Comparison, compare
 from halab.compare.figures import Figures
-from halab.components.topology import Topology, derive
-from halab.components.variant import Variant, load
 from halab.errors import RefusedError
 from halab.fault import command, experiment, result
 from halab.fault import display as display_fault
@@ -164,11 +164,11 @@ def cell(found: Comparison, fault: str, measure: str, stack: str) -> Any:
 def test_the_worst_of_all_runs_stands_beside_the_goal(found: Comparison) -> None:
     worst = cell(found, "vip-owner-off", "ping", "collapsed")
     assert (worst.seconds, worst.runs, worst.goal, worst.missed) == (40.5, 2, 5, True)
-    assert display.words(worst) == "26 s / 40 s ✗ (≤ 5), 2 runs"
-    assert display.words(replace(worst, seconds=25.2, goal=25, median=None), usual_runs=2) == "over 25 s ✗ (≤ 25)"
+    assert display.words(worst) == "26/40 s ✗ (≤5), 2 runs"
+    assert display.words(replace(worst, seconds=25.2, goal=25, median=None), usual_runs=2) == ">25 s ✗ (≤25)"
     other = cell(found, "vip-owner-off", "ping", "keepalived")
     assert (other.seconds, other.goal, other.missed) == (4.0, 5, False)
-    assert display.words(other) == "4.0 s (≤ 5)"
+    assert display.words(other) == "4.0 s (≤5)"
 
 
 def test_a_cloud_that_did_not_come_back_is_no_number(found: Comparison) -> None:
@@ -185,7 +185,25 @@ def test_what_was_not_run_and_what_cannot_be_are_told_apart(found: Comparison) -
 def test_faults_that_no_stack_has_gone_through_have_no_rows(topologies: dict[str, Topology]) -> None:
     found = compare(topologies, [run("keepalived", "vip-owner-off", 4.0)], dict.fromkeys(NAMES, 60), TIMES, Figures())
     assert "api-kill" not in display.markdown(found)
-    assert "|vip-owner-off|ping|not run|4.0 s (≤ 5)|" in display.markdown(found)
+    assert "|vip-owner-off|worst|not run|ping 4.0 s (≤5)|" in display.markdown(found)
+
+
+@pytest.mark.parametrize(
+    ("outages", "shown"),
+    [
+        ({"ping": 2.0, "rpc": 9.0}, "rpc 9.0 s (≤10)"),
+        ({"ping": 6.0, "rpc": 9.0}, "ping 6.0 s ✗ (≤5)"),
+        ({"ping": 8.0, "rpc": 11.0}, "ping 8.0 s ✗ (≤5)"),
+    ],
+)
+def test_the_page_shows_a_fault_s_worst_miss_or_else_its_longest_outage(
+    topologies: dict[str, Topology], outages: dict[str, float], shown: str
+) -> None:
+    probes = {name: probe(seconds) for name, seconds in outages.items()}
+    results = [run("keepalived", fault, 0.0, probes=probes) for fault in ("freeze", "node-lost")]
+    page = display.markdown(compare(topologies, results, dict.fromkeys(NAMES, 60), {}, Figures()))
+    assert f"|freeze|worst|not run|{shown}|" in page
+    assert "\n||rpc|not run|" in page, "the headline's fault has all its probes"
 
 
 def test_a_user_s_own_fault_and_probe_are_compared_and_kept(topologies: dict[str, Topology]) -> None:
@@ -194,8 +212,8 @@ def test_a_user_s_own_fault_and_probe_are_compared_and_kept(topologies: dict[str
         run("keepalived", "flood", 0.0, probes={"projects": probe(7.0)}),
     ]
     found = compare(topologies, results, dict.fromkeys(NAMES, 60), {}, Figures())
-    assert "|flood|ping|not run|1.0 s / 1.0 s|\n||projects|not run|7.0 s / 7.0 s|" in display.markdown(found)
-    assert "Each fault ran 2 times" in display.markdown(found)
+    assert "|flood|worst|not run|projects 7.0/7.0 s|" in display.markdown(found)
+    assert "A figure is from 2 runs" in display.markdown(found)
     kept = figures.read(figures.write(comparison.to_keep(found, Figures())))
     assert compare(topologies, [], dict.fromkeys(NAMES, 60), {}, kept) == found
 

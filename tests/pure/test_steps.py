@@ -5,7 +5,6 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-
 from halab.components.recipe import File, Recipe
 from halab.components.steps import GraphError, Step, StepGraph, merge, on
 

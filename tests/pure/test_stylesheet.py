@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from lxml import etree
-
 from halab.components.stylesheet import stylesheet
+from lxml import etree
 
 DOMAIN = """
 <domain type="{kind}">

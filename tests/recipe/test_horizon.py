@@ -16,7 +16,6 @@ from typing import Any
 
 import pytest
 import yaml
-
 from halab.components.plan import plan
 from halab.components.recipe import File
 from halab.components.services import gateway, horizon

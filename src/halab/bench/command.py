@@ -9,7 +9,7 @@ from pathlib import Path
 
 from rich.console import Console
 
-from halab.bench import builds, cluster, commands, life
+from halab.bench import builds, cluster, commands, failover, life
 from halab.bench.display import screen
 from halab.bench.figures import Result
 from halab.bench.host import describe
@@ -22,10 +22,11 @@ from halab.stack import nodes
 from halab.stack.workspace import Workspace, now, write_json
 
 #: The benchmarks in the order in which they run: cheap ones first.
-NAMES = ("preview", "graph", "cluster", "up", "restore", "fork")
-_CLOUDS = frozenset({"up", "restore", "fork"})
+NAMES = ("preview", "graph", "cluster", "up", "restore", "fork", "requests", "evacuation")
+#: The benchmarks of each group share a cloud.
+_SHARING = (("up", "restore", "fork"), failover.NAMES)
 #: The default of --repeat.
-_REPEAT = {"preview": 7, "graph": 7, "cluster": 1, "up": 1, "restore": 3, "fork": 3}
+_REPEAT = {"preview": 7, "graph": 7, "cluster": 1, "up": 1, "restore": 3, "fork": 3, "requests": 5, "evacuation": 5}
 PREFIX = "bench-"
 
 
@@ -36,6 +37,7 @@ def run(
         if name not in NAMES:
             raise RefusedError(f"WHAT: {name!r}: one of {', '.join(NAMES)} is needed")
     asked = [name for name in NAMES if name in (names or ("preview", "graph"))]
+    failover.require(workspace, asked)
     console = text.console(error=True)
     machine = describe(workspace.state) | {"virtualization": nodes.choose(workspace).domain_type}
     results: list[Result] = []
@@ -54,9 +56,8 @@ def run(
 
 
 def _parts(asked: Sequence[str]) -> list[tuple[str, ...]]:
-    """Groups the benchmarks that share a cold up."""
-    clouds = tuple(name for name in asked if name in _CLOUDS)
-    return [*((name,) for name in asked if name not in _CLOUDS), *([clouds] if clouds else [])]
+    alone = [(name,) for name in asked if not any(name in group for group in _SHARING)]
+    return [*alone, *filter(None, (tuple(name for name in asked if name in group) for group in _SHARING))]
 
 
 def _take(
@@ -73,6 +74,9 @@ def _take(
         with lab.session():
             return cluster.run(lab, repeat, tell)
     lab = _lab(workspace, stack_file(workspace.project, workspace.stack), f"{PREFIX}{workspace.stack}")
+    if part[0] in failover.NAMES:
+        with lab.session():
+            return failover.run(lab, part, repeat, tell)
     if baseline == "core" and "up" in part:
         builds.core(lab.described)
     with lab.session():

@@ -11,9 +11,9 @@ from halab.cli import options
 HELP = options.prose(
     """Time halab's commands on this host, and compare them with a baseline from the same run.
 
-WHAT is any of preview, graph, cluster, up, restore, fork; the default is preview and graph. A benchmark that needs a
-cloud builds a private stack, bench-STACK, and takes it down again. It does not touch your stacks, and is refused if the
-host lacks the memory."""
+WHAT is any of preview, graph, cluster, up, restore, fork, requests, evacuation; the default is preview and graph. A
+benchmark that needs a cloud builds a private stack, bench-STACK, and takes it down again. It does not touch your
+stacks, and is refused if the host lacks the memory."""
 )
 
 EPILOG = """Examples:
@@ -31,6 +31,10 @@ EPILOG = """Examples:
 ./halab bench restore fork                    against a cold up
 
 ./halab bench cluster                         corosync, Pacemaker and the CIB on three new nodes; no baseline
+
+./halab bench requests -s instances           a port, a volume and a server after a node's loss, against no loss
+
+./halab bench evacuation -s instances         an instance's outage after its compute's loss; no baseline
 
 ./halab bench preview --repeat 20 --json | jq '.results[].figure.median'
 

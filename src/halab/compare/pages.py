@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
+from itertools import groupby
+from statistics import mode
 
 from rich.console import Group, RenderableType
 from rich.text import Text
 
-from halab.compare.comparison import EMULATED, Cell, Comparison
+from halab.compare.comparison import EMULATED, HEALTHY, Cell, Comparison, Row
+from halab.compare.headline import FAULT
 from halab.fault.result import label
 from halab.screen.model import table
 from halab.screen.text import counted, duration
 
 _MARKDOWN = """# The architectures compared
 
-Each cell has the longest outage of a [probe](faults.md), or the time until the cloud was healthy, in the worst run; of
-several runs the median comes first. The goal is in brackets, and ✗ marks a miss. Most of these seconds are
+A cell has the median and the worst run of a [probe's](faults.md) longest outage, or of the time until the cloud was
+healthy. The goal is in brackets, and ✗ marks a miss. "worst" is the measure that missed its goal by most, or else the
+longest outage; `./halab compare` shows all measures, and `--write` writes this page. Most of these seconds are
 [timers](failover.md).
-`./halab compare --write` writes this page.
 
 {faults}
 
@@ -27,20 +31,28 @@ The build time covers the steps alone, not [a whole `up`](measured.md#the-defaul
 
 {notes}
 """
+#: Seconds below which a figure has a decimal.
+_PRECISE = 10
+#: The most faults that the note on the main source lists by name.
+_NAMED = 3
 
 
 def words(cell: Cell, usual_runs: int = 1) -> str:
-    """For example `12 s (≤ 30)`, `20 s / 48 s ✗ (≤ 30), 3 runs` or `not run`. The usual number of runs is not shown."""
+    """For example `12 s (≤30)`, `20/48 s ✗ (≤30), 3 runs` or `not run`. The usual number of runs is not shown."""
     if not cell.runs:
         return cell.note
-    seconds = "did not recover" if cell.seconds is None else duration(cell.seconds)
-    if cell.missed and cell.goal is not None and seconds == duration(cell.goal):
-        seconds = f"over {seconds}"
-    if cell.runs > 1 and cell.median is not None:
-        seconds = f"{duration(cell.median)} / {seconds}"
-    goal = f" (≤ {cell.goal:.0f})" if cell.goal is not None else ""
+    seconds = "did not recover"
+    if cell.seconds is not None:
+        worst = _number(cell.seconds)
+        worst = f">{worst}" if cell.missed and float(worst) == cell.goal else worst
+        seconds = f"{_number(cell.median)}/{worst} s" if cell.runs > 1 and cell.median is not None else f"{worst} s"
+    goal = f" (≤{cell.goal:.0f})" if cell.goal is not None else ""
     runs = counted(cell.runs, "run")
     return f"{seconds}{' ✗' if cell.missed else ''}{goal}" + (f", {runs}" if cell.runs != usual_runs else "")
+
+
+def _number(seconds: float) -> str:
+    return f"{seconds:.1f}" if seconds < _PRECISE else f"{seconds:.0f}"
 
 
 def screen(comparison: Comparison) -> RenderableType:
@@ -54,7 +66,8 @@ def screen(comparison: Comparison) -> RenderableType:
 
 def markdown(comparison: Comparison) -> str:
     notes = "\n".join(f"- {note}" for note in _notes(comparison))
-    faults = "\n\n".join(f"{caption}\n\n{_table(*rows)}".lstrip() for caption, rows in _by_origin(comparison))
+    tables = _by_origin(comparison, condensed=True)
+    faults = "\n\n".join(f"{caption}\n\n{_table(*rows)}".lstrip() for caption, rows in tables)
     return _MARKDOWN.format(faults=faults, costs=_table(*_costs(comparison)), notes=notes)
 
 
@@ -63,34 +76,55 @@ def _table(head: Sequence[str], *rows: Sequence[str]) -> str:
     return "\n".join(f"|{line}|" for line in lines)
 
 
-def _by_origin(comparison: Comparison) -> Iterator[tuple[str, list[Sequence[str]]]]:
+def _by_origin(comparison: Comparison, *, condensed: bool = False) -> Iterator[tuple[str, list[Sequence[str]]]]:
     """A caption and a table for each machine, kind of node and commit. A single table needs no caption."""
     origins = sorted({series.origin for series in comparison.series})
     for origin in origins:
-        yield f"{origin}:" if len(origins) > 1 else "", list(_faults(comparison, origin))
+        yield f"{origin}:" if len(origins) > 1 else "", list(_faults(comparison, origin, condensed))
 
 
-def _faults(comparison: Comparison, origin: str) -> Iterator[Sequence[str]]:
-    """The heading, and the rows of the faults that have run there on any stack. A fault's first row counts its runs."""
+def _faults(comparison: Comparison, origin: str, condensed: bool) -> Iterator[Sequence[str]]:
+    """The heading, and the rows of the faults that have run there on any stack. A fault's first row counts its runs.
+
+    `condensed`: every fault but the headline's has a single row.
+    """
     yield "fault", "measure", *comparison.stacks
-    previous, usual = "", _usual_runs(comparison)
-    for row in comparison.rows:
-        origins = [runs.origin if (runs := faults.get(row.fault)) else "" for faults in comparison.faults.values()]
-        if origin in origins:
-            columns = zip(row.cells, origins, strict=True)
-            first = row.fault != previous
-            cells = (
-                words(cell, usual if first else cell.runs) if its in ("", origin) else "another table"
-                for cell, its in columns
-            )
-            yield row.fault if first else "", label(row.measure), *cells
-            previous = row.fault
+    usual = _usual_runs(comparison)
+    for fault, group in groupby(comparison.rows, lambda row: row.fault):
+        rows = list(group)
+        origins = [runs.origin if (runs := faults.get(fault)) else "" for faults in comparison.faults.values()]
+        if origin not in origins:
+            continue
+        lines = [
+            (label(row.measure), [words(cell, cell.runs if number else usual) for cell in row.cells])
+            for number, row in enumerate(rows)
+        ]
+        if condensed and fault != FAULT:
+            lines = [("worst", [_worst(rows, column, usual) for column in range(len(origins))])]
+        for number, (measure, cells) in enumerate(lines):
+            shown = (cell if its in ("", origin) else "another table" for cell, its in zip(cells, origins, strict=True))
+            yield "" if number else fault, measure, *shown
+
+
+def _worst(rows: Sequence[Row], column: int, usual_runs: int) -> str:
+    """One stack's measure that missed its goal by most, or else its longest outage."""
+
+    def badness(row: Row) -> tuple[bool, bool, float]:
+        cell = row.cells[column]
+        seconds = math.inf if cell.seconds is None else cell.seconds
+        if cell.missed:
+            return True, True, seconds / (cell.goal or 1)
+        return False, cell.runs > 0, 0.0 if row.measure == HEALTHY and seconds < math.inf else seconds
+
+    row = max(rows, key=badness)
+    cell = row.cells[column]
+    if not cell.runs:
+        return cell.note
+    return f"{label(row.measure)} {words(cell, usual_runs)}{', failed' if cell.note else ''}"
 
 
 def _usual_runs(comparison: Comparison) -> int:
-    """The number of runs if it is the same for every fault and stack, otherwise 1."""
-    counts = {runs.count for runs in comparison.series}
-    return counts.pop() if len(counts) == 1 else 1
+    return mode([runs.count for runs in comparison.series] or [1])
 
 
 def _costs(comparison: Comparison) -> Iterator[Sequence[str]]:
@@ -112,14 +146,16 @@ def _notes(comparison: Comparison) -> Iterator[str]:
     confirmed, lost = sum(runs.confirmed or 0 for runs in series), sum(runs.lost for runs in series)
     yield f"{counted(sum(runs.count for runs in series), 'run')}: {confirmed} writes confirmed, {lost} lost."
     if (usual := _usual_runs(comparison)) > 1:
-        yield f"Each fault ran {usual} times on each stack that has a figure."
+        yield f"A figure is from {usual} runs unless its cell states another number."
     timeouts = sorted({timeout for runs in series for timeout in runs.limits})
     yield f"Probes time out after {' or '.join(f'{timeout:.0f}' for timeout in timeouts)} s."
     if any(machine.endswith(EMULATED) for runs in series for machine in runs.machines):
         yield "Emulated VMs are ten to twenty times slower than the real machines that the goals are meant for."
     for stack, faults in comparison.faults.items():
         for fault, runs in faults.items():
-            yield from (f"{fault} failed on {stack} at {began}: {problem}" for began, problem in runs.problems.items())
+            if runs.problems:
+                share = f"{len(runs.problems)} of {counted(runs.count, 'run')}"
+                yield f"{fault} failed on {stack} in {share}, last with: {runs.problems[max(runs.problems)]}"
 
 
 def _sources(comparison: Comparison) -> Iterator[str]:
@@ -128,11 +164,13 @@ def _sources(comparison: Comparison) -> Iterator[str]:
     for stack, cost in zip(comparison.stacks, comparison.costs, strict=True):
         measured = {"up": f"{cost.built}, {cost.machine or 'unknown machine'}"} if cost.built else {}
         for fault, runs in comparison.faults[stack].items():
-            days = " to ".join(sorted({min(runs.runs), max(runs.runs)}))
+            dates = [day for other in comparison.series if other.origin == runs.origin for day in other.runs]
+            days = " to ".join(sorted({min(dates), max(dates)}))
             measured[fault] = f"{days}, {runs.origin}, timers {runs.profile}"
         for name, source in measured.items():
             sources.setdefault(source, {}).setdefault(name, []).append(stack)
-    for source, names in sorted(sources.items()):
+    largest = max(sources.values(), key=len, default={})
+    for source, names in sorted(sources.items(), key=lambda item: (item[1] is largest, item[0])):
         everywhere = list(comparison.stacks)
         parts = (name if stacks == everywhere else f"{name} ({', '.join(stacks)})" for name, stacks in names.items())
-        yield f"{', '.join(parts)}: {source}"
+        yield f"{'all other faults' if names is largest and len(names) > _NAMED else ', '.join(parts)}: {source}"
