@@ -244,7 +244,7 @@ def test_what_is_there_is_written_without_a_run(topologies: dict[str, Topology],
     docs = tmp_path / "project" / "docs"
     text = (docs / "comparison.md").read_text()
     assert "|build time|1 min 40 s|1 min 40 s|" in text, "a later up that did a part is none to compare"
-    assert "12 s ✗ (≤ 5)" in text
+    assert "12 s ✗ (≤5)" in text
     assert sorted(path.suffix for path in docs.glob("comparison.*")) == [".json", ".md"]
 
 
@@ -404,7 +404,7 @@ def test_a_machine_without_results_writes_the_same_documents_again(
 ) -> None:
     before = documents(project)
     assert sorted(before) == ["comparison.json", "comparison.md"]
-    assert "40 s" in before["comparison.md"]
+    assert "26/41 s" in before["comparison.md"]
     assert "2 min 13 s" in before["comparison.md"]
     workspaces = on(project, "second", topologies)
     assert action.run(workspaces, Campaign(), carry_out=False, written=workspaces, as_json=False) == 0
@@ -466,14 +466,13 @@ def test_newer_runs_take_the_place_of_kept_ones_and_older_ones_do_not(
     result.write(workspaces[1], run("keepalived", "vip-owner-off", 1.0, began="2026-11-01T08:00:00Z"))
     assert action.run(workspaces, Campaign(), carry_out=False, written=workspaces, as_json=False) == 0
     text = documents(project)["comparison.md"]
-    assert "|vip-owner-off|ping|3.0 s (≤ 5)|another table|" in text
-    assert "|vip-owner-off|ping|another table|26 s / 41 s ✗ (≤ 5), 2 runs|" in text
+    assert "|vip-owner-off|worst|ping 3.0 s (≤5)|another table|" in text
+    assert "|vip-owner-off|worst|another table|ping 26/41 s ✗ (≤5), 2 runs|" in text
     first = "Some CPU, 2 cores, 23.5 GiB, Linux 6.1, guests emulated (TCG)"
     assert [line.removesuffix(", timers patient") for line in text.splitlines() if re.match("- .* CPU, ", line)] == [
         f"- up: 2026-11-20, {first}",
-        f"- vip-owner-off (keepalived): 2026-11-21 to 2026-11-22, {first}, commit abc",
-        f"- all-off: 2026-11-21, {first}, commit abc",
         "- vip-owner-off (collapsed): 2026-12-17, Other CPU, 2 cores, 23.5 GiB, Linux 6.1, KVM, commit abc",
+        f"- vip-owner-off (keepalived), all-off: 2026-11-21 to 2026-11-22, {first}, commit abc",
     ]
 
 

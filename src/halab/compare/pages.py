@@ -99,7 +99,7 @@ def _faults(comparison: Comparison, origin: str, condensed: bool) -> Iterator[Se
             (label(row.measure), [words(cell, cell.runs if number else usual) for cell in row.cells])
             for number, row in enumerate(rows)
         ]
-        if condensed and fault != FAULT:
+        if condensed and fault.partition(" (")[0] != FAULT:
             lines = [("worst", [_worst(rows, column, usual) for column in range(len(origins))])]
         for number, (measure, cells) in enumerate(lines):
             shown = (cell if its in ("", origin) else "another table" for cell, its in zip(cells, origins, strict=True))
