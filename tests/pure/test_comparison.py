@@ -472,7 +472,7 @@ def test_newer_runs_take_the_place_of_kept_ones_and_older_ones_do_not(
     assert [line.removesuffix(", timers patient") for line in text.splitlines() if re.match("- .* CPU, ", line)] == [
         f"- up: 2026-11-20, {first}",
         "- vip-owner-off (collapsed): 2026-12-17, Other CPU, 2 cores, 23.5 GiB, Linux 6.1, KVM, commit abc",
-        f"- vip-owner-off (keepalived), all-off: 2026-11-21 to 2026-11-22, {first}, commit abc",
+        f"- all-off, vip-owner-off (keepalived): 2026-11-21 to 2026-11-22, {first}, commit abc",
     ]
 
 
