@@ -11,14 +11,14 @@ from dataclasses import replace
 from typing import Protocol
 
 import pulumi
+from pulumi_command import remote
+
+from halab.components import invocation
 from halab.components.recipe import File
 from halab.components.secrets import ENDPOINT_PEM, KEYSTONE_HOSTS, LIBVIRT_PEM, Secrets
 from halab.components.steps import BOOT, Step, StepGraph
 from halab.components.topology import Topology
 from halab.components.variant import Service
-from pulumi_command import remote
-
-from halab.components import invocation
 
 SECRETS_FILE = "/etc/halab/secrets.env"
 #: Seconds for a step's undo, which must not hang on a member that is dead.

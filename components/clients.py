@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 
 import yaml
+
 from halab.components.services import openstack
 from halab.components.topology import Topology
 

@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import ClassVar, Protocol, Self
 
 import pulumi
+
+from halab.components import naming
 from halab.components.arguments import CloudArgs, describe
 from halab.components.images import Image, Tree
 from halab.components.lab import Lab, Stored
@@ -18,8 +20,6 @@ from halab.components.secrets import Secrets
 from halab.components.services import PARTS
 from halab.components.topology import Topology, derive
 from halab.components.variant import parse
-
-from halab.components import naming
 
 #: The exit code by which a program tells Pulumi that it has already logged its error.
 REPORTED = 32

@@ -9,10 +9,10 @@ from collections.abc import Mapping
 from pathlib import Path
 
 import pulumi
-from halab.components.topology import Topology, digest
-from halab.components.variant import StackError
 
 from halab.components import naming
+from halab.components.topology import Topology, digest
+from halab.components.variant import StackError
 
 _CHECKOUT_LAUNCHER = Path(__file__).resolve().parents[1] / "halab"
 

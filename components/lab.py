@@ -10,6 +10,9 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import pulumi
+from pulumi_command import Provider, local
+
+from halab.components import clients, invocation, naming, plugins
 from halab.components.bootstrap import Bootstrap
 from halab.components.cluster import fencing
 from halab.components.images import Image, Tree
@@ -19,9 +22,6 @@ from halab.components.seed import seed
 from halab.components.steps import StepGraph
 from halab.components.topology import Topology
 from halab.components.variant import CONFIG_KEY, Fencing
-from pulumi_command import Provider, local
-
-from halab.components import clients, invocation, naming, plugins
 
 T = TypeVar("T")
 

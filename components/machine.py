@@ -11,6 +11,8 @@ from typing import Any
 
 import pulumi
 import pulumi_libvirt as lv
+
+from halab.components import invocation, plugins
 from halab.components.definition import POOLS, Definition, define, extra_nics
 from halab.components.identity import object_uuid
 from halab.components.images import Image, ImageFile, Tree
@@ -18,8 +20,6 @@ from halab.components.seed import Seed
 from halab.components.stylesheet import stylesheet
 from halab.components.topology import Node, Topology
 from halab.components.variant import Role
-
-from halab.components import invocation, plugins
 
 _GIB = 1024**3
 #: The provider accepts a change of these properties, but does not apply it to a running domain.

@@ -7,10 +7,10 @@ ROOT = Path(__file__).resolve().parents[1]
 sys.path[:0] = [str(ROOT), str(ROOT / "src")]
 
 import pulumi  # noqa: E402
-from halab.components.topology import derive  # noqa: E402
-from halab.components.variant import parse  # noqa: E402
 from pulumi_policy import PolicyPack, ReportViolation, StackValidationArgs, StackValidationPolicy  # noqa: E402
 
+from halab.components.topology import derive  # noqa: E402
+from halab.components.variant import parse  # noqa: E402
 from policy.rules import RULES, Rule  # noqa: E402
 
 

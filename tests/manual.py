@@ -7,7 +7,6 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from halab.components.variant import Service, reference
-
 from halab.fault.catalog import FAULTS, Entry
 
 DOCS = Path(__file__).parents[1] / "docs"

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import yaml
+
 from halab.components.variant import layout
 from halab.components.variant.problems import Odd, Path, Problem, shown
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 import yaml
+
 from halab.components.variant.problems import Problem, shown
 
 _QUOTED_OR_COMMENT = re.compile(r"\"[^\"]*\"|'[^']*'|(?<!\S)#.*")

@@ -11,9 +11,9 @@ import subprocess
 from pathlib import Path
 
 import libvirt  # type: ignore[import-untyped]
+
 from halab.components.topology import derive
 from halab.components.variant import load
-
 from halab.embedded.engine.checkpoint import Sealer, Store
 from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.state import Resource

@@ -24,7 +24,6 @@ from typing import Any
 from unittest.mock import patch
 
 from halab.components.stylesheet import stylesheet
-
 from halab.embedded.engine import checkpoint, cipher, engine, state
 from halab.embedded.engine.deployment import Deployment
 from halab.embedded.engine.engine import Engine

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
-
 from halab.image import cache, spec
 from halab.stack.engines.cli import PulumiCli
 from halab.stack.workspace import Workspace

@@ -17,10 +17,9 @@ from dataclasses import make_dataclass
 from pathlib import Path
 from typing import Any
 
+from halab import cli, status
 from halab.components.topology import derive
 from halab.components.variant import load
-
-from halab import cli, status
 from halab.dashboard import feed
 from halab.fault import experiment
 from halab.stack.connection import running

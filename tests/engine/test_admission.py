@@ -12,11 +12,11 @@ from uuid import uuid4
 
 import libvirt  # type: ignore[import-untyped]
 import pytest
+
+from halab.admission import admission
 from halab.components.identity import object_uuid
 from halab.components.topology import derive
 from halab.components.variant import load
-
-from halab.admission import admission
 from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers.libvirt.host import define
 from halab.errors import RefusedError

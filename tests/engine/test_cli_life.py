@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from halab.components.variant import Variant
 
 from halab import children
+from halab.components.variant import Variant
 from halab.embedded.engine.events import Event, ResourceStarted, Summary
 from halab.up.replace import scope
 from tests.engine.cli import build, home

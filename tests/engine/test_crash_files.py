@@ -10,11 +10,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from halab.components.topology import derive
-from halab.components.variant import load
 from rich.console import Console
 
 from halab.cli import app, options
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.image import cache
 from halab.screen.progress import Reporter
 from halab.stack import image, pinned

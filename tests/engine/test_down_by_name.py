@@ -11,11 +11,11 @@ from uuid import uuid4
 
 import libvirt  # type: ignore[import-untyped]
 import pytest
+
+from halab.cli.down import take_down
 from halab.components.identity import object_uuid
 from halab.components.topology import derive
 from halab.components.variant import load
-
-from halab.cli.down import take_down
 from halab.embedded.engine.checkpoint import Sealer, Store
 from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.state import STACK_TYPE, Resource

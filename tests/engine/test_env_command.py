@@ -11,10 +11,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+
 from halab.components.services import keystone, openstack
 from halab.components.topology import derive
 from halab.components.variant import load
-
 from halab.embedded.hypervisor import Hypervisor
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace

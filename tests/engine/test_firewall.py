@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from halab.components.cluster import fencing
 
 from halab import children
 from halab.admission import sharing
+from halab.components.cluster import fencing
 from halab.host.doctor import Check, Verdict
 from halab.project import ROOT
 from halab.stack import hypervisors

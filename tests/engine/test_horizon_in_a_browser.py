@@ -20,10 +20,10 @@ from unittest.mock import AsyncMock
 from urllib.parse import parse_qs
 
 import pytest
+
 from halab.components.secrets import Secrets
 from halab.components.services import horizon
 from halab.components.topology import Topology
-
 from halab.verify import Context, Finding
 from halab.verify.browser import PROGRAM
 from halab.verify.checks.dashboard import seen

@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from halab.components.topology import derive
-from halab.components.variant import load
 
 from halab.admission import impact
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.events import Summary
 from halab.errors import RefusedError

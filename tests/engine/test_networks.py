@@ -14,9 +14,9 @@ from typing import Any
 
 import libvirt  # type: ignore[import-untyped]
 import pytest
+
 from halab.components.topology import derive
 from halab.components.variant import load
-
 from halab.embedded.hypervisor import FenceConfig, FenceGroup, Hypervisor
 from halab.errors import HalabError, RefusedError
 from halab.host.install import exists

@@ -14,10 +14,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from halab.components.topology import derive
-from halab.components.variant import Variant, load
 
 from halab.admission import admission
+from halab.components.topology import derive
+from halab.components.variant import Variant, load
 from halab.image.cache import cache_root
 from halab.stack.workspace import Workspace
 from tests.engine.cli import build, home

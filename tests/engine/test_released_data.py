@@ -12,12 +12,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from halab.components.variant import load
-from halab.components.variant.timers import Profile
 from rich.console import Console
 
 from halab.admission import tags
 from halab.cli.app import run
+from halab.components.variant import load
+from halab.components.variant.timers import Profile
 from halab.fault import display, result
 from halab.snapshot import manifest, state, store
 from halab.stack import hypervisors, intent, record

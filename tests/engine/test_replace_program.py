@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from halab.components.plan import plan
 
+from halab.components.plan import plan
 from halab.embedded.engine.events import Summary
 from halab.up.replace import scope
 from tests.engine.noted_stack import Stack

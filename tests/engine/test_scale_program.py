@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pytest
-from halab.components.plan import plan
 
 from halab.admission.impact import Change, change
+from halab.components.plan import plan
 from tests.engine.noted_stack import Stack
 
 GONE = ("controller-4", "controller-5")

@@ -12,13 +12,13 @@ from pathlib import Path
 
 import libvirt  # type: ignore[import-untyped]
 import pytest
-from halab.components.topology import derive
-from halab.components.variant import load
 
 from halab.admission import admission
 from halab.admission.known import Condition
 from halab.admission.machines import running
 from halab.admission.survey import survey
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers.libvirt.host import define
 from halab.host import budget

@@ -5,10 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+from halab import Cloud
 from halab.components.topology import derive
 from halab.components.variant import load
-
-from halab import Cloud
 from halab.fault import store
 from halab.fault.catalog import FAULTS, find
 from halab.project import ROOT

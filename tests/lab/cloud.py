@@ -11,10 +11,10 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from halab.components.cluster import survivors
-from halab.components.variant import Service
 
 from halab import Cloud
+from halab.components.cluster import survivors
+from halab.components.variant import Service
 from halab.project import ROOT
 from tests.lab.cli import LIMIT, Cli, cli
 

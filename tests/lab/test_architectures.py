@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 
 import pytest
-from halab.components.topology import derive
-from halab.components.variant import Variant, load
 
 from halab import Cloud
+from halab.components.topology import derive
+from halab.components.variant import Variant, load
 from halab.project import ROOT
 from halab.selftest import CHOICE, variants
 from tests.lab.cli import LIMIT, cli

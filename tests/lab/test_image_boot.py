@@ -15,8 +15,8 @@ import pytest
 import yaml
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
-from halab.components.cmdline import GUEST
 
+from halab.components.cmdline import GUEST
 from halab.embedded.providers.libvirt.seed import seed_iso
 from halab.host import probe
 from halab.host.install import find

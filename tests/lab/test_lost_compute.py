@@ -3,10 +3,10 @@
 import json
 
 import pytest
-from halab.components.services.cloud import GUEST
-from halab.components.variant import Service
 
 from halab import Cloud
+from halab.components.services.cloud import GUEST
+from halab.components.variant import Service
 from halab.fault import workloads
 from halab.host.waiting import wait_for
 from tests.lab.catalog import WITH_INSTANCES, survives

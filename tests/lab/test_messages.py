@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from halab.components.services import messaging, openstack, rabbitmq
 
 from halab import Cloud
+from halab.components.services import messaging, openstack, rabbitmq
 from halab.fault.experiment import MESSAGES
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh

@@ -9,12 +9,12 @@ import re
 from pathlib import Path
 
 import pytest
+
+from halab import children
 from halab.components.services import galera, haproxy
 from halab.components.topology import derive
 from halab.components.variant import Service, load
 from halab.components.variant.timers import Profile
-
-from halab import children
 from halab.image import build, spec
 from tests.recipe.test_service_files import PLACED, PROJECT, SECRETS
 

@@ -6,10 +6,10 @@ import os
 from typing import Any
 
 import pytest
-from halab.components.topology import Node
-from halab.components.variant import Service, Variant
 
 from halab import Cloud
+from halab.components.topology import Node
+from halab.components.variant import Service, Variant
 from halab.fault.catalog import core
 from halab.selftest import CHOICE, variants
 from tests.lab.cli import LIMIT, cli

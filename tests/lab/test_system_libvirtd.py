@@ -15,10 +15,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+
 from halab.components.cluster import fencing
 from halab.components.topology import derive
 from halab.components.variant import load
-
 from halab.embedded.hypervisor.links import links
 from halab.embedded.hypervisor.paths import state_folder
 from halab.host.install import exists

@@ -11,6 +11,7 @@ from pathlib import Path
 import pulumi
 import pytest
 import yaml
+
 from halab.components.cluster import fencing
 from halab.components.plan import plan
 from halab.components.secrets import NAMED
@@ -18,7 +19,6 @@ from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
 from halab.components.variant import Service, Variant, load
 from halab.components.variant.timers import Profile
-
 from halab.stack.keys import Keys
 from tests.program.recorder import PROJECT, Recorded, is_secret, record, stack_config
 

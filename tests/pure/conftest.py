@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
+
 from halab.components.secrets import Secrets
 from halab.components.topology import Topology, derive
 from halab.components.variant import Variant, load

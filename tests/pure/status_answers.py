@@ -10,7 +10,6 @@ from halab.components.cluster import fencing
 from halab.components.services import APIS
 from halab.components.topology import Topology, derive
 from halab.components.variant import SINGLETONS, Membership, Service, load
-
 from halab.status.answers import NodeAnswer, Reply
 from halab.status.script import MOUNTS, UNITS
 

@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from halab.components.topology import Topology
 from rich.console import Console
 
+from halab.components.topology import Topology
 from halab.embedded.engine.events import Summary
 from halab.screen.progress import Reporter
 from halab.snapshot import golden

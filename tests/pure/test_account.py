@@ -6,9 +6,9 @@ import json
 from pathlib import Path
 
 import pytest
+
 from halab.components.plan import plan
 from halab.components.services import keystone
-
 from halab.errors import RefusedError
 from halab.stack import account
 from halab.stack.keys import Keys

@@ -6,6 +6,7 @@ from dataclasses import replace
 from ipaddress import IPv4Network
 
 import pytest
+
 from halab.components.services.gateway import GUESTS
 from halab.components.topology import Topology, derive
 from halab.components.variant import Membership, Networks, Role, RoleSpec, Service, Stack, Variant

@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 import yaml
-from halab.components.topology import derive
-from halab.components.variant import Role, Service, load
 
 from halab.cli.app import run
+from halab.components.topology import derive
+from halab.components.variant import Role, Service, load
 from halab.embedded.engine import checkpoint
 from halab.embedded.engine.errors import NewerStateError
 from halab.snapshot import manifest, store

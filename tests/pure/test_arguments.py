@@ -6,11 +6,11 @@ from collections.abc import Iterable, Sequence
 from typing import Any, Literal, get_type_hints
 
 import pytest
+
+from halab.components import naming
 from halab.components.arguments import CloudArgs, RoleArgs, RolesArgs, describe
 from halab.components.variant import Role, Service, StackError, Variant, keys, load, parse
 from halab.components.variant.values import Choice, Choices, Flag, Whole
-
-from halab.components import naming
 from halab.project import ROOT
 
 

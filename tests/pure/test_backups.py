@@ -10,12 +10,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+
 from halab.components.plan import plan
 from halab.components.secrets import Secrets
 from halab.components.services import cinder_backup, cinder_volume, nova_compute
 from halab.components.topology import Topology
 from halab.components.variant import Service
-
 from halab.verify import Finding
 from halab.verify.checks import backups
 from tests.pure.apis import Apis

@@ -8,9 +8,9 @@ import time
 from pathlib import Path
 
 import pytest
+
 from halab.components.variant import StackError, load
 from halab.components.variant.document import LIMIT, read
-
 from halab.stack.engines import config
 
 COLLAPSED = (Path(__file__).parents[2] / "stacks" / "Pulumi.collapsed.yaml").read_text()

@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 import yaml
+
 from halab.components.plan import plan
 from halab.components.topology import Topology, derive
 from halab.components.variant import (

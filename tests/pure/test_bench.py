@@ -13,9 +13,6 @@ from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-from halab.components.plan import plan
-from halab.components.topology import Topology, derive
-from halab.components.variant import load, parse
 from rich.console import Console
 
 from halab.bench import builds, cluster, commands, failover, lab
@@ -23,6 +20,9 @@ from halab.bench.command import NAMES
 from halab.bench.display import screen
 from halab.bench.figures import Figure, Result, interleaved, ratio
 from halab.cli.app import run
+from halab.components.plan import plan
+from halab.components.topology import Topology, derive
+from halab.components.variant import load, parse
 from halab.errors import HalabError, RefusedError
 from halab.verify.client import Rejected
 

@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 from halab.components.plan import plan
 from halab.components.topology import Topology, derive
 from halab.components.variant import Variant, load
-
 from halab.embedded.engine.events import Op, PropertyDiff, ResourceFinished
 from halab.errors import HalabError
 from halab.up.boots import Boots, boot_order

@@ -8,14 +8,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from halab.components.topology import derive
-from halab.components.variant import load
 
 from halab import Cloud
 from halab.compare import campaign, command, figures
 from halab.compare.campaign import Campaign
 from halab.compare.comparison import compare
 from halab.compare.figures import Figures
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.errors import RefusedError
 from halab.fault import experiment, result
 from halab.fault.catalog import find

@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+
 from halab.components.services import keystone, openstack
 from halab.components.services.files.keystone_catalog import MARK, changes, losses
 from halab.components.topology import derive
 from halab.components.variant import load
-
 from tests.pure.test_scale import example
 
 SMALL = json.loads(keystone.catalog(derive(load(Path(__file__).parents[2], "collapsed"))))

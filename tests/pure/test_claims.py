@@ -7,9 +7,9 @@ from dataclasses import replace
 from ipaddress import IPv4Network
 
 import pytest
-from halab.components.topology import Network, Topology, derive
 
 from halab.admission.routes import parse_routes
+from halab.components.topology import Network, Topology, derive
 from halab.stack.claims import EMBEDDED, Claim, Taken, candidates, clashes, meet, moved, taken_by
 
 SYSTEM = "qemu:///system"

@@ -8,12 +8,12 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from halab.components.services import keystone
-from halab.components.topology import Topology
-from halab.components.variant import Service
 from openstack.config import OpenStackConfig
 
 from halab.components import clients
+from halab.components.services import keystone
+from halab.components.topology import Topology
+from halab.components.variant import Service
 
 CA = "/var/lib/halab/stacks/x/keys/ca.pem"
 PASSWORDS = ["0" * 48, "1e5", "yes", " a'b\"c $HOME `id` \\ #%{x}: ü ", "*" * 200 + " " + "&" * 200]

@@ -11,8 +11,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from halab.components.topology import Topology, derive
-from halab.components.variant import Variant, load
 from rich.console import Console, RenderableType
 
 from halab import Cloud
@@ -22,6 +20,8 @@ from halab.compare import pages as display
 from halab.compare.campaign import Campaign
 from halab.compare.comparison import Comparison, compare
 from halab.compare.figures import Figures
+from halab.components.topology import Topology, derive
+from halab.components.variant import Variant, load
 from halab.errors import RefusedError
 from halab.fault import command, experiment, result
 from halab.fault import display as display_fault

@@ -9,12 +9,12 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from halab.components.topology import Topology, derive
-from halab.components.variant import Role, Variant
 
 from halab.admission import admission, doctor, needs
 from halab.admission.admission import Obstacles
 from halab.cli.app import run
+from halab.components.topology import Topology, derive
+from halab.components.variant import Role, Variant
 from halab.host import budget
 from halab.host import doctor as host
 from halab.host.doctor import Check, Verdict

@@ -7,9 +7,9 @@ import re
 from pathlib import Path
 
 import pytest
+
 from halab.components.topology import derive
 from halab.components.variant import load
-
 from tests import manual
 
 ROOT = Path(__file__).parents[2]

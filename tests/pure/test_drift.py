@@ -11,13 +11,13 @@ from typing import Any
 from xml.etree import ElementTree as ET
 
 import pytest
+
 from halab.components.cluster import cib
 from halab.components.cluster.files import cib_merge
 from halab.components.plan import managed, plan
 from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
-
 from halab.errors import HalabError, RefusedError
 from halab.screen.progress import Callback
 from halab.stack.remote import Outcome

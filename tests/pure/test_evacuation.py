@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 
 import pytest
+
 from halab.components.services.files.evacuator import (
     AGAIN,
     BACK,

@@ -19,8 +19,8 @@ from typing import Any
 
 import pytest
 import urllib3
-from halab.components.secrets import Secrets
 
+from halab.components.secrets import Secrets
 from halab.fault import FailedError, StoppedError, Workload, observers
 from halab.fault.workloads import ApiRequests, Keystone, Logins, Pings, Tokens, api
 from halab.fault.workloads.api import Endpoint

@@ -18,7 +18,8 @@ def stuck(*listings: list[SimpleNamespace]) -> list[str]:
     """The first listing is from before the scenario. The final read must use all the others, and no more."""
     answers, found = iter(listings), SimpleNamespace(id="tiny")
     compute = SimpleNamespace(servers=lambda **_: next(answers), find_flavor=lambda *_, **__: found)
-    api = SimpleNamespace(compute=compute, image=SimpleNamespace(find_image=compute.find_flavor))
+    image, session = SimpleNamespace(find_image=compute.find_flavor), SimpleNamespace(additional_headers={})
+    api = SimpleNamespace(compute=compute, image=image, session=session)
     cloud: Any = SimpleNamespace(openstack=lambda **_: api, connection=SimpleNamespace(domain_type="lxc"))
     workload = Servers()
     workload.setup(cloud)

@@ -13,10 +13,10 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from halab.components.topology import derive
-from halab.components.variant import Service, load
 
 from halab import HalabError, Node, RefusedError, children
+from halab.components.topology import derive
+from halab.components.variant import Service, load
 from halab.fault import (
     FailedError,
     Scenario,

@@ -9,10 +9,10 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+
 from halab.components.cluster import fencing
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
-
 from halab.errors import HalabError
 from halab.status import crm
 from halab.up import fence_proof

@@ -12,14 +12,14 @@ from typing import Any
 from xml.etree import ElementTree as ET
 
 import pytest
-from halab.components.cluster import cib, constraints
-from halab.components.plan import managed
-from halab.components.topology import Topology
-from halab.components.variant import Variant
 from rich.console import Console
 
 from halab.cli.app import run
 from halab.components import dot
+from halab.components.cluster import cib, constraints
+from halab.components.plan import managed
+from halab.components.topology import Topology
+from halab.components.variant import Variant
 from halab.screen.model import constraints as table
 from halab.up import gantt
 

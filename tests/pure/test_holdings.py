@@ -7,10 +7,10 @@ from io import StringIO
 from pathlib import Path
 
 import pytest
-from halab.components.topology import derive
-from halab.components.variant import load
 from rich.console import Console
 
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.errors import RefusedError
 from halab.screen.progress import Reporter
 from halab.stack.workspace import Workspace

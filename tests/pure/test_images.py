@@ -8,8 +8,8 @@ import shutil
 from pathlib import Path
 
 import pytest
-from halab.components.services import keystone
 
+from halab.components.services import keystone
 from halab.image import cache, spec
 from halab.image.kernel import KernelError, zstd_payload
 

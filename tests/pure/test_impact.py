@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from halab.components.topology import Topology, derive
-from halab.components.variant import load, parse
 
 from halab.admission.impact import Change, change, quorum, short_of_votes, sole_copy, too_many, words
+from halab.components.topology import Topology, derive
+from halab.components.variant import load, parse
 from tests.pure.test_scale import example
 
 ROOT = Path(__file__).parents[2]

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import pytest
+
+from halab.admission.new import Setting
 from halab.components.variant import StackError
 from halab.components.variant.document import tree
 from halab.components.variant.loading import described
-
-from halab.admission.new import Setting
 from halab.errors import RefusedError
 from tests.pure.test_bad_input_files import COLLAPSED
 

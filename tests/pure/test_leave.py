@@ -9,11 +9,11 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from halab.components.topology import derive
-from halab.components.variant import Variant, load
 from rich.console import Console
 
 from halab.admission.impact import Change, refusal
+from halab.components.topology import derive
+from halab.components.variant import Variant, load
 from halab.errors import HalabError
 from halab.screen.progress import Reporter
 from halab.stack import remote

@@ -11,10 +11,10 @@ import tarfile
 from pathlib import Path
 
 import pytest
-from halab.components.topology import derive
-from halab.components.variant import load
 
 from halab.cli.app import run
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.stack import connection
 from halab.stack.console import log_file, plain
 from halab.stack.keys import Keys

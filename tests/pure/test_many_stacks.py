@@ -14,12 +14,12 @@ from typing import Any
 
 import pytest
 import yaml
-from halab.components.topology import derive
-from halab.components.variant import Variant, load
 
 from halab.admission import admission, doctor, routes, survey
 from halab.admission.machines import Running
 from halab.cli.app import run
+from halab.components.topology import derive
+from halab.components.variant import Variant, load
 from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import Lock
 from halab.errors import RefusedError

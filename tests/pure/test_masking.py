@@ -7,10 +7,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
+
 from halab.components.recipe import Recipe
 from halab.components.secrets import KEYS, Secrets
 from halab.components.steps import Step, StepGraph
-
 from halab.stack.masking import Mask
 
 SECRETS = Secrets(b"s" * 32, datetime(2026, 1, 1, tzinfo=UTC))

@@ -6,9 +6,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+
 from halab.components.topology import derive
 from halab.components.variant import load
-
 from halab.embedded.hypervisor import container
 from halab.errors import RefusedError
 from halab.fault.catalog import FAULTS

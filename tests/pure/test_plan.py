@@ -7,12 +7,12 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 import pytest
+
+from halab.components import dot
 from halab.components.plan import plan
 from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
 from halab.components.variant import Membership, Role, RoleSpec, Service, load
-
-from halab.components import dot
 
 PROJECT = Path(__file__).resolve().parents[2]
 

@@ -6,8 +6,8 @@ import threading
 from collections.abc import Iterator
 
 import pytest
-from halab.components.topology import Topology
 
+from halab.components.topology import Topology
 from halab.errors import HalabError
 from halab.stack import power
 from halab.stack.hypervisors import opened

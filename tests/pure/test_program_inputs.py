@@ -8,11 +8,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from halab.components.topology import Topology
-from halab.components.variant import Hypervisor, StackError
 
 from halab import image, program
 from halab.components import invocation, plugins
+from halab.components.topology import Topology
+from halab.components.variant import Hypervisor, StackError
 from halab.errors import RefusedError
 from halab.image import spec
 from halab.image.cache import FILES

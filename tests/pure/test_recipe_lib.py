@@ -17,10 +17,10 @@ from pathlib import Path
 from typing import ClassVar
 
 import pytest
-from halab.components.recipe import File, Recipe
-from halab.components.services import openstack
 
 from halab.components import recipe as recipe_module
+from halab.components.recipe import File, Recipe
+from halab.components.services import openstack
 
 LIB = Path(__file__).resolve().parents[2] / "components" / "lib.sh"
 SYSTEMCTL = """#!/bin/bash

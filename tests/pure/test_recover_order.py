@@ -7,7 +7,6 @@ from pathlib import Path
 
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
-
 from halab.errors import HalabError
 from halab.recover import Database, Decision, What, carry_out
 

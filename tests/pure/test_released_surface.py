@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from halab.components.variant.timers import PROFILES, Profile
 
+from halab.components.variant.timers import PROFILES, Profile
 from tests.released import RELEASES, missing_keys, observe, surface, unpack
 
 PROJECT = Path(__file__).parents[2]

@@ -7,13 +7,13 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+
+from halab.admission import impact
+from halab.cli import app
 from halab.components.cluster import fencing
 from halab.components.topology import Topology, derive
 from halab.components.variant import Service, load
 from halab.components.variant.loading import described
-
-from halab.admission import impact
-from halab.cli import app
 from halab.embedded.engine.events import Summary
 from halab.embedded.hypervisor import Fence
 from halab.errors import RefusedError

@@ -5,10 +5,10 @@ from __future__ import annotations
 import io
 from pathlib import Path
 
-from halab.components.topology import derive
-from halab.components.variant import load
 from rich.console import Console
 
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.embedded.engine.events import (
     Event,
     Failure,

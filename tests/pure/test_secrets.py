@@ -9,6 +9,7 @@ from ipaddress import IPv4Address
 from pathlib import Path
 
 import pytest
+
 from halab.components.secrets import FERNET, KEYS, NAMED, Secrets
 
 MADE = datetime(2026, 1, 1, tzinfo=UTC)

@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import yaml
+
 from halab.components.secrets import Secrets
 from halab.components.seed import hosts, merge, seed
 from halab.components.topology import Topology, derive

@@ -15,10 +15,10 @@ from typing import Any
 
 import pytest
 import yaml
+
 from halab.components.images import Image, ImageFile
 from halab.components.topology import derive
 from halab.components.variant import CONFIG_KEY, Stack, load, parse
-
 from halab.embedded.engine import state as engine_state
 from halab.embedded.engine.checkpoint import Loaded
 from halab.embedded.engine.references import check_integrity

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from halab.components.topology import derive
-from halab.components.variant import load
 
 from halab import children
+from halab.components.topology import derive
+from halab.components.variant import load
 from halab.stack import ssh
 from halab.stack.keys import Keys
 from halab.stack.provenance import versions

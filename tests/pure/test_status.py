@@ -14,11 +14,11 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from halab.components.topology import Topology, derive
-from halab.components.variant import Service, load
 from rich.console import Console
 
 from halab import status
+from halab.components.topology import Topology, derive
+from halab.components.variant import Service, load
 from halab.stack.remote import RemoteError
 from halab.status import Health, NodeAnswer, Reason, Report, ServiceLine, Trouble, clusters, crm, failures
 from halab.status.advice import next_command

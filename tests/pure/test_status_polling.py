@@ -7,9 +7,9 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
+
 from halab.components.topology import derive
 from halab.components.variant import load
-
 from halab.errors import HalabError
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace

@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+
 from halab.components.secrets import Secrets
 from halab.components.services.openstack import Api
 from halab.components.topology import Topology
 from halab.components.variant import Service
-
 from halab.stack.account import Login
 from halab.status import Reason, apis, clients
 from halab.status.answers import Reply

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+
 from halab.components.recipe import File, Recipe
 from halab.components.steps import GraphError, Step, StepGraph, merge, on
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import pytest
-from halab.components.stylesheet import stylesheet
 from lxml import etree
+
+from halab.components.stylesheet import stylesheet
 
 DOMAIN = """
 <domain type="{kind}">

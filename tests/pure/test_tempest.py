@@ -6,8 +6,8 @@ import configparser
 from pathlib import Path
 
 import pytest
-from halab.components.topology import Topology
 
+from halab.components.topology import Topology
 from halab.stack.account import Login
 from halab.verify import tempest
 from halab.verify.tempest import Guest, Result

@@ -7,13 +7,13 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+
 from halab.components.cluster import cib, fencing
 from halab.components.plan import managed, plan
 from halab.components.services import messaging
 from halab.components.topology import Topology, derive
 from halab.components.variant import Timers, load
 from halab.components.variant.timers import PROFILES, Profile
-
 from halab.errors import RefusedError
 from halab.fault import experiment
 from halab.host import starvation

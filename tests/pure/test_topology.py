@@ -7,6 +7,7 @@ from pathlib import Path
 from uuid import UUID
 
 import pytest
+
 from halab.components.topology import Topology, derive
 from halab.components.variant import Role, Stack, load
 

@@ -8,9 +8,9 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from halab.components.topology import Topology
 
 from halab.admission import admission, tags
+from halab.components.topology import Topology
 from halab.screen.progress import Callback
 from halab.snapshot import golden, save
 from halab.snapshot.store import Snapshot

@@ -9,6 +9,7 @@ from xml.etree import ElementTree
 
 import pytest
 import yaml
+
 from halab.components.cluster import cib
 from halab.components.cluster.fencing import FIRST
 from halab.components.plan import managed
@@ -29,7 +30,6 @@ from halab.components.variant import (
 from halab.components.variant.keys import AGENT_LIMIT, LEAST_DISK, SECTIONS, TOP, role_keys
 from halab.components.variant.model import MEMBERS
 from halab.components.variant.reference import PAGE, renewed
-
 from halab.image.spec import ROOT_SIZE, packages
 
 PROJECT = Path(__file__).resolve().parents[2]

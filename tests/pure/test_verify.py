@@ -11,12 +11,12 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from lxml import etree
+
 from halab.components.cluster.fencing import targets
 from halab.components.secrets import Secrets
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
-from lxml import etree
-
 from halab.errors import RefusedError
 from halab.screen.progress import Callback, Progress
 from halab.verify import Context, Finding, Report, checks, run

@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+
 from halab.components.secrets import Secrets
 from halab.components.services.keystone import ADMIN
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
-
 from halab.status.model import Health, Member, Reason
 from halab.status.model import Report as HealthReport
 from halab.verify import LOGIN, Context, Finding, Report, tempest

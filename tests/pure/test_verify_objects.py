@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+
 from halab.components.secrets import Secrets
 from halab.components.services.openstack import KEYSTONE
 from halab.components.variant import Service
-
 from halab.verify import Context, Finding
 from halab.verify.checks import objects
 from halab.verify.context import Response

@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+
 from halab.components.secrets import Secrets
 from halab.components.services.openstack import KEYSTONE, NOVA
-
 from halab.verify.client import Refused, User
 from halab.verify.context import Context, Response
 from tests.pure.apis import Apis

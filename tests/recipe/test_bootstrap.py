@@ -8,8 +8,8 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 
 import pytest
-from halab.components.services import galera
 
+from halab.components.services import galera
 from tests.recipe.stand_in import answering
 
 

@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+
 from halab.components.cluster import constraints
 from halab.components.plan import managed, plan
 from halab.components.services import openstack

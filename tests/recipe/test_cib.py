@@ -12,11 +12,11 @@ from xml.etree import ElementTree as ET
 
 import pytest
 import yaml
+
 from halab.components.cluster import cib, corosync, fencing
 from halab.components.plan import managed, plan
 from halab.components.topology import Cluster, Topology, derive
 from halab.components.variant import CONFIG_KEY, Role, Service, Stack, Variant, load, parse
-
 from tests.pure.test_scale import example
 
 PROJECT = Path(__file__).resolve().parents[2]

@@ -9,11 +9,11 @@ from pathlib import Path
 from xml.etree import ElementTree as ET
 
 import pytest
+
 from halab.components.cluster import cib
 from halab.components.plan import managed
 from halab.components.topology import Cluster, Topology, derive
 from halab.components.variant import Service, load
-
 from halab.up.fence_proof import IDLE
 from tests.recipe.simulator import Simulation
 from tests.recipe.test_cib import PROJECT, SIMULATE, needs_pacemaker

@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from halab.components.secrets import CONSOLE_PEM, OVN_PEM, Secrets
 
+from halab.components.secrets import CONSOLE_PEM, OVN_PEM, Secrets
 from halab.verify import Context
 from halab.verify.checks.vnc import screen
 from halab.verify.context import Response

@@ -9,6 +9,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+
 from halab.components.cluster import corosync
 from halab.components.topology import derive
 from halab.components.variant import Variant, load

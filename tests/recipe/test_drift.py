@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+
 from halab.components.recipe import File, Recipe
 from halab.components.steps import Step, StepGraph
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
-
 from halab.status.drift import Difference, compare, facts
 from halab.status.drift.facts import Facts
 from halab.up import repair, repair_plan

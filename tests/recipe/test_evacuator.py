@@ -16,10 +16,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+
 from halab.components.secrets import Secrets
 from halab.components.services import evacuator as service
 from halab.components.services.files import evacuator
-
 from tests.recipe.test_cib import needs_pacemaker
 
 FILES = Path(service.__file__).parent / "files"

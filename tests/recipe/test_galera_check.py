@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
-from halab.components.services import galera
 
+from halab.components.services import galera
 from tests.recipe.stand_in import reserved
 
 SCRIPT = Path(galera.__file__).parent / "files" / "galera_check.py"

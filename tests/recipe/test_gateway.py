@@ -7,10 +7,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+
 from halab.components.services import gateway, haproxy, nova_novncproxy, openstack
 from halab.components.topology import Topology, derive
 from halab.components.variant import OPENABLE, Service, Variant, load
-
 from tests.pure.test_scale import example
 
 PROJECT = Path(__file__).resolve().parents[2]

@@ -7,8 +7,8 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from halab.components.services import glance, swift_storage
 
+from halab.components.services import glance, swift_storage
 from halab.up import holdings
 
 

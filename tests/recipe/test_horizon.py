@@ -16,6 +16,7 @@ from typing import Any
 
 import pytest
 import yaml
+
 from halab.components.plan import plan
 from halab.components.recipe import File
 from halab.components.services import gateway, horizon

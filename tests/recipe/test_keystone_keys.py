@@ -12,12 +12,12 @@ from pathlib import Path
 
 import pytest
 from cryptography.fernet import Fernet
+
 from halab.components.bootstrap import secrets_file
 from halab.components.plan import plan
 from halab.components.secrets import Secrets
 from halab.components.topology import derive
 from halab.components.variant import Service, load
-
 from tests.recipe.test_rebuild import PROJECT, Witness
 
 TOPOLOGY = derive(load(PROJECT, "collapsed"))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+
 from halab.components.plan import plan
 from halab.components.topology import derive
 from halab.components.variant import Service, Variant, load

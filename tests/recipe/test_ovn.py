@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
+
 from halab.components.secrets import OVN_PEM, Secrets
 
 RECIPE = Path(__file__).resolve().parents[2] / "components" / "services" / "ovn.sh"

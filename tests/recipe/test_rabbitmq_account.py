@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 import pytest
 from amqp.serialization import loads  # type: ignore[import-untyped]
+
 from halab.components.services import rabbitmq
 from halab.components.topology import derive
 from halab.components.variant import load
-
 from tests.recipe.stand_in import answering
 from tests.recipe.test_cib import PROJECT
 from tests.recipe.test_rebuild import Witness, witness

@@ -11,10 +11,10 @@ from pathlib import Path
 from xml.etree import ElementTree as ET
 
 import pytest
+
 from halab.components.services import rabbitmq
 from halab.components.topology import derive
 from halab.components.variant import load
-
 from tests.recipe.stand_in import answering
 from tests.recipe.test_rebuild import silent_port
 

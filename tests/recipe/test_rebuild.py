@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+
 from halab.components.plan import plan
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
-
 from tests.recipe.stand_in import answering, reserved
 
 PROJECT = Path(__file__).resolve().parents[2]

@@ -10,11 +10,11 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
+
 from halab.components.plan import managed, plan
 from halab.components.services import galera, rabbitmq
 from halab.components.topology import Topology, derive
 from halab.components.variant import Service, Variant, load
-
 from tests.recipe.simulator import Simulation
 from tests.recipe.test_cib import PROJECT, live, needs_pacemaker, sized
 from tests.recipe.test_rebuild import Witness, amqp_port, node, silent_port

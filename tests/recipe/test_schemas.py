@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+
 from halab.components.plan import plan
 from halab.components.steps import Step
-
 from tests.pure.test_scale import example
 from tests.recipe.test_rebuild import Witness
 

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
+
 from halab.components.cluster import survivors
 from halab.components.cluster.files import survivor
-
 from halab.host.waiting import wait_for
 
 FILES = Path(survivor.__file__).parent

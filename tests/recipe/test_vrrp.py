@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import TypeVar
 
 import pytest
+
 from halab.components.services import haproxy, keepalived
 from halab.components.topology import derive
 from halab.components.variant import load

@@ -14,6 +14,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from halab import children
+from halab.cli.options import reporter
 from halab.components.definition import POOLS, define
 from halab.components.identity import object_uuid
 from halab.components.images import Image, ImageFile, Tree
@@ -21,9 +23,6 @@ from halab.components.seed import seed
 from halab.components.stylesheet import stylesheet
 from halab.components.topology import derive
 from halab.components.variant import load
-
-from halab import children
-from halab.cli.options import reporter
 from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.hypervisor.paths import state_folder
 from halab.embedded.providers.libvirt import LibvirtProvider

@@ -9,9 +9,9 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from halab.components.variant import Service
 
 from halab import Cloud
+from halab.components.variant import Service
 from halab.host.waiting import wait_for
 from halab.project import ROOT
 from tests.lab.cli import cli

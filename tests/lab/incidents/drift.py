@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 import yaml
-from halab.components.services import keystone
 
 from halab import Cloud
+from halab.components.services import keystone
 from tests.lab.cli import cli
 from tests.lab.cloud import sh
 

@@ -10,9 +10,9 @@ from contextlib import contextmanager
 from typing import Any
 
 import pytest
-from halab.components.services.openstack import KEYSTONE
 
 from halab import Cloud, children
+from halab.components.services.openstack import KEYSTONE
 from halab.host.waiting import wait_for
 from halab.project import ROOT
 from halab.status import failures

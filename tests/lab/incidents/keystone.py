@@ -13,11 +13,11 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+
+from halab import Cloud
 from halab.components.services import keystone, memcached
 from halab.components.services.openstack import GLANCE, KEYSTONE
 from halab.components.variant import Service
-
-from halab import Cloud
 from halab.labels import name_of
 from halab.stack import account
 from halab.up import resets

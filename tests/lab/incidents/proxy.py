@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from halab.components.variant import Service
 
 from halab import Cloud
+from halab.components.variant import Service
 from halab.host.waiting import wait_for
 from tests.lab.cli import cli
 from tests.lab.cloud import sh

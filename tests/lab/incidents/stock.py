@@ -7,9 +7,9 @@ import tarfile
 from pathlib import Path
 
 import pytest
-from halab.components.services.openstack import KEYSTONE
 
 from halab import Cloud
+from halab.components.services.openstack import KEYSTONE
 from tests.lab.cli import cli
 from tests.lab.cloud import sh
 

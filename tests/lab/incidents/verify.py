@@ -10,9 +10,9 @@ from contextlib import contextmanager
 from typing import Any
 
 import pytest
-from halab.components.services.keystone import ADMINISTRATOR, HALAB
 
 from halab import Cloud
+from halab.components.services.keystone import ADMINISTRATOR, HALAB
 from halab.project import ROOT
 from halab.verify import LOGIN
 from halab.verify.checks.health import HEALTHY

@@ -12,13 +12,13 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+
+from halab import verify
 from halab.components.secrets import Secrets
 from halab.components.services import gateway as gateway_service
 from halab.components.services.keystone import ADMIN
 from halab.components.topology import Topology
 from halab.components.variant import Service
-
-from halab import verify
 from halab.status import model
 from halab.verify import Context, Report, client, tempest
 from halab.verify.browser import BrowserError

@@ -11,10 +11,9 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+from halab import Cloud
 from halab.components.topology import Topology
 from halab.components.variant import Service
-
-from halab import Cloud
 from halab.stack.power import PowerState
 from halab.stack.remote import Outcome
 from halab.stack.workspace import Workspace

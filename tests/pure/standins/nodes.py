@@ -12,7 +12,6 @@ from halab.components.cluster.fencing import targets
 from halab.components.services import galera, gateway
 from halab.components.topology import Topology
 from halab.components.variant import Service
-
 from halab.status import model
 
 Answer = str | Callable[[], str]
