@@ -154,10 +154,11 @@ converge_unit() {
 # refresh_unit UNIT HOW FILE...: a unit that others start and stop takes a change of any FILE, by systemctl HOW (reload,
 # restart). Nothing is done to one that does not run.
 refresh_unit() {
-    local unit=$1 how=$2
+    local unit=$1 how=$2 sum
     shift 2
     _record reader "$unit" "$how" "$@"
-    if_changed "$unit" "$(cat "$@" | sha256sum)" _refresh_running "$unit" "$how"
+    sum=$(cat "$@" | sha256sum)
+    if_changed "$unit" "$sum" _refresh_running "$unit" "$how"
 }
 
 _refresh_running() {

@@ -89,7 +89,9 @@ restart() {
 }
 
 refresh() {
-    if_changed rabbitmq-server.service "$(cat <(lasting) /etc/rabbitmq/rabbitmq-env.conf "$COOKIE" | sha256sum)" restart
+    local sum
+    sum=$(cat <(lasting) /etc/rabbitmq/rabbitmq-env.conf "$COOKIE" | sha256sum)
+    if_changed rabbitmq-server.service "$sum" restart
     say "rabbitmq: runs with its present files"
 }
 
