@@ -169,6 +169,36 @@ _refresh_running() {
     esac
 }
 
+# runs_here RESOURCE: returns 1 if Pacemaker does not run it on this node, and 2 if Pacemaker does not answer.
+runs_here() {
+    local places
+    places=$(crm_resource --locate --resource "$1" 2>&1) || { printf '%s\n' "$places" && return 2; }
+    printf '%s\n' "$places"
+    [[ "${places//$'\n'/ } " == *" running on: $HOSTNAME "* ]]
+}
+
+_stopped_here() {
+    local status=0
+    runs_here "$1" || status=$?
+    ((status == 1))
+}
+
+# restart_instance CLONE: Pacemaker stops and starts this node's instance, if it runs. `crm_resource --restart` would wait
+# for a predicted state of the whole cluster, which never comes if another resource starts meanwhile. The ban expires in
+# case this node is lost before it can lift it.
+restart_instance() (
+    local clone=$1 here=(--resource "$1" --node "$HOSTNAME")
+    if _stopped_here "$clone"; then return; fi
+    trap 'crm_resource --clear "${here[@]}"' EXIT
+    crm_resource --quiet --ban "${here[@]}" --lifetime PT15M || fail "Pacemaker did not accept a ban of $clone"
+    retry_until 900 "Pacemaker to stop $clone here" _stopped_here "$clone"
+    crm_resource --clear "${here[@]}" || fail "the ban of $clone was not lifted; run crm_resource --clear ${here[*]}"
+    trap - EXIT
+    retry_until 900 "Pacemaker to start $clone here" runs_here "$clone"
+)
+
+has_started() { [ -e "$HALAB_DIR/applied/$1" ]; } # UNIT: whether a sum of its files is recorded
+
 # if_changed UNIT SUM COMMAND...: runs COMMAND if another SUM is recorded for UNIT, and then records this SUM.
 if_changed() {
     local stamp=$HALAB_DIR/applied/$1 sum=$2

@@ -139,8 +139,7 @@ refresh() {
     running=$(mysql --connect-timeout=10 -N -B -e "SELECT CONCAT(FORMAT(@@wsrep_provider_evs_inactive_check_period, 6),
         ' ', FORMAT(@@wsrep_provider_evs_suspect_timeout, 6))")
     if [ "$running" != "$TIMERS" ]; then
-        crm_resource --restart --resource "$CLONE" --node "$HOSTNAME" --timeout 900s ||
-            fail "Pacemaker did not restart Galera; see $HALAB_LOG/$HALAB_STEP.log"
+        restart_instance "$CLONE"
         retry_until 900 "this member" serves "$ADDRESS"
     fi
     say "galera: runs with its present timers"

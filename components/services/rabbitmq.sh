@@ -7,7 +7,6 @@ COOKIE=/var/lib/rabbitmq/.erlang.cookie
 RECORD=/var/lib/rabbitmq/mnesia/rabbit@$HOSTNAME/cluster_nodes.config
 # There if this node has joined a cluster that was at work.
 LATE=$HALAB_DIR/rabbitmq-joined-late
-APPLIED=$HALAB_DIR/applied/rabbitmq-server.service
 
 configure() {
     secret RABBITMQ_COOKIE | put_file "$COOKIE" rabbitmq rabbitmq 0400
@@ -69,7 +68,7 @@ lasting() { grep -Ev '^(cluster_formation\.classic_config\.nodes|quorum_queue\..
 
 # All members take this step at once, so a member that runs is left to `refresh`.
 start() {
-    if systemctl is-active --quiet rabbitmq-server.service && [ -e "$APPLIED" ]; then
+    if systemctl is-active --quiet rabbitmq-server.service && has_started rabbitmq-server.service; then
         _record unit rabbitmq-server.service
         _record reader rabbitmq-server.service restart /etc/rabbitmq/rabbitmq-env.conf "$COOKIE"
         systemctl --no-reload enable --quiet rabbitmq-server.service
@@ -81,10 +80,10 @@ start() {
 
 restart() {
     if [ -n "$CLONE" ]; then
-        crm_resource --restart --resource "$CLONE" --node "$HOSTNAME" --timeout 900s
+        restart_instance "$CLONE"
     else
-        systemctl restart rabbitmq-server.service
-    fi || fail "RabbitMQ did not restart; see journalctl -u rabbitmq-server"
+        systemctl restart rabbitmq-server.service || fail "RabbitMQ did not restart; see journalctl -u rabbitmq-server"
+    fi
     member
 }
 

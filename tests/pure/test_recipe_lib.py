@@ -280,6 +280,54 @@ def test_refresh_unit_touches_a_running_unit_after_a_change_only(node: Node) -> 
     assert restarts() == 1
 
 
+def test_refresh_unit_fails_when_one_of_its_files_is_missing(node: Node) -> None:
+    assert node.run(f"act() {{ refresh_unit app.service restart {node.path('missing.conf')}; }}").returncode == 1
+    assert not Path(node.path("var/applied/app.service")).exists()
+
+
+#: A Pacemaker that obeys a ban at the third query after it. `answers` is false for the queries that it fails.
+PACEMAKER = """
+HOSTNAME=db-1
+answers() { :; }
+crm_resource() {
+    local log=$FAKE_STATE/pacemaker since
+    [[ $* =~ --(ban|clear|locate) ]] && echo "${BASH_REMATCH[1]}" >>"$log"
+    [ "$1" = --locate ] || return 0
+    answers || { echo "not connected"; return 102; }
+    since=$(tr '\\n' ' ' <"$log")
+    echo "resource galera-clone is running on: db-10 Promoted"
+    case $since in
+        *"clear locate locate "*) ;;
+        *"ban locate locate locate "*) return ;;
+    esac
+    echo "resource galera-clone is running on: db-1"
+}
+"""
+
+
+def restart(node: Node, change: str = "") -> tuple[subprocess.CompletedProcess[str], str]:
+    """Also returns the requests that Pacemaker got."""
+    done = node.run(f"{PACEMAKER}\n{change}\nact() {{ restart_instance galera-clone; }}")
+    return done, " ".join(Path(node.path("state/pacemaker")).read_text().split())
+
+
+def test_an_instance_is_banned_until_it_has_stopped_and_then_awaited(node: Node) -> None:
+    done, requests = restart(node)
+    assert (done.returncode, requests) == (0, "locate ban locate locate locate clear locate locate")
+
+
+def test_an_instance_that_does_not_run_is_left_alone(node: Node) -> None:
+    done, requests = restart(node, "HOSTNAME=db-2")
+    assert (done.returncode, requests) == (0, "locate")
+
+
+def test_a_pacemaker_that_does_not_answer_has_not_stopped_the_instance_and_the_ban_is_lifted(node: Node) -> None:
+    silent = """answers() { grep -q ban "$log" && return 1 || :; }; read() { SECONDS=$((SECONDS + 900)); }"""
+    done, requests = restart(node, silent)
+    assert (done.returncode, requests) == (1, "locate ban locate locate clear")
+    assert "waited 900 s for Pacemaker to stop galera-clone here; last seen: not connected" in done.stderr
+
+
 class Memcached(socketserver.StreamRequestHandler):
     """Of memcached, what a lock needs: add and delete."""
 

@@ -69,9 +69,8 @@ start_units() {
 # RESOURCE: Pacemaker's, where a restart by systemd would be a failure of the database or the broker.
 renew() {
     if [ -n "$RESOURCE" ]; then
-        if crm_resource --locate --resource "$RESOURCE" 2>&1 | grep -qw -- "$HOSTNAME"; then
-            crm_resource --restart --resource "$RESOURCE" --node "$HOSTNAME" --timeout 1200s ||
-                fail "Pacemaker did not restart $RESOURCE; see crm_mon -1"
+        if runs_here "$RESOURCE"; then
+            restart_instance "$RESOURCE"
             say "restarted $RESOURCE"
         fi
     elif systemctl is-active --quiet "$UNIT"; then
