@@ -16,6 +16,7 @@ STACKS = [
 ]
 SUSPECT = "mysql -N -B -e 'SELECT @@wsrep_provider_evs_suspect_timeout'"
 RAFT = "rabbitmqctl --quiet eval 'application:get_env(aten, poll_interval, 0).'"
+DEFAULT_POLL = 5000
 
 
 @pytest.mark.parametrize("stack", STACKS)
@@ -29,7 +30,5 @@ def test_a_running_cloud_takes_another_profile_and_no_node_is_fenced(cloud: Clou
         cli(cloud).run("up", "--no-fence-proof", "--no-golden", "--overcommit")
         timing = PROFILES[profile]
         assert {float(sh(cloud, node, SUSPECT)) for node in members} == {timing.galera_suspect}
-        assert {sh(cloud, node, RAFT) == str(PROFILES[Profile.FAST].raft_poll) for node in members} == {
-            profile is Profile.FAST
-        }
+        assert {int(sh(cloud, node, RAFT)) for node in members} == {timing.raft_poll or DEFAULT_POLL}
         assert cli(cloud).containers() == before

@@ -218,6 +218,14 @@ def test_a_user_s_own_fault_and_probe_are_compared_and_kept(topologies: dict[str
     assert compare(topologies, [], dict.fromkeys(NAMES, 60), {}, kept) == found
 
 
+def test_the_main_source_of_many_faults_does_not_list_them(topologies: dict[str, Topology]) -> None:
+    results = [run("collapsed", fault, 4.0) for fault in ("freeze", "partition", "reboot", "vip-move")]
+    results.append(run("collapsed", "api-kill", 2.0, versions={"halab": "def"}))
+    page = display.markdown(compare(topologies, results, dict.fromkeys(NAMES, 60), {}, Figures()))
+    sources = [line.partition(":")[0] for line in page.splitlines() if ", timers " in line]
+    assert sources == ["- api-kill (collapsed)", "- all other faults"]
+
+
 def test_what_was_measured_on_several_days_is_said_to_be(topologies: dict[str, Topology]) -> None:
     results = [
         run("keepalived", "vip-owner-off", 4.0),

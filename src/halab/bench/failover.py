@@ -21,6 +21,7 @@ from halab.fault import catalog, checkers, experiment, faults, result, workloads
 from halab.fault.runner import Workload, reason, stopwatch
 from halab.fault.scenario import Scenario
 from halab.fault.targets import Targets
+from halab.fault.workloads.resources import lifecycles
 from halab.stack.workspace import Workspace
 
 _NEEDS = {"requests": Service.COMPUTE, "evacuation": Service.EVACUATOR}
@@ -46,8 +47,7 @@ def run(lab: Lab, part: Sequence[str], repeat: int, tell: Callable[[str], None])
 
 def requests(cloud: Cloud, repeat: int, tell: Callable[[str], None]) -> list[Result]:
     """Each run sends the requests undisturbed, and again right after the next node in turn has lost power."""
-    load: dict[str, Workload] = {"port": workloads.Ports(), "server": workloads.Servers()}
-    load |= {"volume": workloads.Volumes()} if cloud.topology.running(Service.VOLUME) else {}
+    load = lifecycles(cloud.topology)
     calm, disturbed, notes = [], [], list[str]()
     with ExitStack() as cleanup:
         for workload in load.values():

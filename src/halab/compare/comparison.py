@@ -94,6 +94,11 @@ def _faults(topology: Topology, results: Iterable[Result], kept: Mapping[str, Se
     return dict(sorted((local | newer).items()))
 
 
+def fault_of(series: str) -> str:
+    """The fault of a series, whose name may also have a profile."""
+    return series.partition(" (")[0]
+
+
 def _comparable(runs: Sequence[Result]) -> list[Result]:
     """The newest run, and those with its machine, kind of node and commit."""
     origins = [(machine(run.host, run.accelerator), run.versions.get("halab")) for run in runs]
@@ -129,7 +134,7 @@ def _rows(topologies: Mapping[str, Topology], faults: Mapping[str, Mapping[str, 
     """The catalog's faults in its order, then the user's own."""
     catalog = {fault.name: fault for fault in FAULTS}
     for name in dict.fromkeys([*catalog, *(name for series in faults.values() for name in series)]):
-        fault = catalog.get(name.partition(" (")[0])
+        fault = catalog.get(fault_of(name))
         lacking = [fault.lacking(topology) if fault else "" for topology in topologies.values()]
         goals = [fault.goals(topology) if fault else {} for topology in topologies.values()]
         series = [faults[stack].get(name) for stack in topologies]

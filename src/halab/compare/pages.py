@@ -10,7 +10,7 @@ from statistics import mode
 from rich.console import Group, RenderableType
 from rich.text import Text
 
-from halab.compare.comparison import EMULATED, HEALTHY, Cell, Comparison, Row
+from halab.compare.comparison import EMULATED, HEALTHY, Cell, Comparison, Row, fault_of
 from halab.compare.headline import FAULT
 from halab.fault.result import label
 from halab.screen.model import table
@@ -95,12 +95,13 @@ def _faults(comparison: Comparison, origin: str, condensed: bool) -> Iterator[Se
         origins = [runs.origin if (runs := faults.get(fault)) else "" for faults in comparison.faults.values()]
         if origin not in origins:
             continue
-        lines = [
-            (label(row.measure), [words(cell, cell.runs if number else usual) for cell in row.cells])
-            for number, row in enumerate(rows)
-        ]
-        if condensed and fault.partition(" (")[0] != FAULT:
+        if condensed and fault_of(fault) != FAULT:
             lines = [("worst", [_worst(rows, column, usual) for column in range(len(origins))])]
+        else:
+            lines = [
+                (label(row.measure), [words(cell, cell.runs if number else usual) for cell in row.cells])
+                for number, row in enumerate(rows)
+            ]
         for number, (measure, cells) in enumerate(lines):
             shown = (cell if its in ("", origin) else "another table" for cell, its in zip(cells, origins, strict=True))
             yield "" if number else fault, measure, *shown
@@ -161,11 +162,13 @@ def _notes(comparison: Comparison) -> Iterator[str]:
 def _sources(comparison: Comparison) -> Iterator[str]:
     """One line for each combination of dates, machines and commits, so that mixed figures are visible."""
     sources: dict[str, dict[str, list[str]]] = {}
+    dates: dict[str, set[str]] = {}
+    for runs in comparison.series:
+        dates.setdefault(runs.origin, set()).update(runs.runs)
     for stack, cost in zip(comparison.stacks, comparison.costs, strict=True):
         measured = {"up": f"{cost.built}, {cost.machine or 'unknown machine'}"} if cost.built else {}
         for fault, runs in comparison.faults[stack].items():
-            dates = [day for other in comparison.series if other.origin == runs.origin for day in other.runs]
-            days = " to ".join(sorted({min(dates), max(dates)}))
+            days = " to ".join(sorted({min(dates[runs.origin]), max(dates[runs.origin])}))
             measured[fault] = f"{days}, {runs.origin}, timers {runs.profile}"
         for name, source in measured.items():
             sources.setdefault(source, {}).setdefault(name, []).append(stack)

@@ -25,6 +25,7 @@ from halab.fault.runner import Workload
 from halab.fault.scenario import Scenario, prepare
 from halab.fault.targets import Targets, fencing_cluster
 from halab.fault.verdict import Checker, Report, Verdict, judge
+from halab.fault.workloads.resources import KINDS, lifecycles
 from halab.snapshot import golden
 from halab.stack import nodes, provenance
 from halab.stack.claims import EMBEDDED
@@ -35,7 +36,6 @@ from halab.status import failures
 _LEAST, _MOST = 10.0, 60.0
 #: Seconds between two attempts at `recover`, and for a cloud to be healthy after its failure records were cleared.
 _RECOVER, _CLEARED = 10.0, 60.0
-_LIFECYCLES = ("port", "volume", "server")
 MESSAGES = "rabbitmq: every message sent once is delivered once"
 
 
@@ -104,7 +104,7 @@ def _run(
         raise RefusedError(f"{entry.name}: no fault was injected: {options.confirmed!r} was confirmed, not '{fault}'")
     held = {node.name: targets.roles(node) for node in fault.nodes}
     load, commentary = standard_workloads(cloud, fault, canary), display.commentary(say)
-    load = {name: workload for name, workload in load.items() if entry.lifecycles or name not in _LIFECYCLES}
+    load |= lifecycles(cloud.topology) if canary and entry.lifecycles else {}
     with Scenario(cloud, load, seed=options.seed, progress=commentary, cancel=options.cancel) as scenario:
         play(scenario, entry, fault, options.timeout)
     history = scenario.history
@@ -205,8 +205,6 @@ def standard_workloads(cloud: Cloud, fault: Fault, canary: workloads.Canary | No
     }
     if canary:
         load |= {"instance": workloads.CanaryRequests(canary), "hosts": workloads.CanaryHosts(canary)}
-        load |= {"port": workloads.Ports(), "server": workloads.Servers()}
-        load |= {"volume": workloads.Volumes()} if cloud.topology.running(Service.VOLUME) else {}
     return load
 
 
@@ -253,5 +251,5 @@ def findings(history: History, report: Report) -> dict[str, Any]:
         ),
         "acknowledged": len(database.ok),
         "lost": len(lost),
-        "stuck": tuple(resource for track in read if track.name in _LIFECYCLES for resource in track.final),
+        "stuck": tuple(resource for track in read if track.name in KINDS for resource in track.final),
     }

@@ -9,6 +9,8 @@ from typing import Any
 
 from halab.api.cloud import Cloud
 from halab.components.services.cloud import GUEST
+from halab.components.topology import Topology
+from halab.components.variant import Service
 from halab.fault.runner import Workload
 from halab.host.waiting import wait_for
 
@@ -141,3 +143,12 @@ class Servers(_Lifecycle):
 
     def _remove(self, resource: Any) -> None:
         self._api.compute.delete_server(resource)
+
+
+_NEEDS = {Ports: Service.COMPUTE, Servers: Service.COMPUTE, Volumes: Service.VOLUME}
+KINDS = tuple(workload.kind for workload in _NEEDS)
+
+
+def lifecycles(topology: Topology) -> dict[str, Workload]:
+    """A workload for each kind of resource that such a cloud offers, named after that kind."""
+    return {workload.kind: workload() for workload, service in _NEEDS.items() if topology.running(service)}
