@@ -59,7 +59,7 @@ def test_a_compute_that_is_silent_but_not_fenced_is_left_alone() -> None:
 def test_a_fenced_compute_is_held_and_told_of_before_anything_leaves_it() -> None:
     assert steps(FENCED, services=UP) == [(Do.TELL_DOWN, "s1"), (Do.HOLD, "")]
     assert steps(FENCED) == [(Do.HOLD, "")]
-    assert steps(HELD, services=UP) == [(Do.TELL_DOWN, "s1")]
+    assert steps(HELD, services=UP) == [(Do.TELL_DOWN, "s1"), (Do.MOVE, "vm")]
     assert steps(HELD) == [(Do.MOVE, "vm")]
 
 
@@ -172,6 +172,13 @@ def test_where_only_marked_instances_leave_the_others_stay() -> None:
     instances = [VM, Instance("marked", "compute-1", marked=True)]
     assert steps(HELD, instances=instances, rules=rules) == [(Do.MOVE, "marked")]
     assert steps(FENCED, rules=rules) == []
+
+
+def test_a_compute_that_was_released_and_is_held_again_when_it_is_back_does_not_count_as_fenced() -> None:
+    memory, back = Memory(), Node("compute-1", held=True)
+    memory.sure((HELD,), NOW)
+    assert [step.do for step in memory.new((FENCED,))] == [Do.HOLD]
+    assert memory.sure((back,), NOW) == (back,)
 
 
 @dataclass

@@ -151,9 +151,7 @@ def test_a_fenced_compute_is_evacuated_once_by_whoever_is_at_work_and_then_takes
     assert api.changes == []
     site.fenced("compute-1", int(datetime.now().timestamp()))
     assert site.made().turn()
-    assert api.changes == down
-    assert site.made().turn()
-    assert api.changes[1:] == [("/servers/vm/action", {"evacuate": {}})]
+    assert api.changes == [*down, ("/servers/vm/action", {"evacuate": {}})]
     assert not site.made().turn()
     site.fenced("compute-1", 0)
     waiting = site.awaited("compute-1")
@@ -179,9 +177,17 @@ def test_what_nova_refuses_is_said_and_keeps_nothing_else(site: Site, capsys: py
     site.api.refuses = "/servers/vm/action"
     site.fenced("compute-1", int(datetime.now().timestamp()))
     worker = site.made()
-    assert [worker.turn() for _ in range(3)] == [True, True, False]
+    assert [worker.turn() for _ in range(2)] == [True, False]
     assert [path for path, _ in site.api.changes[1:]] == ["/servers/other/action"]
     assert "409" in capsys.readouterr().out
+
+
+@needs_pacemaker
+def test_no_evacuation_is_requested_until_nova_has_accepted_that_the_compute_is_down(site: Site) -> None:
+    site.api.refuses = "/os-services/s-compute-1"
+    site.fenced("compute-1", int(datetime.now().timestamp()))
+    assert not site.made().turn()
+    assert site.api.changes == []
 
 
 @needs_pacemaker

@@ -160,7 +160,7 @@ def _next(node: Node, service: Service, seen: Seen, rules: Rules) -> Iterator[St
             yield Step(Do.WAIT, node.name, why)
         elif staying and not node.held:
             yield Step(Do.HOLD, node.name)
-        elif service.forced_down:
+        else:
             for one in staying:
                 # A request from before this fencing moved the instance here.
                 if (asked := seen.asked.get(one.id, 0)) < node.fenced or seen.now - asked > AGAIN:
@@ -221,6 +221,8 @@ class Memory:
         """To be done before nova is asked: who was fenced since the last look is held."""
         fenced = [node for node in nodes if node.fenced and self._known.get(node.name) != node.fenced]
         self._known |= {node.name: node.fenced for node in fenced}
+        # A new hold must not pass for the old hold: nova-compute may start before it is written.
+        self._sure = {node.name: self._sure[node.name] for node in nodes if node.held and node.name in self._sure}
         return tuple(Step(Do.HOLD, node.name) for node in fenced if not node.held)
 
     def sure(self, nodes: tuple[Node, ...], now: float) -> tuple[Node, ...]:
@@ -375,7 +377,13 @@ class Evacuator:
         for step in waits - self._waits:
             say(step)
         self._waits = waits
-        done = [step for step in steps if step not in waits and not _ending() and self._carry_out(step)]
+        done: list[Step] = []
+        for step in steps:
+            # Nova refuses to evacuate a compute that it takes for up.
+            due = step not in waits and (step.do is not Do.MOVE or step.host in down)
+            if due and not _ending() and self._carry_out(step):
+                done.append(step)
+                down |= {step.host} if step.do is Do.TELL_DOWN else set()
         self._settled, self._next_look = None if done else nodes, time.monotonic() + _PAUSE
         return bool(done)
 
