@@ -15,6 +15,8 @@ from halab.fault import Scenario, checkers, faults, workloads
 from halab.fault.catalog import core
 from halab.fault.injection import Together
 from halab.snapshot import folders
+from tests.lab.catalog import survives
+from tests.lab.cli import cli
 from tests.lab.cloud import own_cloud, sh
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
@@ -65,6 +67,13 @@ class TestFast:
         time.sleep(30)
         cloud.wait_healthy(300)
         assert boots(cloud) == running
+
+    def test_two_losses_in_a_row_and_a_replace_fence_no_healthy_node(self, cloud: Cloud, stack: str) -> None:
+        for _ in range(2):
+            survives(cloud, "vip-owner-off")
+        before = boots(cloud)
+        cli(cloud).run("replace", "controller-2", "--yes")
+        assert [node for node, boot in boots(cloud).items() if boot != before[node]] == ["controller-2"]
 
     def test_ten_minutes_of_a_lossy_network_raise_no_alarm(self, cloud: Cloud, stack: str) -> None:
         lossy = (faults.Netem(cloud.node(node), loss=0.05, delay=0.02) for node in core(cloud.topology))

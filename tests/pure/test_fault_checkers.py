@@ -73,6 +73,7 @@ def history(events: tuple[Event, ...] = RECOVERY, **planted: Track) -> History:
 CHECKERS: dict[str, Checker] = {
     "recovered": checkers.recovered,
     "nobody_fenced": checkers.nobody_fenced,
+    "only_fenced": checkers.only_fenced("b"),
     "single_vip_owner": checkers.single_vip_owner,
     "max_outage": checkers.max_outage("database", seconds=3),
     "no_lost_writes": checkers.no_lost_writes("database"),
@@ -87,6 +88,7 @@ VIOLATIONS: list[tuple[str, History, str]] = [
     ("recovered", history(events(Kind.INJECT, Kind.TIMEOUT)), "timeout"),
     ("recovered", history(events(Kind.INJECT, Kind.RECOVERED, Kind.STOPPED)), "stopped"),
     ("nobody_fenced", history(events(Kind.INJECT, (Kind.RESTART, "a"), Kind.RECOVERED)), "fenced: a"),
+    ("only_fenced", history(events(Kind.INJECT, (Kind.RESTART, "a"), Kind.RECOVERED)), "fenced: a"),
     ("single_vip_owner", history(vips=vips("a", *["ab"] * 7, "b")), "VIP galera was held by a and b at once for 0.6 s"),
     ("max_outage", history(database=track(1, 2, *[FAILED] * 3, 6)), "an outage of 3.5 s; 3 s are allowed"),
     ("max_outage", history(database=track(1, *[UNKNOWN] * 5)), "an outage of 4.5 s"),
@@ -110,6 +112,7 @@ VIOLATIONS: list[tuple[str, History, str]] = [
 UNOBSERVED: list[tuple[str, History]] = [
     ("recovered", history(events(Kind.INJECT, Kind.RECOVERED, Kind.INJECT))),
     ("nobody_fenced", history(power=track(UNKNOWN))),
+    ("only_fenced", history(power=track(UNKNOWN))),
     ("single_vip_owner", history(vips=track(UNKNOWN))),
     ("single_vip_owner", history(vips=track({"galera": []}))),
     ("single_vip_owner", history(vips=vips("a", "a", step=11))),
@@ -189,6 +192,14 @@ def test_a_mistyped_workload_is_refused_with_the_names_that_there_are() -> None:
 
 def named_run(planted: History) -> dict[str, Any]:
     return experiment.findings(planted, judge(planted, experiment.standard_checkers(find("reboot"), planted.tracks)))
+
+
+@pytest.mark.parametrize(
+    ("fault", "victim", "ok"), [("freeze", "a", True), ("freeze", "b", False), ("all-reset", "b", True)]
+)
+def test_a_named_fault_fails_if_a_healthy_node_is_fenced(fault: str, victim: str, ok: bool) -> None:
+    planted = history(events(Kind.INJECT, (Kind.RESTART, "a"), Kind.RECOVERED))
+    assert judge(planted, experiment.standard_checkers(find(fault), planted.tracks, [victim])).ok is ok
 
 
 def test_a_named_fault_passes_a_sound_history() -> None:

@@ -84,6 +84,14 @@ def nobody_fenced(history: History) -> Verdict:
     return Verdict(not history.fenced, f"fenced: {', '.join(history.fenced) or 'no node'}")
 
 
+@_factory
+def only_fenced(history: History, *victims: str) -> Verdict:
+    """No other node than these was fenced or powered off."""
+    _successes(history["power"])
+    others = [node for node in history.fenced if node not in victims]
+    return Verdict(not others, f"also fenced: {', '.join(others) or 'no node'}")
+
+
 def _shared(vip: str, sample: Operation) -> bool:
     return len(sample.value.get(vip, ())) > 1
 

@@ -108,7 +108,7 @@ def _run(
     with Scenario(cloud, load, seed=options.seed, progress=commentary, cancel=options.cancel) as scenario:
         play(scenario, entry, fault, options.timeout)
     history = scenario.history
-    report = Report((*judge(history, standard_checkers(entry, load)).verdicts, *verified(cloud)))
+    report = Report((*judge(history, standard_checkers(entry, load, tuple(held))).verdicts, *verified(cloud)))
     if history.of(Kind.RECOVERED) and cloud.topology.clusters:
         # Pacemaker then probes those resources again, which the next fault must wait for.
         with suppress(HalabError):
@@ -208,7 +208,7 @@ def standard_workloads(cloud: Cloud, fault: Fault, canary: workloads.Canary | No
     return load
 
 
-def standard_checkers(entry: Entry, load: Mapping[str, object]) -> list[Checker]:
+def standard_checkers(entry: Entry, load: Mapping[str, object], victims: Sequence[str] = ()) -> list[Checker]:
     found = {
         "the cloud recovers": checkers.recovered,
         "no VIP has two owners": checkers.single_vip_owner,
@@ -219,6 +219,9 @@ def standard_checkers(entry: Entry, load: Mapping[str, object]) -> list[Checker]
     }
     if not entry.may_fence:
         found["no node is fenced"] = checkers.nobody_fenced
+    elif not entry.cold_start:
+        # A cluster that starts cold may fence the remote nodes whose state it does not know.
+        found["no healthy node is fenced"] = checkers.only_fenced(*victims)
     if "instance" in load:
         survived = checkers.instance_survived("instance", "hosts")
         found["nova: the instance answers, and rebooted only if its compute was lost"] = survived
