@@ -7,7 +7,7 @@ import re
 from contextlib import suppress
 from pathlib import Path
 
-#: An estimate: the lab tests pass under `fast` at about this load per core; where false alarms begin is not measured.
+#: Below the lowest load per core at which `fast` raised a false alarm (docs/failover.md).
 _LOAD_PER_CORE = 10
 #: Percent of the last minute in which all processes waited for memory.
 _THRASHING = 10
