@@ -80,8 +80,7 @@ def recovered(history: History) -> Verdict:
 
 def nobody_fenced(history: History) -> Verdict:
     """No node was fenced or powered off."""
-    _successes(history["power"])
-    return Verdict(not history.fenced, f"fenced: {', '.join(history.fenced) or 'no node'}")
+    return only_fenced()(history)
 
 
 @_factory
@@ -89,7 +88,7 @@ def only_fenced(history: History, *victims: str) -> Verdict:
     """No other node than these was fenced or powered off."""
     _successes(history["power"])
     others = [node for node in history.fenced if node not in victims]
-    return Verdict(not others, f"also fenced: {', '.join(others) or 'no node'}")
+    return Verdict(not others, f"{'also ' if victims else ''}fenced: {', '.join(others) or 'no node'}")
 
 
 def _shared(vip: str, sample: Operation) -> bool:
