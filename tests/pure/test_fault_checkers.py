@@ -14,6 +14,7 @@ from halab.components.topology import Topology
 from halab.errors import HalabError, NewerError, RefusedError
 from halab.fault import Event, History, Operation, Outcome, Report, Track, Verdict, checkers, experiment, result, store
 from halab.fault.catalog import find
+from halab.fault.command import watched
 from halab.fault.history import Kind
 from halab.fault.verdict import Checker, judge
 from halab.stack.workspace import Workspace
@@ -200,6 +201,11 @@ def named_run(planted: History) -> dict[str, Any]:
 def test_a_named_fault_fails_if_a_healthy_node_is_fenced(fault: str, victim: str, ok: bool) -> None:
     planted = history(events(Kind.INJECT, (Kind.RESTART, "a"), Kind.RECOVERED))
     assert judge(planted, experiment.standard_checkers(find(fault), planted.tracks, [victim])).ok is ok
+
+
+def test_a_watched_command_may_restart_any_node() -> None:
+    planted = history(events(Kind.INJECT, (Kind.RESTART, "a"), Kind.RECOVERED))
+    assert judge(planted, experiment.standard_checkers(watched(["replace"]), planted.tracks)).ok
 
 
 def test_a_named_fault_passes_a_sound_history() -> None:

@@ -73,13 +73,17 @@ class _Command(Fault):
             raise HalabError(f"{shlex.join(self._command)}: exit {code}")
 
 
+def watched(command: Sequence[str]) -> Entry:
+    """The command as a fault without victims or goals."""
+    return Entry("watch", shlex.join(command), "", lambda targets, chance: _Command(command), lambda topology: {})
+
+
 def watch(workspace: Workspace, command: Sequence[str], options: Options, *, as_json: bool) -> int:
     if not command:
         raise RefusedError(
             "COMMAND: none given; for example: ./halab fault watch -- ./halab replace controller-2 --yes"
         )
-    entry = Entry("watch", shlex.join(command), "", lambda targets, chance: _Command(command), lambda topology: {})
-    return _run(workspace, [entry], options, as_json)
+    return _run(workspace, [watched(command)], options, as_json)
 
 
 def _run(workspace: Workspace, entries: Sequence[Entry], options: Options, as_json: bool) -> int:

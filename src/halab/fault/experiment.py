@@ -219,8 +219,9 @@ def standard_checkers(entry: Entry, load: Mapping[str, object], victims: Sequenc
     }
     if not entry.may_fence:
         found["no node is fenced"] = checkers.nobody_fenced
-    elif not entry.cold_start:
-        # A cluster that starts cold may fence the remote nodes whose state it does not know.
+    elif victims and not entry.cold_start:
+        # A watched command names no victims, and a cluster that starts cold may fence the remote nodes whose state it
+        # does not know.
         found["no healthy node is fenced"] = checkers.only_fenced(*victims)
     if "instance" in load:
         survived = checkers.instance_survived("instance", "hosts")
