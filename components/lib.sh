@@ -177,7 +177,7 @@ runs_here() {
     [[ "${places//$'\n'/ } " == *" running on: $HOSTNAME "* ]]
 }
 
-_stopped_here() {
+stopped_here() { # RESOURCE: fails also if Pacemaker does not answer
     local status=0
     runs_here "$1" || status=$?
     ((status == 1))
@@ -188,10 +188,10 @@ _stopped_here() {
 # case this node is lost before it can lift it.
 restart_instance() (
     local clone=$1 here=(--resource "$1" --node "$HOSTNAME")
-    if _stopped_here "$clone"; then return; fi
+    if stopped_here "$clone"; then return; fi
     trap 'crm_resource --clear "${here[@]}"' EXIT
     crm_resource --quiet --ban "${here[@]}" --lifetime PT15M || fail "Pacemaker did not accept a ban of $clone"
-    retry_until 900 "Pacemaker to stop $clone here" _stopped_here "$clone"
+    retry_until 900 "Pacemaker to stop $clone here" stopped_here "$clone"
     crm_resource --clear "${here[@]}" || fail "the ban of $clone was not lifted; run crm_resource --clear ${here[*]}"
     trap - EXIT
     retry_until 900 "Pacemaker to start $clone here" runs_here "$clone"

@@ -144,6 +144,16 @@ def test_a_drop_in_is_moved_aside_and_its_unit_restarted(node: Node) -> None:
     assert node.lines() == []
 
 
+def test_a_restart_is_still_due_if_pacemaker_does_not_answer(node: Node) -> None:
+    (node.root / "etc/app.conf").write_text("edited")
+    node.put_back()
+    (node.root / "bin/crm_resource").write_text("#!/bin/sh\nexit 102\n")
+    (node.root / "bin/crm_resource").chmod(0o755)
+    with pytest.raises(AssertionError, match="Pacemaker did not accept a ban of app-clone"):
+        node.act("renew", UNIT="app.service", HOW="restart", RESOURCE="app-clone")
+    assert node.lines() == [f"{NODE}: app.service has not read its repaired files yet"]
+
+
 def test_a_node_whose_step_failed_is_unknown(node: Node) -> None:
     node.configure("export BROKEN=yes")
     found = compare.drift(node.topology, node.plan, dict.fromkeys(node.names, "off") | {NODE: node.facts()})

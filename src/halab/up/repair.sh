@@ -69,7 +69,7 @@ start_units() {
 # RESOURCE: Pacemaker's, where a restart by systemd would be a failure of the database or the broker.
 renew() {
     if [ -n "$RESOURCE" ]; then
-        if runs_here "$RESOURCE"; then
+        if ! stopped_here "$RESOURCE"; then
             restart_instance "$RESOURCE"
             say "restarted $RESOURCE"
         fi
