@@ -182,11 +182,11 @@ class Cloud(AbstractContextManager["Cloud"]):
         return self._use().inside()
 
     @translated()
-    def status(self) -> Status:
-        """Check the cloud's health, as `halab status` does."""
+    def status(self, *, gently: bool = False) -> Status:
+        """Check the cloud's health, as `halab status` does. `gently`: node after node, to spare measured clients."""
         from halab.status import waiting
 
-        return (connection := self._connect()).wait(waiting.look(connection))
+        return (connection := self._connect()).wait(waiting.look(connection, gently=gently))
 
     @translated()
     def wait_healthy(self, timeout: float = 600.0) -> None:

@@ -5,6 +5,7 @@ The hypervisor cannot tell these apart: it restarts a container in either case, 
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -58,7 +59,8 @@ class Boots:
 
     def check(self, nodes: Iterable[Node]) -> list[str]:
         """Returns a line for each of these nodes that is shutting down or does not answer."""
-        with ThreadPoolExecutor() as pool:
+        # Half of the host is left to the clients that are being measured.
+        with ThreadPoolExecutor(max(1, len(os.sched_getaffinity(0)) // 2)) as pool:
             return [line for line in pool.map(self._check, nodes) if line]
 
     @property

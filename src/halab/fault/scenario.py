@@ -231,7 +231,7 @@ class Scenario:
     def _problem(self) -> str:
         """One health check; "" for a healthy cloud."""
         try:
-            report = self.cloud.status()
+            report = self.cloud.status(gently=True)
         except HalabError as error:
             return str(error)
         troubles = () if report.healthy else report.troubles or (f"the cloud's health is {report.health}",)

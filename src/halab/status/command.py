@@ -38,18 +38,20 @@ def _identity(workspace: Workspace) -> object:
     return workspace.paths.root, stamps(workspace)[0]
 
 
-async def poll(connection: Connection) -> tuple[Mapping[str, NodeAnswer], Report]:
+async def poll(connection: Connection, spacing: float = 0.0) -> tuple[Mapping[str, NodeAnswer], Report]:
     """One poll, which begins by asking libvirt which nodes run."""
-    return await ask(connection.workspace, connection.remote, await asyncio.to_thread(connection.power.states))
+    return await ask(connection.workspace, connection.remote, await asyncio.to_thread(connection.power.states), spacing)
 
 
-async def ask(workspace: Workspace, remote: Remote, vms: Mapping[str, str]) -> tuple[Mapping[str, NodeAnswer], Report]:
+async def ask(
+    workspace: Workspace, remote: Remote, vms: Mapping[str, str], spacing: float = 0.0
+) -> tuple[Mapping[str, NodeAnswer], Report]:
     """One poll: what each node answered, and what it means. `vms`: libvirt's state of each node."""
     topology, cloud = workspace.topology, _identity(workspace)
     timeout = stretched(usual_timeout(workspace), _ANSWERS.get(cloud, {}).values())
     running = tuple(node for node in topology.nodes if vms.get(node.name) == "running")
     apis = Apis(topology, running, _SESSIONS[cloud], lambda: account.login(workspace), timeout)
-    answers, shared = await Poll(topology, remote, Keys.of(workspace), vms, timeout).collect(apis)
+    answers, shared = await Poll(topology, remote, Keys.of(workspace), vms, timeout, spacing).collect(apis)
     _ANSWERS[cloud], record = answers, workspace.record()
     proofs = record.fenced if record else {}
     report = assess.report(topology, answers, proofs, shared, containers=nodes.contained(workspace))

@@ -1,4 +1,4 @@
-"""One poll of a cloud: a script on each node and the host's requests, all at once."""
+"""One poll of a cloud: a script on each node, and the host's requests."""
 
 from __future__ import annotations
 
@@ -29,12 +29,20 @@ _EMULATED = 15
 _SCRIPTS = 10
 #: Seconds that a node's script gets beyond a request, and those added for each node.
 _SCRIPT, _EACH_NODE = 5.0, 1.0
+#: Processor seconds that a poll costs for each node, about.
+_COST = 0.2
 
 
 def request_timeout(topology: Topology, *, emulated: bool) -> float:
     """Seconds after which a request counts as unanswered."""
     backends = sum(len(topology.running(api.service)) for api in AUTHENTICATED)
     return (_REQUEST + _EACH_BACKEND * backends) * (_EMULATED if emulated else 1)
+
+
+def gentle_spacing(cores: int) -> float:
+    """The spacing with which a poll takes half of the host. Every node has an equal share of the processors, so
+    scripts on all nodes at once leave the APIs too little to answer in time."""
+    return 2 * _COST / cores
 
 
 def stretched(timeout: float, earlier: Iterable[NodeAnswer]) -> float:
@@ -45,13 +53,14 @@ def stretched(timeout: float, earlier: Iterable[NodeAnswer]) -> float:
 
 @dataclass(frozen=True)
 class Poll:
-    """`vms`: libvirt's state of each node."""
+    """`vms`: libvirt's state of each node. `spacing`: seconds between the starts of two nodes' scripts."""
 
     topology: Topology
     remote: Remote
     keys: Keys
     vms: Mapping[str, str]
     timeout: float
+    spacing: float = 0.0
 
     async def collect(self, apis: Apis) -> tuple[dict[str, NodeAnswer], CloudAnswer]:
         """Every request has ended when this returns."""
@@ -91,6 +100,7 @@ class Poll:
         return answers, CloudAnswer(through, apis.reporting, frozenset(apis.listed), tuple(apis.stranded))
 
     async def _script(self, node: Node) -> NodeAnswer:
+        await asyncio.sleep(self.spacing * self.topology.nodes.index(node))
         vm, began = self.vms.get(node.name, "absent"), time.monotonic()
         if vm != "running":
             return NodeAnswer(vm, problem=vm)

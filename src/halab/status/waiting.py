@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from functools import partial
 
 from halab.components.topology import Topology
@@ -11,6 +12,7 @@ from halab.stack.workspace import Workspace
 from halab.status import Reason, Report, pacing
 from halab.status import command as status
 from halab.status.advice import next_command
+from halab.status.poll import gentle_spacing
 
 #: A fault's recovery may end the last three; nothing does after a start.
 _LASTING = frozenset({*status.LASTING, Reason.NODE_OFF, Reason.NODE_PAUSED, Reason.PROCESS_FROZEN})
@@ -24,9 +26,10 @@ _TIMEOUT = 600.0
 _SHOWN = 6
 
 
-async def look(connection: Connection, *, wait: bool = False) -> Report:
+async def look(connection: Connection, *, wait: bool = False, gently: bool = False) -> Report:
     """The cloud's health. With `wait`: once it is healthy or has stopped changing."""
-    poll, slowdown = partial(status.poll, connection), _EMULATED_SLOWDOWN if connection.domain_type == EMULATED else 1
+    poll = partial(status.poll, connection, gentle_spacing(len(os.sched_getaffinity(0))) if gently else 0.0)
+    slowdown = _EMULATED_SLOWDOWN if connection.domain_type == EMULATED else 1
     return await (settled(poll, slowdown) if wait else pacing.confirmed(poll))
 
 
