@@ -1,6 +1,7 @@
 """How often halab polls a cloud whose services are starting."""
 
 import asyncio
+import time
 from collections.abc import Iterator
 from itertools import repeat
 from pathlib import Path
@@ -12,11 +13,12 @@ from halab.components.topology import derive
 from halab.components.variant import load
 from halab.errors import HalabError
 from halab.stack.keys import Keys
+from halab.stack.remote import RemoteError
 from halab.stack.workspace import Workspace
 from halab.status import NodeAnswer, Reason, Report, Trouble, command, pacing
 from halab.status.answers import Reply
 from halab.status.pacing import patience, pause
-from halab.status.poll import stretched
+from halab.status.poll import Poll, gentle_spacing, stretched
 from tests.pure.status_answers import ROOT
 
 ANSWERED, SILENT = NodeAnswer("running", {"up": "7"}), NodeAnswer("running", problem="no answer in time")
@@ -25,6 +27,27 @@ ANSWERED, SILENT = NodeAnswer("running", {"up": "7"}), NodeAnswer("running", pro
 @pytest.mark.parametrize(("took", "seconds"), [(0.1, 0.5), (1.0, 2.0), (12.0, 24.0), (25.0, 30.0)])
 def test_a_slow_node_gets_a_longer_rest_between_two_polls(took: float, seconds: float) -> None:
     assert pause(took, [ANSWERED, ANSWERED]) == seconds
+
+
+def test_a_gentle_poll_starts_the_nodes_scripts_one_after_another(monkeypatch: pytest.MonkeyPatch) -> None:
+    topology, starts = derive(load(ROOT, "collapsed")), []
+
+    async def execute(node: str, script: str, timeout: float) -> None:
+        starts.append(time.monotonic())
+        raise RemoteError(node, "no answer")
+
+    async def answer(*_: object) -> Reply:
+        return Reply("answers")
+
+    monkeypatch.setattr(Poll, "_through_vip", answer)
+    monkeypatch.setattr(Poll, "_request", lambda *_: None)
+    apis = SimpleNamespace(poll=answer, replies={}, reporting={}, listed=(), stranded=())
+    running, spacing = {node.name: "running" for node in topology.nodes}, gentle_spacing(cores=8)
+    began = time.monotonic()
+    asyncio.run(Poll(topology, SimpleNamespace(execute=execute), None, running, 1.0, spacing).collect(apis))
+    assert spacing > 0
+    assert len(starts) == len(running)
+    assert all(start - began >= spacing * number for number, start in enumerate(starts))
 
 
 def test_a_node_that_is_still_booting_is_polled_again_soon() -> None:

@@ -91,7 +91,7 @@ class StandIn(Cloud):
     def _connect(self) -> Any:
         return self.hypervisor
 
-    def status(self) -> Any:
+    def status(self, *, gently: bool = False) -> Any:
         troubles = self.troubles()
         nodes = [SimpleNamespace(name=name, problem="") for name in self.hypervisor.nodes]
         return SimpleNamespace(healthy=not troubles, troubles=troubles, nodes=nodes, causes=(), reason=None)
