@@ -93,15 +93,17 @@ def one(hypervisor: Hypervisor, role: str) -> Process:
 def kill(process: Process) -> None:
     fd = os.pidfd_open(process.pid)
     os.kill(process.pid, signal.SIGKILL)
-    assert wait_for(lambda: not alive(process.pid), 60), f"{process.role} survived SIGKILL"
+    assert wait_for(lambda: not alive(process), 60), f"{process.role} survived SIGKILL"
     os.close(fd)
 
 
-def alive(pid: int) -> bool:
+def alive(process: Process) -> bool:
+    """Unlike `running`, this stays true while an exiting process still has its sockets."""
     try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except FileNotFoundError:
+        fields = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()
+    except (FileNotFoundError, ProcessLookupError):
         return False
+    return fields[0] != "Z" and int(fields[19]) == process.started
 
 
 def host_state() -> set[tuple[str, object]]:
@@ -139,7 +141,7 @@ def test_a_vm_runs_unprivileged_and_removing_the_hypervisor_leaves_the_host_as_i
     assert domain.isActive()
     assert hypervisor.remove() == []
     assert hypervisor.processes() == []
-    assert not alive(qemu.pid)
+    assert not alive(qemu)
     assert not hypervisor.paths.root.exists()
     assert host_state() - before == set()
 
@@ -237,20 +239,20 @@ def test_a_qemu_that_never_says_what_it_can_do_is_asked_anew(
 ) -> None:
     monkeypatch.setattr("halab.embedded.hypervisor.hypervisor.LEARN_LIMIT", 20.0)
     hypervisor = stack("mute")
-    frozen: list[int] = []
+    frozen: list[Process] = []
 
     def freeze() -> bool:
         for process in hypervisor.processes():
             if "-machine" in process.argv:
                 os.kill(process.pid, signal.SIGSTOP)
-                frozen.append(process.pid)
+                frozen.append(process)
         return bool(frozen)
 
     with ThreadPoolExecutor() as pool:
         caught = pool.submit(wait_for, freeze, 60.0)
         hypervisor.start()
         assert caught.result()
-    assert not any(alive(pid) for pid in frozen)
+    assert not any(map(alive, frozen))
     with_vm(hypervisor)
 
 
@@ -263,7 +265,7 @@ def test_stop_ends_what_is_left_of_a_killed_hypervisor(stack: Callable[[str], Hy
         kill(one(hypervisor, role))
     os.kill(qemu.pid, signal.SIGSTOP)
     assert hypervisor.remove() == []
-    assert not alive(qemu.pid)
+    assert not alive(qemu)
 
 
 def test_processes_whose_folders_were_deleted_are_found_and_ended(stack: Callable[[str], Hypervisor]) -> None:

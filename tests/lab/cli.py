@@ -18,6 +18,7 @@ from halab import Cloud, children
 from halab.embedded.hypervisor import Hypervisor, container
 from halab.embedded.hypervisor.paths import state_folder
 from halab.host.capacity import existing
+from halab.host.processes import Process, running
 from halab.image import cache_root
 from halab.project import ROOT
 from halab.stack.workspace import Workspace
@@ -80,20 +81,19 @@ class Cli:
         assert len({process.role for process in found}) == len(found), "a node runs twice"
         return {process.role.removeprefix(prefix): process.pid for process in found}
 
-    def pids(self) -> list[int]:
-        return [process.pid for process in self.hypervisor.processes()]
-
     def down(self) -> None:
-        pids = self.pids()
+        processes = self.hypervisor.processes()
         assert self.json("down")["left"] == []
-        self.assert_nothing_left(pids)
+        self.assert_nothing_left(processes)
 
-    def assert_nothing_left(self, pids: list[int]) -> None:
-        """`pids`: the processes that the stack had before `down`."""
+    def assert_nothing_left(self, processes: list[Process]) -> None:
+        """`processes`: those that the stack had before `down`."""
         assert not self.workspace.paths.root.exists()
         assert not self.workspace.checkpoint.exists()
-        assert [pid for pid in pids if os.path.exists(f"/proc/{pid}/exe")] == []
-        groups = (f"{below}machine/lxc-{pid}-*" for pid in pids for below in ("", "*/"))
+        assert list(filter(running, processes)) == []
+        # libvirt shortens the names of groups.
+        names = [f"lxc-{process.pid}-{process.role.removeprefix('lxc:')}"[:60] for process in processes]
+        groups = (f"{below}machine/{name}*" for name in names for below in ("", "*/"))
         assert [group for pattern in groups for group in Path("/sys/fs/cgroup").glob(pattern)] == []
 
     def create_project(self, text: str, domain_type: str | None = "lxc") -> None:

@@ -5,12 +5,13 @@ from collections.abc import Iterator
 import pytest
 
 from halab import Cloud
+from halab.host.processes import Process
 from tests.lab.cli import Cli, cli
 from tests.lab.cloud import STACK_FILES
 
 
 @pytest.fixture
-def pids(request: pytest.FixtureRequest) -> Iterator[list[int]]:
+def processes(request: pytest.FixtureRequest) -> Iterator[list[Process]]:
     """The processes of the cloud at the end of the test. None may be left if the plugin then takes the cloud down."""
     marker = next(marker for marker in request.node.iter_markers("halab") if "state" in marker.kwargs)
     stack, keep = Cli(marker.args[0], marker.kwargs["state"].parent), request.config.getoption("halab_keep")
@@ -18,14 +19,14 @@ def pids(request: pytest.FixtureRequest) -> Iterator[list[int]]:
         if not keep:
             request.node.getparent(pytest.Module).addfinalizer(stack.remove_project)
         stack.create_project(*STACK_FILES[stack.folder])
-    found: list[int] = []
+    found: list[Process] = []
     yield found
     if found and stack.workspace.record() is None:
         stack.assert_nothing_left(found)
 
 
 @pytest.fixture
-def cloud(pids: list[int], cloud: Cloud) -> Iterator[Cloud]:
-    """`pids` comes first, so it is set up before the plugin's fixture and torn down after it."""
+def cloud(processes: list[Process], cloud: Cloud) -> Iterator[Cloud]:
+    """`processes` comes first, so it is set up before the plugin's fixture and torn down after it."""
     yield cloud
-    pids += cli(cloud).pids()
+    processes += cli(cloud).hypervisor.processes()

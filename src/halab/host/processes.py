@@ -164,6 +164,14 @@ def _process(pid: int, orphaned: bool = False) -> Process:
     )
 
 
+def running(process: Process) -> bool:
+    """False also if its id now belongs to another process or thread. Containers use up 32,768 ids within minutes."""
+    try:
+        return _process(process.pid).started == process.started
+    except OSError:
+        return False
+
+
 def role_of(argv: tuple[str, ...]) -> str:
     """What a command line is in a stack: see Process."""
     program = Path(argv[0]).name if argv else "?"
@@ -218,6 +226,6 @@ def _verified(process: Process, stack: ExitStack) -> int | None:
     with suppress(OSError):
         fd = os.pidfd_open(process.pid)
         stack.callback(os.close, fd)
-        if _process(process.pid).started == process.started:
+        if running(process):
             return fd
     return None

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from halab.embedded.hypervisor.paths import Paths
-from halab.host.processes import parse_mountinfo
+from halab.host.processes import argv_of, parse_mountinfo
 from halab.host.waiting import wait_for
 
 _GROUPS = Path("/sys/fs/cgroup")
@@ -49,15 +49,16 @@ def drop_groups() -> None:
     deadline = time.monotonic() + 30  # killed processes stay in their group until they get a processor to end on
     for groups in (_GROUPS, *_GROUPS.glob("*/")):
         for group in groups.glob("machine/lxc-*-halab-*.libvirt-lxc"):
-            # of a process that has ended, and that nobody has waited for yet, the link leads nowhere
-            if os.path.exists(f"/proc/{group.name.split('-')[1]}/exe"):
-                continue
-            wait_for(partial(_removed, group), deadline - time.monotonic())
+            wait_for(partial(_remove_unless_used, group), deadline - time.monotonic())
         with suppress(OSError):
             os.rmdir(groups / "machine")
 
 
-def _removed(group: Path) -> bool:
+def _remove_unless_used(group: Path) -> bool:
+    """False if an unused group remains. Its name has the id of its start.sh or libvirt_lxc, which may be reused."""
+    with suppress(OSError):
+        if "--name" in argv_of(int(group.name.split("-")[1])):
+            return True
     for folder, _folders, _files in os.walk(group, topdown=False):
         with suppress(OSError):
             os.rmdir(folder)
