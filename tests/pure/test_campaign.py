@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from halab import Cloud
+from halab import Cloud, children
 from halab.compare import campaign, command, figures
 from halab.compare.campaign import Campaign
 from halab.compare.comparison import compare
@@ -114,3 +114,20 @@ def test_a_missing_baseline_is_refused_before_anything_runs(state: Path) -> None
     workspace = Workspace(state / "project", COLLAPSED, state)
     with pytest.raises(RefusedError, match=r"^--baseline: '.*gone': a file like"):
         command.run([workspace], Campaign(), carry_out=True, written=[], as_json=False, against=state / "gone")
+
+
+def test_committing_the_figures_so_far_does_not_begin_a_new_table(tmp_path: Path) -> None:
+    def commit(name: str) -> str:
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).touch()
+        children.git(tmp_path, "add", name)
+        children.git(tmp_path, "-c", "user.name=t", "-c", "user.email=t@example.org", "commit", "-m", name)
+        return children.git(tmp_path, "rev-parse", "--short=12", "HEAD").stdout.strip()
+
+    children.git(tmp_path, "init")
+    assert provenance.commit(tmp_path) == ""
+    code = commit("src/a.py")
+    for name in ("docs/comparison.json", "README.md", "tests/test_a.py"):
+        assert commit(name) != code
+        assert provenance.commit(tmp_path) == code
+    assert commit("stacks/Pulumi.mine.yaml") == provenance.commit(tmp_path) != code

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import platform
+from pathlib import Path
 from typing import Any
 
 from halab import children
@@ -22,12 +23,20 @@ def host() -> dict[str, Any]:
     }
 
 
+def commit(project: Path) -> str:
+    """The last commit that changed more than the manual and the tests; "" outside a checkout and without git.
+
+    So a campaign goes on in the same table after its figures so far were committed.
+    """
+    paths = (":/", ":!docs", ":!tests", ":!*.md")
+    return children.git(project, "log", "-1", "--no-show-signature", "--format=%H", "--", *paths).stdout[:12]
+
+
 def versions(workspace: Workspace) -> dict[str, str]:
-    """halab's commit ("" outside a checkout and without git), the suite, and the key of each image."""
-    done = children.git(workspace.project, "rev-parse", "--short=12", "HEAD")
+    """halab's commit, the suite, and the key of each image."""
     kept = pinned.recorded(workspace)
     return {
-        "halab": done.stdout.strip(),
+        "halab": commit(workspace.project),
         "suite": workspace.topology.stack.suite,
         **{f"image {name}": pinned.label(name, kept.get(name)) for name in pinned.names(workspace.topology)},
     }
