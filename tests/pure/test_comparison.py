@@ -454,8 +454,9 @@ def test_the_chart_shows_the_worst_loss_of_any_node_under_fast_beside_upstream(t
         losses([3.0, 4.5, 1.0])[:3],
         losses([3.0, 4.5, 1.0], ok=False, problem="a write was lost"),
         losses([3.0, 4.5, 1.0])[:3] + losses([3.0, 4.5, 1.0], versions={"halab": "def"})[3:],
+        losses([9, 8, 50], profile="upstream")[:3] + losses([3.0, 4.5, 1.0], profile="fast")[3:],
     ],
-    ids=["a spared node", "a missing stack", "a failed run", "two commits"],
+    ids=["a spared node", "a missing stack", "a failed run", "two commits", "no profile in common"],
 )
 def test_no_chart_is_drawn_from_runs_that_are_not_alike(topologies: dict[str, Topology], results: list[Result]) -> None:
     assert chart(topologies, results) is None

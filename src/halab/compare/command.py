@@ -118,7 +118,7 @@ def _write(folder: Path, found: Comparison, kept: Figures, written: Sequence[Wor
     published = _compare(written, [], {}, keep)
     picture = headline.chart(published, {workspace.stack: workspace.topology for workspace in written})
     if picture is None:
-        needs = f"{headline.FAULT} of every node of all stacks, on one machine and commit"
+        needs = f"{headline.FAULT} of every node of all stacks, with one machine, commit and timer profile"
         console.print(f"headline.svg is unchanged: it needs {needs}")
     for name, content in (
         *([("headline.svg", picture)] if picture else []),

@@ -18,15 +18,15 @@ _WIDTH, _LEFT, _LONGEST, _TOP, _BAR, _GAP = 760, 130, 380, 66, 20, 10
 
 
 def chart(comparison: Comparison, topologies: Mapping[str, Topology]) -> str | None:
-    """The SVG, or None unless every stack has survived the loss of each of its nodes on one machine and commit.
+    """The SVG, or None unless every stack has survived the loss of each node with one machine, commit and profile.
 
-    Runs under further profiles get a bar if they meet the same conditions.
+    Runs under further profiles get a bar if they meet the other conditions.
     """
     complete = {stack: list(_complete(faults, topologies[stack])) for stack, faults in comparison.faults.items()}
-    origins = [{series.origin for series in found} for found in complete.values()]
-    if not (shared := set.intersection(*origins)):
+    first, *others = ([(series.origin, series.profile) for series in found] for found in complete.values())
+    if not (shared := [setup for setup in first if all(setup in setups for setups in others)]):
         return None
-    origin = next(series.origin for found in complete.values() for series in found if series.origin in shared)
+    origin, _ = shared[0]
     bars = {stack: [series for series in found if series.origin == origin] for stack, found in complete.items()}
     scale = _LONGEST / max(1.0, *(_outage(series) for found in bars.values() for series in found))
     rows, top = [], _TOP
