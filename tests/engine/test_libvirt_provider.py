@@ -10,12 +10,14 @@ from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers import providers
 from halab.embedded.providers.libvirt import LibvirtProvider, upload
+from halab.embedded.providers.libvirt.domain import change_seed
 from halab.embedded.providers.libvirt.host import api, define
 from halab.provider import UNKNOWN, Call, Created, DiffKind, Props, ProviderError, Secret
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
@@ -314,6 +316,18 @@ def test_a_stylesheet_changes_what_is_defined(fake: Driver) -> None:
 # Against a private qemu libvirtd
 
 
+def test_a_seed_is_inserted_again_if_a_booting_guest_has_closed_the_tray() -> None:
+    closed = libvirt.libvirtError("unable to execute QEMU command: Tray of the device is not open")
+    domain = Mock(updateDeviceFlags=Mock(side_effect=[closed, 0]))
+    change_seed(domain, "/seed.iso")
+    assert domain.updateDeviceFlags.call_count == 2
+    for error, attempts in ((closed, 3), (libvirt.libvirtError("Permission denied"), 1)):
+        domain = Mock(updateDeviceFlags=Mock(side_effect=error))
+        with pytest.raises(libvirt.libvirtError):
+            change_seed(domain, "/seed.iso")
+        assert domain.updateDeviceFlags.call_count == attempts
+
+
 @pytest.fixture(scope="module")
 def host() -> Iterator[Hypervisor]:
     with libvirtd("prov") as made:
@@ -410,6 +424,7 @@ def test_a_machine_is_built_read_changed_and_removed(
     domain = qemu.update(DOMAIN, Created(domain.id, off), domain_inputs | {"cloudinit": second.id, "autostart": True})
     assert (domain.outputs["running"], domain.outputs["autostart"]) == (True, True)
     assert "seed2.iso" in connection.lookupByName("d").XMLDesc()
+    assert "seed2.iso" in next(host.paths.root.rglob("d.log")).read_text(), "QEMU was started with the former seed"
     connection.close()
 
     for type_, one in ((DOMAIN, domain), *((type_, one) for type_, one, _ in made[1:]), (SEED, second)):

@@ -112,24 +112,19 @@ class Domain:
         return None if domain is None else outputs | live(host, domain, outputs)
 
     def update(self, host: Host, call: Call, id_: str, old: Props, inputs: Props) -> Props:
-        libvirt = api()
         domain = _by_id(host, id_)
         if domain is None:
             raise ProviderError(f"Domain {inputs['name']} is gone from {host.uri}: run up with --refresh")
         if "autostart" in inputs:
             domain.setAutostart(int(inputs["autostart"]))
+        if not inputs["running"]:
+            switch_off(domain)
+        if inputs.get("cloudinit") != old.get("cloudinit") and inputs.get("cloudinit"):
+            change_seed(domain, _seed_path(host, inputs))
         if inputs["running"] and not domain.isActive():
             domain.create()
         elif inputs["running"] and paused(domain):
             set_paused(domain, paused=False)
-        elif not inputs["running"]:
-            switch_off(domain)
-        if inputs.get("cloudinit") != old.get("cloudinit") and inputs.get("cloudinit"):
-            flags = libvirt.VIR_DOMAIN_AFFECT_CONFIG
-            if domain.isActive():
-                flags |= libvirt.VIR_DOMAIN_AFFECT_LIVE
-            disk = seed_disk(_seed_path(host, inputs))
-            domain.updateDeviceFlags(etree.tostring(disk, encoding="unicode"), flags)
         return stated(inputs) | live(host, domain, stated(inputs))
 
     def delete(self, host: Host, call: Call, id_: str, outputs: Props) -> None:
@@ -140,6 +135,18 @@ class Domain:
 
 def _by_id(host: Host, id_: str) -> Any | None:
     return find(lambda: host.connection().lookupByUUIDString(id_), "VIR_ERR_NO_DOMAIN")
+
+
+def change_seed(domain: Any, path: str, attempts: int = 3) -> None:
+    """A booting guest resets its drives, which closes the tray that libvirt has just opened."""
+    libvirt = api()
+    flags = libvirt.VIR_DOMAIN_AFFECT_CONFIG | (libvirt.VIR_DOMAIN_AFFECT_LIVE if domain.isActive() else 0)
+    try:
+        domain.updateDeviceFlags(etree.tostring(seed_disk(path), encoding="unicode"), flags)
+    except libvirt.libvirtError as error:
+        if attempts == 1 or "tray" not in str(error).lower():
+            raise
+        change_seed(domain, path, attempts - 1)
 
 
 def switch_off(domain: Any) -> None:
