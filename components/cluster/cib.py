@@ -179,7 +179,8 @@ def _alert(parent: ET.Element, topology: Topology, cluster: Cluster) -> None:
     alert = ET.SubElement(parent, "alert", id="fenced", path=survivors.ALERT)
     ET.SubElement(ET.SubElement(alert, "select"), "select_fencing")
     prompt, timeout = topology.timing.prompt_fencing, topology.timing.stonith
-    parameters = {"pause": str(prompt.pause)} if prompt else {}
+    members = " ".join(node.name for node in cluster.members)
+    parameters = {"pause": str(prompt.pause), "members": members} if prompt else {}
     if prompt and topology.running(Service.EVACUATOR):
         computes = (node.name for node in topology.running(Service.COMPUTE) if node in cluster.remotes)
         parameters |= {"evacuated": " ".join(computes), "evacuation": str(prompt.evacuation)}

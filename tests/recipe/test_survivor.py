@@ -79,7 +79,8 @@ def world(tmp_path: Path) -> Iterator[World]:
 def alert(pipe: Path, action: str, status: int = 0, **more: str) -> None:
     told = {"CRM_alert_kind": "fencing", "CRM_alert_rc": str(status), "CRM_alert_node": "peer"}
     told |= {"CRM_alert_desc": f"Operation {action} of peer by own for pacemaker-controld.1@own: OK"}
-    told |= {"HALAB_FENCED": str(pipe), "PATH": f"{pipe.parent}:{os.environ['PATH']}", **more}
+    told |= {"HALAB_FENCED": str(pipe), "HALAB_DUE": str(pipe.parent), "HOSTNAME": "own"}
+    told |= {"PATH": f"{pipe.parent}:{os.environ['PATH']}", **more}
     subprocess.run(["bash", FILES / "fenced.sh"], env=told, check=True, timeout=60)
 
 
@@ -120,13 +121,36 @@ def test_a_connection_that_the_new_owner_has_answered_is_spared() -> None:
     assert survivor.silent_ports("\n".join(rows), 60) == ["1"]
 
 
+def calls_of_a_reboot(folder: Path, meanwhile: str = "", **parameters: str) -> list[str]:
+    """The first arguments of the agent's sleep and stonith_admin. The command `meanwhile` runs during that sleep."""
+    for program, more in (("sleep", meanwhile), ("stonith_admin", "")):
+        (folder / program).write_text(f'#!/bin/sh\necho "$1" >>{folder}/calls\n{more}\n')
+        (folder / program).chmod(0o755)
+    alert(folder / "pipe", "reboot", **parameters)
+    return (folder / "calls").read_text().split()
+
+
 @pytest.mark.parametrize(("evacuated", "pause"), [("other peer", "25"), ("peer-2", "0")])
 def test_a_compute_stays_off_while_its_instances_are_evacuated(tmp_path: Path, evacuated: str, pause: str) -> None:
-    for program in ("sleep", "stonith_admin"):
-        (tmp_path / program).write_text(f'#!/bin/sh\necho "$1" >>{tmp_path}/calls\n')
-        (tmp_path / program).chmod(0o755)
-    alert(tmp_path / "pipe", "reboot", pause="0", evacuated=evacuated, evacuation="25")
-    assert (tmp_path / "calls").read_text().split() == [pause, "--unfence"]
+    assert calls_of_a_reboot(tmp_path, pause="0", evacuated=evacuated, evacuation="25") == [pause, "--unfence"]
+
+
+@pytest.mark.parametrize(
+    ("members", "pause"), [("own a peer", "3"), ("peer own a", "3"), ("a peer own", "8"), ("a b own", "13")]
+)
+def test_the_survivors_take_turns_to_power_the_victim_on(tmp_path: Path, members: str, pause: str) -> None:
+    assert calls_of_a_reboot(tmp_path, pause="3", members=members) == [pause, "--unfence"]
+
+
+@pytest.mark.parametrize(
+    ("action", "node", "status", "powered"),
+    [("on", "peer", 0, False), ("off", "peer", 0, False), ("on", "peer", -62, True), ("on", "other", 0, True)],
+)
+def test_a_confirmed_power_on_or_off_of_the_victim_cancels_a_waiting_power_on(
+    tmp_path: Path, action: str, node: str, status: int, powered: bool
+) -> None:
+    told = f"CRM_alert_desc='Operation {action} of' CRM_alert_node={node} CRM_alert_rc={status}"
+    assert ("--unfence" in calls_of_a_reboot(tmp_path, f"{told} bash {FILES}/fenced.sh", pause="3")) == powered
 
 
 @pytest.mark.parametrize(
