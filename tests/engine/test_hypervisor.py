@@ -136,6 +136,7 @@ def test_a_vm_runs_unprivileged_and_removing_the_hypervisor_leaves_the_host_as_i
     qemu = one(hypervisor, "qemu:tiny")
     uid = next(line.split()[1] for line in Path(f"/proc/{qemu.pid}/status").read_text().splitlines() if "Uid:" in line)
     assert uid != "0"
+    assert os.sched_getscheduler(qemu.pid) == os.SCHED_BATCH
     assert BRIDGE not in {entry.name for entry in Path("/sys/class/net").iterdir()}
     assert (hypervisor.paths.log / "qemu" / "tiny-console.log").exists()
     assert domain.isActive()

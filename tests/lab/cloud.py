@@ -97,4 +97,5 @@ def assert_survivors_were_told(cloud: Cloud, victim: str, since: str) -> None:
         told = re.findall(rf"^{victim} is (fenced|back)", lines, re.MULTILINE)
         assert told[-2:] == (["fenced", "back"] if cloud.topology.clusters else []), f"{node}: {lines}"
         assert sh(cloud, node, "ip route show type unreachable") == ""
+        assert "terminated with signal" not in sh(cloud, node, f"journalctl --identifier pacemakerd --since {since}")
     assert any(f"{cloud.topology.vip(Service.GALERA).ip} has moved to" in lines for lines in said.values())

@@ -12,7 +12,7 @@ from halab.components.variant import Variant, load
 from halab.project import ROOT
 from halab.selftest import CHOICE, variants
 from tests.lab.cli import LIMIT, cli
-from tests.lab.cloud import down, own_cloud, survives_vip_owner_off, was_verified
+from tests.lab.cloud import down, own_cloud, sh, survives_vip_owner_off, was_verified
 
 #: test_collapsed.py has the default architecture.
 OTHERS = ",".join(variant for variant in Variant if variant is not Variant.COLLAPSED)
@@ -38,6 +38,7 @@ def test_an_architecture_survives_the_loss_of_the_node_that_holds_its_database_s
 ) -> None:
     golden = keeps_golden(variant)
     assert was_verified(cloud)
+    assert "SCHED_BATCH" not in sh(cloud, "controller-1", "chrt --pid 1")
     assert [snapshot.golden for snapshot in cloud.snapshots()] == [True] * golden
     survives_vip_owner_off(cloud, "--restore" if golden else "--no-restore")
     cli(cloud).run("status", "--drift")

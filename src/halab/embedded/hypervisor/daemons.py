@@ -122,8 +122,8 @@ def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None
     `lock`: a locked file that stays locked until then, also when this process dies.
     """
     log = paths.log / f"{program}.start.log"
-    # VMs have it from libvirtd: a thread of theirs that wakes, which is hundreds of times a second, does not push
-    # another VM's off its core. Emulation that loses its caches so often needs a third more processor time (sched(7)).
+    # VMs inherit SCHED_BATCH, under which a waking thread preempts no other VM: emulation that loses its caches so
+    # often needs a third more processor time. In containers it would delay every round trip on a busy host (sched(7)).
     command = [
         *children.detached(f"{program} of {paths.stack}"),
         "bash",
@@ -135,10 +135,7 @@ def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None
         "env",
         # polkit, machined and firewalld of the host must not be asked about this stack
         "DBUS_SYSTEM_BUS_ADDRESS=unix:path=/run/no-bus-in-this-namespace",
-        "chrt",
-        "--batch",
-        "0",
-        *(apparmor.without_profiles(paths.root) if paths.driver == "lxc" else ()),
+        *(apparmor.without_profiles(paths.root) if paths.driver == "lxc" else ("chrt", "--batch", "0")),
         program,
         "--daemon",
         "--pid-file",
