@@ -96,6 +96,8 @@ def _balanced(topology: Topology, listener: Listener) -> Iterator[str]:
     yield "    balance roundrobin"
     if listener.mode == "http":
         yield from ("    option forwardfor", "    http-request set-header X-Forwarded-Proto https")
+        # After an outage, requests whose clients have given up would delay the new requests.
+        yield "    option abortonclose"
         # A screen on which nothing happens.
         yield "    timeout tunnel 90m"
     nodes = topology.running(listener.service)
