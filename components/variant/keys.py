@@ -179,7 +179,7 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
                 Choice.of(Profile),
                 "the [timers of every layer](failover.md), which the keys below override",
             ),
-            "token": (Whole(1_000, 60_000, "milliseconds"), "silence after which corosync declares a member lost"),
+            "token": (Whole(800, 60_000, "milliseconds"), "silence after which corosync declares a member lost"),
             "stonith": (Whole(AGENT_LIMIT + 1, 900, "seconds"), "Pacemaker's stonith-timeout"),
             "recheck": (Whole(10, 3600, "seconds"), "Pacemaker's cluster-recheck-interval"),
             "remote_monitor": (Whole(1, 300, "seconds"), "the monitor interval of a pacemaker_remote node"),

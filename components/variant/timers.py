@@ -213,9 +213,9 @@ _UPSTREAM = replace(
 _FAST = replace(
     _PATIENT,
     profile=Profile.FAST,
-    token=1000,
+    token=800,
     token_coefficient=0,
-    knet=Knet(pings=5, timeout=1, retransmits=6),
+    knet=Knet(pings=5, timeout=1, retransmits=7),
     transition_delay=250,
     prompt_fencing=PromptFencing(pause=3, evacuation=25),
     remote_monitor=1,

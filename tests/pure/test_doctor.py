@@ -189,7 +189,7 @@ def test_a_bad_stack_file_is_rows_with_line_key_value_and_rule(
     assert rows.keys() == {"variant", "timers.token", "pasword", "roles"}
     assert rows["timers.token"] == {
         **{"about": "file", "name": "timers.token", "verdict": "fail", "seen": "1", "line": 4},
-        "mend": "a whole number from 1000 to 60000 milliseconds is needed",
+        "mend": "a whole number from 800 to 60000 milliseconds is needed",
     }
     assert run(["doctor", "--stack", "bad"]) == 2
     said = capsys.readouterr().out
