@@ -24,7 +24,7 @@ def config(folder: Path, front: socket.socket, back: socket.socket) -> Path:
     proxy = next(section for section in sections if section.startswith("listen keystone\n"))
     proxy = re.sub(r"bind .*", f"bind fd@{front.fileno()} ssl crt {pem}", proxy)
     proxy = re.sub(r"\n +(server|use_backend) .*", "", proxy)
-    head = f"global\n stats socket {folder}/stats\ndefaults\n timeout connect 1m\n timeout client 1m\n timeout server 1m"
+    head = f"global\n stats socket {folder}/stats\ndefaults\n timeout queue 1m"
     (path := folder / "haproxy.cfg").write_text(f"{head}\n{proxy}\n server a 127.0.0.1:{back.getsockname()[1]}\n")
     return path
 
