@@ -63,7 +63,7 @@ def test_mappings_are_merged_lists_are_replaced_and_none_removes_a_role() -> Non
         ({}, "variant: nothing: one of collapsed"),
         ({"variant": "colapsed"}, "variant: 'colapsed': one of collapsed"),
         ({"variant": "collapsed", "cloud": "x"}, "cloud: 'x': only a fork sets it"),
-        ({"variant": "collapsed", "timers": {"token": 1}}, "timers.token: 1: a whole number from 1000"),
+        ({"variant": "collapsed", "timers": {"token": 1}}, "timers.token: 1: a whole number from 800"),
         ({"variant": "collapsed", "timers": {"token": object()}}, "timers.token: a value of type object: a plain"),
     ],
 )
