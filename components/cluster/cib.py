@@ -19,6 +19,8 @@ SCHEMA = "pacemaker-4.0"
 _SLOW = 90
 #: The interface in the cloud network (components/seed.py names it on every node).
 _CLOUD_NIC = "eth0"
+#: Seconds between the members' attempts to power on a fenced node (fenced.sh).
+_POWER_ON_TURN = 5
 #: The node attribute of a member that is shutting down (files/shutdown.sh). It goes when the member has left.
 DRAINING = "halab-draining"
 
@@ -181,6 +183,8 @@ def _alert(parent: ET.Element, topology: Topology, cluster: Cluster) -> None:
     prompt, timeout = topology.timing.prompt_fencing, topology.timing.stonith
     members = " ".join(node.name for node in cluster.members)
     parameters = {"pause": str(prompt.pause), "members": members} if prompt else {}
+    if prompt:
+        timeout += prompt.pause + _POWER_ON_TURN * len(cluster.members)
     if prompt and topology.running(Service.EVACUATOR):
         computes = (node.name for node in topology.running(Service.COMPUTE) if node in cluster.remotes)
         parameters |= {"evacuated": " ".join(computes), "evacuation": str(prompt.evacuation)}

@@ -92,6 +92,14 @@ def test_a_fenced_node_is_powered_on_by_a_second_device_or_by_the_alert(profile:
     assert (root.find("alerts") is None) == (profile is Profile.UPSTREAM)
 
 
+def test_the_alert_has_time_for_the_last_member_s_power_on() -> None:
+    topology = under(Profile.FAST)
+    root = cib.configuration(topology, topology.clusters[0], managed(topology))
+    values = {pair.attrib["name"]: pair.attrib["value"] for pair in root.iterfind("alerts//nvpair")}
+    last_turn = int(values["pause"]) + 5 * (len(values["members"].split()) - 1)
+    assert int(values["timeout"].removesuffix("s")) >= last_turn + topology.timing.stonith
+
+
 @pytest.mark.parametrize("profile", PROFILES)
 def test_a_member_with_a_route_against_a_fenced_compute_dials_it_once_per_interval(profile: Profile) -> None:
     topology = under(profile)
