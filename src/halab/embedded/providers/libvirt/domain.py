@@ -119,12 +119,13 @@ class Domain:
             domain.setAutostart(int(inputs["autostart"]))
         if not inputs["running"]:
             switch_off(domain)
+        elif domain.isActive() and paused(domain):
+            # Before the seed changes: a paused guest cannot unlock its tray.
+            set_paused(domain, paused=False)
         if inputs.get("cloudinit") != old.get("cloudinit") and inputs.get("cloudinit"):
             change_seed(domain, _seed_path(host, inputs))
         if inputs["running"] and not domain.isActive():
             domain.create()
-        elif inputs["running"] and paused(domain):
-            set_paused(domain, paused=False)
         return stated(inputs) | live(host, domain, stated(inputs))
 
     def delete(self, host: Host, call: Call, id_: str, outputs: Props) -> None:
