@@ -10,12 +10,14 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-AGENT = Path(__file__).resolve().parents[2] / "components" / "cluster" / "files" / "unit.ocf"
+COMPONENTS = Path(__file__).resolve().parents[2] / "components"
+AGENT = COMPONENTS / "cluster" / "files" / "unit.ocf"
 SUCCESS, GENERIC, UNIMPLEMENTED, INSTALLED, CONFIGURED, NOT_RUNNING = 0, 1, 3, 5, 6, 7
-#: `start` and `stop` change the state unless the file `broken` is there.
+#: `start` and `stop` change the state unless the file `broken` is there. `cancelled` fails the next stop.
 _SYSTEMCTL = """#!/bin/sh
 cd "$(dirname "$0")/.." || exit 1
 [ "$1" != --no-block ] || { (sleep 2; echo activating >state) & exit 0; }
+[ "$1" != stop ] || [ ! -e cancelled ] || { rm cancelled; exit 1; }
 case $1 in
     is-active) cat state; [ "$(cat state)" = active ] ;;
     show) case $* in *LoadState*) cat load ;; *ConsistsOf*) echo worker.service ;; *) echo exit-code ;; esac ;;
@@ -29,11 +31,13 @@ esac
 class Agent:
     root: Path
     said: str = ""
+    command: tuple[str, Path] = ("sh", AGENT)
 
     def __call__(self, action: str, unit: str = "haproxy.service", **parameters: str) -> int:
         given = {f"OCF_RESKEY_{name}": value for name, value in parameters.items()}
         env = {**given, "OCF_RESKEY_unit": unit, "PATH": f"{self.root / 'bin'}:{os.environ['PATH']}"}
-        done = subprocess.run(["sh", AGENT, action], env=env, capture_output=True, text=True, timeout=100, check=False)
+        argv = [*self.command, action]
+        done = subprocess.run(argv, env=env, capture_output=True, text=True, timeout=100, check=False)
         self.said = done.stdout + done.stderr
         return done.returncode
 
@@ -99,6 +103,17 @@ def test_a_stop_does_not_wait_for_pacemaker_s_own_and_includes_the_unit_s_worker
     assert (
         agent.root / "stopped"
     ).read_text() == "stop --job-mode=ignore-dependencies haproxy.service worker.service\n"
+
+
+@pytest.mark.parametrize("command", [("sh", AGENT), ("bash", COMPONENTS / "services" / "files" / "rabbitmq.ocf")])
+def test_a_stop_that_an_operator_s_restart_cancels_is_repeated(agent: Agent, command: tuple[str, Path]) -> None:
+    agent.command = command
+    agent.unit("active")
+    (agent.root / "cancelled").touch()
+    assert agent("stop") == SUCCESS
+    assert (agent.root / "state").read_text() == "inactive\n"
+    (agent.root / "broken").touch()
+    assert agent("stop") == GENERIC
 
 
 def test_what_systemd_refuses_is_an_error_that_says_where_to_look(agent: Agent) -> None:

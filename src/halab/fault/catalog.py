@@ -320,10 +320,11 @@ FAULTS = (
     Entry(
         "queue-restart",
         "RabbitMQ's members restart in turn, each as soon as the previous member listens, without waiting for replicas",
-        "publishers wait while a queue has no majority; no message is lost or repeated",
+        "publishers wait while a queue has no majority; no message is lost or repeated; no node is fenced",
         _restart_brokers,
         _goals(api=5, token=5, message=30, rpc=30, well=300),
         lacking=lambda topology: "" if len(topology.voters(Service.RABBITMQ)) > 1 else "RabbitMQ has one member",
+        may_fence=False,
     ),
     Entry(
         "api-deaf",
