@@ -75,6 +75,10 @@ def _info(text: str) -> bytes:
     return f"+OK\r\n${len(text) + 2}\r\n{text}\r\n\r\n".encode()
 
 
+def _elected(master: str) -> bytes:
+    return _info(f"sentinel_masters:1\r\nmaster0:name=cloud,status=ok,address={master}:6379,slaves=2,sentinels=3")
+
+
 @pytest.mark.parametrize(
     ("name", "answers", "reason"),
     [
@@ -87,7 +91,8 @@ def _info(text: str) -> bytes:
         ("galera", [b"HTTP/1.0 503 Service Unavailable\r\n\r\ncannot write"], Reason.NOT_WRITABLE),
         ("memcached", [b"STORED\r\n"], None),
         ("memcached", [b"SERVER_ERROR out of memory\r\n"], Reason.REQUEST_FAILED),
-        ("redis", [_info("role:master"), b"+OK\r\n+OK 3 usable Sentinels\r\n"], None),
+        ("redis", [_info("role:master"), b"+OK\r\n+OK 3 usable Sentinels\r\n", _elected(HOST)], None),
+        ("redis", [_info("role:master"), b"+OK\r\n+OK\r\n", _elected(f"{HOST}0")], Reason.NOT_SYNCED),
         ("redis", [_info("role:slave\r\nmaster_link_status:up"), b"+OK\r\n+OK\r\n"], None),
         ("redis", [_info("role:slave\r\nmaster_link_status:down"), b"+OK\r\n+OK\r\n"], Reason.NOT_SYNCED),
         ("redis", [_info("role:master"), b"+OK\r\n-NOQUORUM 1 usable Sentinels\r\n"], Reason.REQUEST_FAILED),

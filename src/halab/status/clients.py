@@ -145,7 +145,9 @@ async def redis(host: str, port: int, sentinel_port: int, password: str, master:
     replication = await command(port, "INFO replication")
     await command(sentinel_port, f"SENTINEL CKQUORUM {master}")
     if "role:master" in replication:
-        return Reply("master")
+        # A master that was cut off keeps its role for some seconds after the sentinels have replaced it.
+        elected = f"address={host}:" in "".join(await command(sentinel_port, "INFO sentinel"))
+        return Reply("master") if elected else Reply("master, but its sentinel has elected another", Reason.NOT_SYNCED)
     return Reply("replica") if "master_link_status:up" in replication else Reply("has no master", Reason.NOT_SYNCED)
 
 
