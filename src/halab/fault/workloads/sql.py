@@ -121,9 +121,8 @@ class SqlCounter(_Table):
 class SqlReads(Workload):
     """Reads the counter, which must come before it in the scenario, in turn through the VIP and on each member.
 
-    Reads through the VIP have the services' settings. Those on a member ask for Galera's causal reads, because only
-    then does it promise a fresh value there. A value is `[place, counter]`, and the final read lists the places.
-    See `checkers.no_stale_reads`.
+    Like the services, it asks for causal reads, because only then does Galera promise a fresh value. A value is
+    `[place, counter]`, and the final read lists the places. See `checkers.no_stale_reads`.
     """
 
     interval, timeout, probe = 0.1, 2.0, False
@@ -133,10 +132,9 @@ class SqlReads(Workload):
         self._pools: list[tuple[str, Pool[pymysql.Connection[Any]]]] = []
 
     def setup(self, cloud: Cloud) -> None:
-        self._pools = [(VIP, self._counter.pool(str(cloud.topology.vip(Service.GALERA).ip)))]
-        self._pools += [
-            (node.name, self._counter.pool(node.address, _CAUSAL)) for node in running(cloud, Service.GALERA)
-        ]
+        places = {VIP: str(cloud.topology.vip(Service.GALERA).ip)}
+        places |= {node.name: node.address for node in running(cloud, Service.GALERA)}
+        self._pools = [(place, self._counter.pool(address, _CAUSAL)) for place, address in places.items()]
 
     def invoke(self, n: int) -> tuple[str, int]:
         place, pool = self._pools[n % len(self._pools)]
