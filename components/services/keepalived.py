@@ -21,11 +21,15 @@ _PASSWORD = f"    authentication {{\n        auth_type PASS\n        auth_pass @
 _SUPERVISED = "[Unit]\nAfter=haproxy.service\nStartLimitIntervalSec=0\n\n[Service]\nRestart=always\nRestartSec=1\n"
 #: A HAProxy that ends is noticed at once by its process, one that hangs by its silence. The limit is of microseconds at
 #: work without a pause: of the default, 10 ms, a busy emulated guest makes an end of the process that holds addresses.
+#: A master that returns from a freeze may announce the VIP before it gives way. Its last advert makes the other master
+#: announce the VIP again, at once and a second later.
 _HEAD = """global_defs {{
     router_id {name}
     vrrp_version {version}
     vrrp_garp_master_refresh 30
     vrrp_garp_master_refresh_repeat 1
+    vrrp_higher_prio_send_advert true
+    vrrp_garp_lower_prio_delay 1
     max_auto_priority 50
     vrrp_rlimit_rttime 1000000
     script_user nobody nogroup
