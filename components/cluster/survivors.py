@@ -56,9 +56,12 @@ def config(topology: Topology) -> str:
 
 
 def _neighbours(topology: Topology) -> str:
-    """Where nobody tells the survivors, a connection to a lost node fails at once only when ARP has failed."""
+    """Where nobody tells the survivors, a connection to a lost node fails at once only when ARP has failed.
+
+    An idle socket's next packet counts as a sign of the peer's life, so the timers must run out between two of those.
+    """
     seconds = fencing.silence(topology).neighbour
-    reachable, delay, retransmit = (30_000, 5, 1000) if seconds is None else (1000 * seconds, seconds, 200)
+    reachable, delay, retransmit = (30_000, 5, 1000) if seconds is None else (round(1000 * seconds), 0, 200)
     values = {"base_reachable_time_ms": reachable, "delay_first_probe_time": delay, "retrans_time_ms": retransmit}
     return "".join(f"net.ipv4.neigh.eth0.{name} = {value}\n" for name, value in values.items())
 

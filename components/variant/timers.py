@@ -96,7 +96,7 @@ class Silence:
     tick: int = 60
     heartbeat: int | None = None
     ovn: int = 60
-    neighbour: int | None = None
+    neighbour: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -234,7 +234,7 @@ _FAST = replace(
     reconnect_delay=0.1,
     cache_timeout=0.25,
     ovn_election=2,
-    unfenced=Silence(tick=5, heartbeat=4, ovn=5, neighbour=1),
+    unfenced=Silence(tick=5, heartbeat=4, ovn=5, neighbour=0.3),
 )
 PROFILES: Mapping[Profile, Timing] = {timing.profile: timing for timing in (_FAST, _UPSTREAM, _PATIENT)}
 

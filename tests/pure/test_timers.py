@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.cluster import cib, fencing
+from halab.components.cluster import cib, fencing, survivors
 from halab.components.plan import managed, plan
 from halab.components.services import messaging
 from halab.components.topology import Topology, derive
@@ -133,3 +133,11 @@ def test_a_victim_that_a_fault_cannot_have_is_refused(tmp_path: Path, fault: str
     workspace = described(tmp_path, "    hypervisor: {domain_type: lxc}\n")
     with pytest.raises(RefusedError, match=f"^--node: 'gateway-1': {rule}$"):
         experiment.applicable(workspace, fault, "gateway-1")
+
+
+@pytest.mark.parametrize(("stack", "reachable", "delay"), [("keepalived", 300, 0), ("collapsed", 30_000, 5)])
+def test_arp_gives_up_early_only_where_nobody_tells_the_survivors(stack: str, reachable: int, delay: int) -> None:
+    files = survivors.steps(under(Profile.FAST, stack))[0].files
+    (settings,) = (file.content for file in files if "sysctl" in file.path)
+    assert f"base_reachable_time_ms = {reachable}\n" in settings
+    assert f"delay_first_probe_time = {delay}\n" in settings
