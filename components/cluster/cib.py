@@ -180,15 +180,15 @@ def _not_on_draining(parent: ET.Element, vips: list[Vip]) -> None:
 def _alert(parent: ET.Element, topology: Topology, cluster: Cluster) -> None:
     alert = ET.SubElement(parent, "alert", id="fenced", path=survivors.ALERT)
     ET.SubElement(ET.SubElement(alert, "select"), "select_fencing")
-    prompt, timeout = topology.timing.prompt_fencing, topology.timing.stonith
-    members = " ".join(node.name for node in cluster.members)
-    parameters = {"pause": str(prompt.pause), "members": members} if prompt else {}
-    if prompt:
+    parameters, timeout = dict[str, str](), topology.timing.stonith
+    if prompt := topology.timing.prompt_fencing:
+        members = " ".join(node.name for node in cluster.members)
+        parameters |= {"pause": str(prompt.pause), "members": members, "turn": str(_POWER_ON_TURN)}
         timeout += prompt.pause + _POWER_ON_TURN * len(cluster.members)
-    if prompt and topology.running(Service.EVACUATOR):
-        computes = (node.name for node in topology.running(Service.COMPUTE) if node in cluster.remotes)
-        parameters |= {"evacuated": " ".join(computes), "evacuation": str(prompt.evacuation)}
-        timeout += prompt.evacuation
+        if topology.running(Service.EVACUATOR):
+            computes = (node.name for node in topology.running(Service.COMPUTE) if node in cluster.remotes)
+            parameters |= {"evacuated": " ".join(computes), "evacuation": str(prompt.evacuation)}
+            timeout += prompt.evacuation
     _set(alert, "meta_attributes", "fenced-meta", {"timeout": f"{timeout}s"})
     _set(alert, "instance_attributes", "fenced-params", parameters)
 

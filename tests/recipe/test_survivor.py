@@ -139,7 +139,7 @@ def test_a_compute_stays_off_while_its_instances_are_evacuated(tmp_path: Path, e
     ("members", "pause"), [("own a peer", "3"), ("peer own a", "3"), ("a peer own", "8"), ("a b own", "13")]
 )
 def test_the_survivors_take_turns_to_power_the_victim_on(tmp_path: Path, members: str, pause: str) -> None:
-    assert calls_of_a_reboot(tmp_path, pause="3", members=members) == [pause, "--unfence"]
+    assert calls_of_a_reboot(tmp_path, pause="3", members=members, turn="5") == [pause, "--unfence"]
 
 
 @pytest.mark.parametrize(

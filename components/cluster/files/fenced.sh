@@ -22,7 +22,7 @@ if [[ $action == reboot && -n ${pause:-} ]]; then
     # member steps in only if no power-on has been confirmed.
     for member in ${members:-}; do
         [[ $member != "${HOSTNAME%%.*}" ]] || break
-        [[ $member == "$node" ]] || ((pause += 5))
+        [[ $member == "$node" ]] || ((pause += ${turn:-0}))
     done
     echo $$ >"$due"
     sleep "$pause"
