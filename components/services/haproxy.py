@@ -100,11 +100,20 @@ def _balanced(topology: Topology, listener: Listener) -> Iterator[str]:
         yield "    option abortonclose"
         # A screen on which nothing happens.
         yield "    timeout tunnel 90m"
+        if topology.timing.proxy.repeats:
+            yield from _repeats(listener)
     nodes = topology.running(listener.service)
     options = "rise 2" + (f" maxconn {listener.at_once}" if listener.at_once else "")
     yield from _servers(topology, listener, nodes, options)
     if listener.at_once:
         yield from _transfers(listener, nodes)
+
+
+def _repeats(listener: Listener) -> Iterator[str]:
+    """An API that loses its database connection answers 500 or nothing. A write may have been committed anyway."""
+    yield "    retry-on conn-failure empty-response 500"
+    login = " || METH_POST { path /v3/auth/tokens }" if listener.service is Service.KEYSTONE else ""
+    yield f"    http-request disable-l7-retry unless METH_GET{login}"
 
 
 def _transfers(listener: Listener, nodes: Iterable[Node]) -> Iterator[str]:

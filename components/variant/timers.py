@@ -51,7 +51,7 @@ class Proxy:
 
     `observes`: a client's failed connection starts the faster checks. `relay_retries`: further attempts to reach the
     database. `database_checks`: its checks in each `haproxy_check`, so that a writer which shuts down loses its clients
-    at about the moment at which its VIPs move.
+    at about the moment at which its VIPs move. `repeats`: a read or a login that an API fails goes to another backend.
     """
 
     connect: int
@@ -61,6 +61,7 @@ class Proxy:
     observes: bool = True
     relay_retries: int = 0
     database_checks: int = 1
+    repeats: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -226,7 +227,7 @@ _FAST = replace(
     monitors=Monitors(haproxy=2, galera=10, rabbitmq=10, others=10),
     vrrp=Vrrp(advert=0.2, missed=10, check=1),
     haproxy_check=1,
-    proxy=Proxy(connect=250, answer=2000, retry=100, fall=7, relay_retries=3, database_checks=2),
+    proxy=Proxy(connect=250, answer=2000, retry=100, fall=7, relay_retries=3, database_checks=2, repeats=True),
     galera_suspect=2,
     evs=Evs(check=0.25, resend=0.25, install=0.5, inactive=15, wait_primary=120),
     raft_heartbeat=750,

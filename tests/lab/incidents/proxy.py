@@ -116,7 +116,7 @@ class TestProxy:
         cloud.wait_healthy(300)
 
     @pytest.mark.thorough
-    def test_requests_to_a_node_that_is_cut_off_end_within_a_minute(self, cloud: Cloud) -> None:
+    def test_reads_at_a_node_that_is_cut_off_are_repeated_elsewhere_within_a_minute(self, cloud: Cloud) -> None:
         proxy = holder(cloud, Service.PLACEMENT)
         victim = next(node for node in CONTROLLERS if node != proxy)
         with ThreadPoolExecutor() as pool:
@@ -126,7 +126,7 @@ class TestProxy:
             assert wait_for(lambda: int(sh(cloud, proxy, busy)) > 0, 20)
             sh(cloud, victim, "systemd-run --on-active=0.5 --timer-property=AccuracySec=1ms ip link set eth0 down")
             seen = requests.result()
-        assert 502 in {status for status, _ in seen}
+        assert {status for status, _ in seen} == {200}
         assert max(seconds for _, seconds in seen) < 60
         cloud.wait_healthy(300)
 
