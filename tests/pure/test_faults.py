@@ -58,7 +58,7 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(observers.PowerStates, "timeout", 1e4)
     monkeypatch.setattr(scenarios, "stopwatch", stopwatch)
     monkeypatch.setattr(scenarios, "next_command", lambda *_: "./halab recover")
-    for name, seconds in (("_TICK", 0.005), ("_BASELINE", 0.1), ("_CHECKS", 0.1)):
+    for name, seconds in (("_TICK", 0.005), ("_BASELINE", 0.1), ("_CHECKS", 0.1), ("_BOOT", 0.1), ("_SEEN", 0)):
         monkeypatch.setattr(scenarios, name, seconds)
     monkeypatch.setattr(scenarios, "_slowest_detector", lambda topology: topology.timing.detection(3))
     monkeypatch.setattr(experiment, "_LEAST", 0.1)
@@ -404,6 +404,20 @@ def test_a_healthy_cloud_has_recovered_only_when_it_has_had_time_to_notice(cloud
         assert run.wait_recovered(1e4)
     assert run.history.of(Kind.RECOVERED)[0].at - run.history.injected >= 2.2
     assert run.check(checkers.recovered).ok
+
+
+@pytest.mark.parametrize("restarts", [False, True], ids=["shutdown", "boot"])
+def test_no_health_check_competes_with_a_victim_s_shutdown_or_boot(
+    cloud: StandIn, monkeypatch: pytest.MonkeyPatch, restarts: bool
+) -> None:
+    monkeypatch.setattr(scenarios, "_BOOT", 3.0)
+    node = cloud.node("controller-1")
+    with Scenario(cloud) as run:
+        with run.inject(faults.Kill(node, "haproxy") if restarts else faults.Reboot(node)):
+            if restarts:
+                run.note(Kind.RESTART, "restarted", node.name)
+        assert run.wait_recovered(1e4)
+    assert run.history.of(Kind.HEALTHY)[0].at - run.history.injected > 2.9
 
 
 def test_the_events_tell_each_change_of_health_once_and_outlast_a_failed_check(cloud: StandIn) -> None:

@@ -34,6 +34,8 @@ from halab.status.advice import next_command
 _BASELINE, _CHECKS, _EMULATED_BASELINE, _EMULATED_CHECKS = 5.0, 1.5, 20.0, 10.0
 #: Seconds for every probe to get its first answer, and for a baseline, which a busy host is slow to give.
 _FIRST_ANSWER, _BASELINE_TIMEOUT = 180.0, 600.0
+#: Seconds for a node's shutdown or early boot, and for the observer to see that an undo has powered a node on.
+_BOOT, _SEEN = 7.0, 2 * observers.PowerStates.interval
 _TICK = 0.1
 
 
@@ -162,6 +164,7 @@ class Scenario:
         while self.wait(lambda: not self.failing(), deadline - self.clock()):
             if not any(event.kind is Kind.STEADY and event.at > self._injected for event in self._events):
                 self.note(Kind.STEADY, "all probes succeed")
+            self.wait(lambda: not self._booting(), deadline - self.clock())
             began, seen = self.clock(), len(self._restarts())
             problem = self._problem()
             self._note_health(problem, began)
@@ -227,6 +230,11 @@ class Scenario:
         failing = [(name, one) for name, one in self._probes() if one.stopped or not one.has_baseline(seconds)]
         erring = [f"{name}: {runner.error}" for name, runner in failing if runner.error]
         return "; ".join(erring or [f"{name}: no answer" for name, _ in failing])
+
+    def _booting(self) -> bool:
+        """A health check cannot pass then, and on a small host the two together make the probes time out."""
+        pauses = {Kind.RESTART: _BOOT, Kind.UNDO: _SEEN, Kind.INJECT: _BOOT if self._boots and self._victims else 0}
+        return any(self.clock() < event.at + pauses.get(event.kind, 0) for event in self._events)
 
     def _problem(self) -> str:
         """One health check; "" for a healthy cloud."""

@@ -40,9 +40,9 @@ def request_timeout(topology: Topology, *, emulated: bool) -> float:
 
 
 def gentle_spacing(cores: int) -> float:
-    """The spacing with which a poll takes half of the host. Every node has an equal share of the processors, so
+    """The spacing with which a poll takes a quarter of the host. Every node has an equal share of the processors, so
     scripts on all nodes at once leave the APIs too little to answer in time."""
-    return 2 * _COST / cores
+    return 4 * _COST / cores
 
 
 def stretched(timeout: float, earlier: Iterable[NodeAnswer]) -> float:
