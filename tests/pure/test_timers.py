@@ -96,6 +96,7 @@ def test_the_alert_has_time_for_the_last_member_s_power_on() -> None:
     topology = under(Profile.FAST)
     root = cib.configuration(topology, topology.clusters[0], managed(topology))
     values = {pair.attrib["name"]: pair.attrib["value"] for pair in root.iterfind("alerts//nvpair")}
+    assert values["turn"] == "5"
     last_turn = int(values["pause"]) + int(values["turn"]) * (len(values["members"].split()) - 1)
     assert int(values["timeout"].removesuffix("s")) >= last_turn + topology.timing.stonith
 
