@@ -14,7 +14,8 @@ from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 from halab.components.variant.timers import Timing
 
-RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
+MEMBER = Path(__file__).parent / "files" / "galera_member.sh"
+RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (MEMBER,))
 PORT = 3306
 CHECK_PORT = 9200
 REPLICATION_PORT = 4567

@@ -13,19 +13,6 @@ configure() {
     say "galera: configured"
 }
 
-status() { mysql --connect-timeout=10 -N -B -e "SHOW GLOBAL STATUS LIKE '$1'" | cut -f2; }
-
-synced() {
-    local state
-    [ -S /run/mysqld/mysqld.sock ] || {
-        printf 'MariaDB has not made its socket yet\n'
-        return 1
-    }
-    state=$(status wsrep_local_state_comment) || return 1
-    printf 'local state %s\n' "$state"
-    [ "$state" = Synced ]
-}
-
 # serves ADDRESS: the member's check says 200. Without curl: this is asked again and again.
 serves() {
     local line=''
@@ -83,7 +70,7 @@ start() {
     # for when it starts is no reason to restart it.
     (converge_unit mariadb.service <(grep -v '^wsrep_cluster_address' "$CONFIG") "$CERTIFICATE" 4>&1) ||
         printf 'the unit goes on trying\n'
-    retry_until 900 "this node to be Synced" synced
+    retry_until 900 "this node to be Synced" joined
     say "galera: synced"
 }
 

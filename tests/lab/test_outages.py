@@ -38,6 +38,13 @@ def test_up_fails_without_a_database_and_recover_brings_it_back_without_state_fi
     assert newest in sh(cloud, MEMBERS[0], "mysql -N -e 'SHOW DATABASES'").split()
 
 
+def test_recover_restarts_a_database_that_runs_outside_its_cluster(cloud: Cloud) -> None:
+    sh(cloud, MEMBERS[-1], "mysql -e \"SET GLOBAL wsrep_cluster_address = ''\"")
+    assert "outside a primary component" in cli(cloud).run("status", code=1)
+    cli(cloud).run("recover")
+    cloud.wait_healthy(300)
+
+
 def test_a_partition_gives_a_vip_two_owners_and_the_verdict_fail(cloud: Cloud) -> None:
     said = cli(cloud).run("fault", "run", "partition", "--no-restore", "--json", "--limit", "400", code=1)
     result, _ = json.JSONDecoder().raw_decode(said)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import shutil
+import stat
 import subprocess
 import sys
 from pathlib import Path
@@ -97,6 +98,23 @@ def test_the_first_member_gets_a_state_file_from_its_data_if_it_has_no_usable_on
     node.tool("galera_recovery", f"echo --wsrep_start_position={UUID}:318")
     node.run("allow_bootstrap")
     assert (node.root / "mysql/grastate.dat").read_text() == STATE.format(seqno=318, last=1)
+
+
+@pytest.mark.parametrize(
+    ("seen", "restarts"),
+    [("Disconnected Initialized", 1), ("non-Primary Initialized", 0), ("Disconnected Inconsistent", 0)],
+)
+def test_only_a_member_that_left_the_cluster_with_consistent_data_is_restarted(
+    node: Node, seen: str, restarts: int
+) -> None:
+    answers, calls = node.root / "answers", node.root / "calls"
+    answers.write_text("\n".join((*seen.split(), "Primary", "Synced")))
+    os.mknod(node.root / "run/mysqld.sock", stat.S_IFSOCK)
+    node.tool("mysql", f"head -1 {answers}; sed -i 1d {answers}")
+    node.tool("systemctl", f"echo $1 >>{calls}")
+    node.run("join_galera")
+    assert calls.read_text().count("restart") == restarts
+    assert not answers.read_text()
 
 
 def test_a_queue_says_whom_it_knows_and_who_ran_with_it_last(node: Node) -> None:

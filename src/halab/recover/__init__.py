@@ -12,8 +12,9 @@ from enum import StrEnum
 from pathlib import Path
 
 from halab.components.recipe import Recipe
+from halab.components.services.galera import MEMBER
 
-RECIPE = Recipe(Path(__file__).with_name("recover.sh"))
+RECIPE = Recipe(Path(__file__).with_name("recover.sh"), (MEMBER,))
 _NO_UUID = "00000000-0000-0000-0000-000000000000"
 
 

@@ -6,8 +6,6 @@ QUEUE=/var/lib/rabbitmq/mnesia
 
 state_of() { sed -n "s/^$1: *//p" "$DATA/grastate.dat"; }
 
-status() { timeout 20 mysql --connect-timeout=10 -N -B -e "SHOW GLOBAL STATUS LIKE '$1'" | cut -f2; }
-
 look_galera() {
     say "mariadb=$(systemctl is-active mariadb)"
     # An image brings a state file and no cache.
@@ -76,17 +74,6 @@ allow_bootstrap() {
     say "galera: wrote grastate.dat on $HOSTNAME, at $position"
 }
 
-synced() {
-    local component state
-    [ -S /run/mysqld/mysqld.sock ] || {
-        printf 'mariadb is %s\n' "$(systemctl is-active mariadb)"
-        return 1
-    }
-    component=$(status wsrep_cluster_status) && state=$(status wsrep_local_state_comment) || return 1
-    printf '%s, %s\n' "$component" "$state"
-    [ "$component $state" = 'Primary Synced' ]
-}
-
 # Galera ignores it while the members' view is changing.
 promoted() {
     if ! synced; then
@@ -115,7 +102,7 @@ halt_galera() { systemctl stop mariadb; }
 # Its start may fail until the others have noticed that it is gone; the unit tries again.
 join_galera() {
     systemctl start --no-block mariadb
-    retry_until 900 "this node to be Synced" synced
+    retry_until 900 "this node to be Synced" joined
     say "galera: $HOSTNAME is synced"
 }
 
