@@ -32,7 +32,8 @@ case $1 in
         *) echo exit-code ;;
     esac ;;
     start) [ ! -e broken ] || exit 1; if [ -e slow ]; then echo activating; else echo active; fi >state ;;
-    stop) [ ! -e broken ] || exit 1; echo inactive >state ;;
+    kill) rm -f deaf ;;
+    stop) [ ! -e broken ] || exit 1; [ ! -e deaf ] || exec sleep 100; echo inactive >state ;;
     reset-failed) echo inactive >state ;;
 esac
 """
@@ -83,6 +84,13 @@ def agent(tmp_path: Path, broker: int) -> Agent:
     made = Agent(tmp_path, broker)
     made.unit("inactive")
     return made
+
+
+def test_a_stop_repeats_the_signal_that_a_starting_member_has_dropped(agent: Agent) -> None:
+    agent.unit("activating")
+    (agent.root / "deaf").touch()
+    assert agent("stop") == SUCCESS
+    assert [call.split()[0] for call in agent.calls] == ["stop", "kill", "stop"]
 
 
 def test_starting_and_stopping_twice_is_as_good_as_once(agent: Agent, silent_port: str) -> None:
