@@ -262,6 +262,18 @@ def test_a_ban_is_named_only_where_it_stops_a_service(topology: Topology, answer
     assert "crm_resource --clear --resource memcached-clone" in next_command(topology, report)
 
 
+@pytest.mark.parametrize(("role", "failed"), [("Started", "true"), ("Stopping", "false"), ("Demoting", "false")])
+@pytest.mark.parametrize("service", ["rabbitmq", "galera"])
+def test_a_member_that_answers_while_pacemaker_stops_it_is_degraded(
+    topology: Topology, answers: Answers, service: str, role: str, failed: str
+) -> None:
+    instance = '"x:{}" role="{}" active="true" failed="{}" blocked="false"><node name="controller-2"/>'
+    edit(answers, "crm", instance.format(service, "Started", "false"), instance.format(service, role, failed))
+    report = status.report(topology, answers, {})
+    assert report.health is Health.DEGRADED
+    assert report.troubles[0].startswith(f"{service} on controller-2: answers, but Pacemaker's state is")
+
+
 def test_a_database_member_that_takes_no_writes_has_failed(topology: Topology, answers: Answers) -> None:
     edit(answers, "galera", "Synced", "Donor/Desynced", "controller-1")
     assert "controller-1" in status.report(topology, answers, {}).serving(Service.GALERA)

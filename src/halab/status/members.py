@@ -55,7 +55,9 @@ class Evidence:
             found = self._unstarted(Health.FAILED) or self._mount() or self._units(Health.FAILED)
             return found or self._workers(Health.FAILED, own) or own or Member(self.node.name, "active")
         found = self._mount() or self._units(Health.DEGRADED) or self._workers(Health.DEGRADED, own)
-        return found or (own if own.reason else self._unstarted(Health.DEGRADED) or self._excluded() or own)
+        if found or own.reason:
+            return found or own
+        return self._unstarted(Health.DEGRADED) or self._stopping() or self._excluded() or own
 
     def _is(self, state: str, health: Health, reason: Reason | None, unit: str = "") -> Member:
         return Member(self.node.name, state, health, reason, unit)
@@ -119,6 +121,15 @@ class Evidence:
         if any((one.resource, one.node) == (self.service, name) for one in cluster.failures):
             return self._is(f"{state} after a failure", health, Reason.RESOURCE_FAILED)
         return self._is(state, health, Reason.RESOURCE_STOPPED)
+
+    def _stopping(self) -> Member | None:
+        """The member still answers while Pacemaker stops or recovers it."""
+        for instance in self.cluster.resources if self.cluster else ():
+            here = instance.id == self.service and self.node.name in instance.nodes
+            if here and (instance.failed or instance.role in ("Stopping", "Demoting")):
+                state = "failed" if instance.failed else instance.role.lower()
+                return self._is(f"answers, but Pacemaker's state is {state}", Health.DEGRADED, Reason.RESOURCE_STOPPED)
+        return None
 
     @property
     def _managed(self) -> bool:
