@@ -142,6 +142,10 @@ def test_the_survivors_take_turns_to_power_the_victim_on(tmp_path: Path, members
     assert calls_of_a_reboot(tmp_path, pause="3", members=members, turn="5") == [pause, "--unfence"]
 
 
+def test_the_survivors_also_take_turns_under_the_cib_of_an_earlier_release(tmp_path: Path) -> None:
+    assert calls_of_a_reboot(tmp_path, pause="3", members="a peer own") == ["8", "--unfence"]
+
+
 @pytest.mark.parametrize(
     ("action", "node", "status", "powered"),
     [("on", "peer", 0, False), ("off", "peer", 0, False), ("on", "peer", -62, True), ("on", "other", 0, True)],

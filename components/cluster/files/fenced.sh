@@ -19,10 +19,10 @@ if [[ $action == reboot && -n ${pause:-} ]]; then
     # The survivors finish their failover before the victim's boot competes for the host.
     if [[ " ${evacuated:-} " == *" $node "* ]]; then pause=${evacuation:?}; fi
     # Pacemaker 3.0's fencer can crash when it merges simultaneous requests. So the members take turns, and a later
-    # member steps in only if no power-on has been confirmed.
+    # member steps in only if no power-on has been confirmed. During an upgrade, the CIB may not name a `turn` yet.
     for member in ${members:-}; do
         [[ $member != "${HOSTNAME%%.*}" ]] || break
-        [[ $member == "$node" ]] || ((pause += ${turn:-0}))
+        [[ $member == "$node" ]] || ((pause += ${turn:-5}))
     done
     echo $$ >"$due"
     sleep "$pause"
