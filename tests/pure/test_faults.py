@@ -413,11 +413,24 @@ def test_no_health_check_competes_with_a_victim_s_shutdown_or_boot(
     monkeypatch.setattr(scenarios, "_BOOT", 3.0)
     node = cloud.node("controller-1")
     with Scenario(cloud) as run:
-        with run.inject(faults.Kill(node, "haproxy") if restarts else faults.Reboot(node)):
-            if restarts:
-                run.note(Kind.RESTART, "restarted", node.name)
+        with run.inject(faults.PowerOff(node) if restarts else faults.Reboot(node)):
+            pass
+        if restarts:
+            run.wait_fenced(node, 1e4)
         assert run.wait_recovered(1e4)
     assert run.history.of(Kind.HEALTHY)[0].at - run.history.injected > 2.9
+
+
+def test_a_fault_after_a_reboot_does_not_pause_the_health_checks(
+    cloud: StandIn, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    node = cloud.node("controller-1")
+    with Scenario(cloud) as run:
+        with run.inject(faults.Reboot(node)):
+            monkeypatch.setattr(scenarios, "_BOOT", 1e6)
+        with run.inject(faults.Kill(node, "haproxy")):
+            run.wait_recovered(600)
+    assert run.history.of(Kind.HEALTHY)[0].at < 600
 
 
 def test_the_events_tell_each_change_of_health_once_and_outlast_a_failed_check(cloud: StandIn) -> None:

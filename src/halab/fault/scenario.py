@@ -56,7 +56,7 @@ class Scenario:
         cancel: threading.Event | None = None,
     ) -> None:
         self.cloud, self.seed = cloud, secrets.randbelow(2**31) if seed is None else seed
-        watching = {observers.POWER: observers.PowerStates(self._note_restart), observers.VIPS: observers.VipOwners()}
+        watching = {observers.POWER: observers.PowerStates(self._booting), observers.VIPS: observers.VipOwners()}
         for name, workload in (workloads or {}).items():
             if name in watching or not isinstance(workload, Workload):
                 raise RefusedError(f"workloads: {name!r}: a Workload is needed, not named {' or '.join(watching)}")
@@ -66,6 +66,7 @@ class Scenario:
         self._events: list[Event] = []
         self._victims: frozenset[str] = frozenset()
         self._boots: Boots | None = None
+        self._pauses = [0.0]
         self._injected, self._running, self._cleanup = 0.0, False, ExitStack()
         self._emulated, workspace = cloud.connection.domain_type == EMULATED, cloud.connection.workspace
         stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
@@ -115,6 +116,8 @@ class Scenario:
         self.cloud.injections += 1
         self._victims |= {node.name for node in fault.nodes}
         self._injected = self.note(Kind.INJECT, str(fault)).at
+        if fault.may_reboot and fault.nodes:
+            self._pause_checks(_BOOT)
         for runner in self._runners.values():
             runner.hurry()
         try:
@@ -125,6 +128,7 @@ class Scenario:
         finally:
             injection.undo()
             self.note(Kind.UNDO, "; ".join(injection.repairs) or "the fault is over")
+            self._pause_checks(_SEEN)
 
     def wait(self, condition: Callable[[], object], timeout: float) -> bool:
         """Returns whether the condition became true within `timeout` seconds."""
@@ -164,7 +168,7 @@ class Scenario:
         while self.wait(lambda: not self.failing(), deadline - self.clock()):
             if not any(event.kind is Kind.STEADY and event.at > self._injected for event in self._events):
                 self.note(Kind.STEADY, "all probes succeed")
-            self.wait(lambda: not self._booting(), deadline - self.clock())
+            self.wait(lambda: self.clock() >= max(self._pauses), deadline - self.clock())
             began, seen = self.clock(), len(self._restarts())
             problem = self._problem()
             self._note_health(problem, began)
@@ -231,10 +235,13 @@ class Scenario:
         erring = [f"{name}: {runner.error}" for name, runner in failing if runner.error]
         return "; ".join(erring or [f"{name}: no answer" for name, _ in failing])
 
-    def _booting(self) -> bool:
-        """A health check cannot pass then, and on a small host the two together make the probes time out."""
-        pauses = {Kind.RESTART: _BOOT, Kind.UNDO: _SEEN, Kind.INJECT: _BOOT if self._boots and self._victims else 0}
-        return any(self.clock() < event.at + pauses.get(event.kind, 0) for event in self._events)
+    def _pause_checks(self, seconds: float) -> None:
+        """No health check passes during a shutdown or boot, and on a small host both together make probes time out."""
+        self._pauses.append(self.clock() + seconds)
+
+    def _booting(self, node: str) -> None:
+        self._pause_checks(_BOOT)
+        self._note_restart(node)
 
     def _problem(self) -> str:
         """One health check; "" for a healthy cloud."""
