@@ -433,6 +433,41 @@ def test_a_fault_after_a_reboot_does_not_pause_the_health_checks(
     assert run.history.of(Kind.HEALTHY)[0].at < 600
 
 
+STARTING = "keystone.service loaded activating auto-restart keystone\n"
+
+
+def test_no_health_check_runs_while_a_victim_starts_a_service(cloud: StandIn, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(scenarios, "_START", 1e6)
+    answers, left_at_checks = [STARTING] * 3, []
+    with injected(cloud) as run:
+        cloud.hypervisor.answer = lambda node, script: answers.pop() if answers and "activating" in script else None
+        cloud.troubles = lambda: left_at_checks.append(len(answers)) or ()
+        assert run.wait_recovered(1e4)
+    assert set(left_at_checks) == {0}
+    texts = [event.text for event in run.history.of(Kind.HEALTHY, Kind.UNHEALTHY)]
+    assert texts == ["controller-1 is starting keystone", "the cloud is healthy"]
+
+
+@pytest.mark.parametrize("answers", [True, False], ids=["never starts", "does not answer"])
+def test_a_victim_cannot_postpone_the_health_checks_for_ever(
+    cloud: StandIn, monkeypatch: pytest.MonkeyPatch, answers: bool
+) -> None:
+    monkeypatch.setattr(scenarios, "_START", 3.0 if answers else 1e6)
+
+    def answer(node: str, script: str) -> str | None:
+        if "activating" not in script:
+            return None
+        if answers:
+            return STARTING
+        raise RemoteError(node, "no answer within 5 s")
+
+    found = [("no quorum",)]
+    with injected(cloud) as run:
+        cloud.hypervisor.answer, cloud.troubles = answer, lambda: found.pop() if found else ()
+        run.wait_recovered(600)
+    assert run.history.of(Kind.UNHEALTHY)[-1].text == "no quorum"
+
+
 def test_the_events_tell_each_change_of_health_once_and_outlast_a_failed_check(cloud: StandIn) -> None:
     found: list[Any] = [("galera: Joining",), ("galera: Joining",), HalabError("libvirt does not answer")]
 

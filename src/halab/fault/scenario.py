@@ -25,6 +25,7 @@ from halab.fault.injection import Fault, Injection
 from halab.fault.outage import QUIET
 from halab.fault.result import folder
 from halab.fault.runner import Runner, Workload, reason, stopwatch
+from halab.fault.starting import starting
 from halab.fault.verdict import Checker, Report, judge
 from halab.stack import undo
 from halab.stack.nodes import EMULATED
@@ -36,6 +37,8 @@ _BASELINE, _CHECKS, _EMULATED_BASELINE, _EMULATED_CHECKS = 5.0, 1.5, 20.0, 10.0
 _FIRST_ANSWER, _BASELINE_TIMEOUT = 180.0, 600.0
 #: Seconds for a node's shutdown or early boot, and for the observer to see that an undo has powered a node on.
 _BOOT, _SEEN = 7.0, 2 * observers.PowerStates.interval
+#: Seconds for which a starting service postpones the health checks. It may be waiting for a cause that only they find.
+_START = 60.0
 _TICK = 0.1
 
 
@@ -163,14 +166,14 @@ class Scenario:
         A healthy cloud may not have noticed the fault yet. So it must be healthy after all victims have restarted, or
         else after every failure detector has had its time.
         """
-        deadline, problem = self.clock() + timeout, ""
+        deadline, postponable, problem = self.clock() + timeout, self.clock() + _START, ""
         settled = self._injected + _slowest_detector(self.cloud.topology)
         while self.wait(lambda: not self.failing(), deadline - self.clock()):
             if not any(event.kind is Kind.STEADY and event.at > self._injected for event in self._events):
                 self.note(Kind.STEADY, "all probes succeed")
             self.wait(lambda: self.clock() >= max(self._pauses), deadline - self.clock())
             began, seen = self.clock(), len(self._restarts())
-            problem = self._problem()
+            problem = (began < postponable and self._starting()) or self._problem()
             self._note_health(problem, began)
             rebooted = self._boots.rebooted if self._boots else frozenset()
             victims = self._victims or rebooted
@@ -242,6 +245,9 @@ class Scenario:
     def _booting(self, node: str) -> None:
         self._pause_checks(_BOOT)
         self._note_restart(node)
+
+    def _starting(self) -> str:
+        return next(filter(None, (starting(self.cloud.node(name)) for name in sorted(self._victims))), "")
 
     def _problem(self) -> str:
         """One health check; "" for a healthy cloud."""

@@ -74,7 +74,7 @@ class Hypervisor:
             text = str(int(node == topology.running(Service.COMPUTE)[-1].name))
         elif "boot_id" in script:
             text = "boot a\nclock 1\n"
-        else:
+        elif "--state=activating" not in script:
             self.done.append(f"{node}: {script.splitlines()[-1]}")
         return Outcome(0, text or "", "")
 
