@@ -87,6 +87,9 @@ def _proxy(topology: Topology, listener: Listener) -> str:
     tls = f" ssl crt {CERTIFICATE} alpn http/1.1" if listener.tls else ""
     # Only a transparent socket can still send its answer, or a reset, after the VIP has left this node.
     bind = f"    bind {vip.ip}:{listener.port} transparent{tls}"
+    if listener.single:
+        # Keepalive is off while an answer is unacknowledged, and the acknowledgement goes to the VIP's new owner.
+        bind += " tcp-ut 20s"
     lines = [f"listen {listener.proxy}", bind, f"    mode {listener.mode}"]
     lines += _single(topology, listener) if listener.single else _balanced(topology, listener)
     return "\n".join(lines) + "\n"

@@ -109,6 +109,22 @@ class TestProxy:
         cloud.wait_healthy(300)
 
     @pytest.mark.thorough
+    def test_a_session_ends_whose_answer_was_sent_after_its_vip_had_moved(self, cloud: Cloud) -> None:
+        node, resource = holder(cloud, Service.GALERA), cloud.topology.vip(Service.GALERA).resource
+        with cloud.mysql() as session, ThreadPoolExecutor() as pool:
+            member, number = writer(cloud), session.thread_id()
+            state = f"SELECT state FROM information_schema.processlist WHERE id = {number}"
+            pool.submit(session.query, "SELECT SLEEP(120)")
+            assert wait_for(lambda: cloud.sql(state, member) == [("User sleep",)], 20)
+            try:
+                sh(cloud, node, f"crm_resource --move --resource {resource} && crm_resource --wait")
+                cloud.sql(f"KILL QUERY {number}", member)
+                assert wait_for(lambda: not cloud.sql(state, member), 60, interval=1)
+            finally:
+                sh(cloud, node, f"crm_resource --clear --resource {resource}")
+        cloud.wait_healthy(300)
+
+    @pytest.mark.thorough
     def test_pacemaker_restarts_a_haproxy_that_hangs(self, cloud: Cloud) -> None:
         node = holder(cloud, Service.GALERA)
         sh(cloud, node, "systemctl kill --signal=STOP haproxy")
