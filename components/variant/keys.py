@@ -138,6 +138,7 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
                 Choices(OPENABLE, Service),
                 "the services that the gateways expose, if the stack has them",
             ),
+            "egress": (Flag(), "whether nodes and instances reach the networks beyond this host"),
         },
     ),
     "cluster": _defaults(

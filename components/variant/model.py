@@ -164,12 +164,14 @@ class RoleSpec:
 class Networks:
     """`cloud` joins all nodes; `outer` is the outside, where only gateways have a foot. None: derived from the name.
 
-    `open`: what of the cloud the outside reaches, where it runs.
+    `open`: what of the cloud the outside reaches, where it runs. `egress`: whether nodes and instances reach what
+    this host reaches.
     """
 
     cloud: IPv4Network | None = None
     outer: IPv4Network | None = None
     open: tuple[Service, ...] = (Service.NOVA, Service.HORIZON, Service.CONSOLE)
+    egress: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from importlib import import_module
+from importlib import import_module, util
 from typing import Annotated, Any
 
 import typer
@@ -30,10 +30,11 @@ app = typer.Typer(
 )
 #: The modules of the commands, in the order of the help.
 _COMMANDS = (
-    *("up", "down", "recover", "replace", "fork", "new", "list", "prune", "preview", "status", "dashboard", "verify"),
-    *("compare", "env", "ssh", "console", "logs", "doctor", "graph", "bench", "test", "plugin"),
+    *("up", "stop", "down", "recover", "replace", "fork", "new", "schema", "list", "prune", "preview", "status"),
+    *("dashboard", "verify", "compare", "env", "open", "ssh", "console", "logs", "node", "doctor", "graph", "bench"),
+    *("test", "plugin"),
 )
-for name in _COMMANDS:
+for name in (name for name in _COMMANDS if util.find_spec(f"halab.cli.{name}")):
     if hasattr(module := import_module(f"halab.cli.{name}"), "register"):
         module.register(app)
     else:
