@@ -70,7 +70,6 @@ def test_a_cloud_that_was_worked_on_does_not_become_a_golden_one(cloud: Cloud) -
     file.write_text(yaml.safe_dump(tree, sort_keys=False))
     changed = cli(cloud).json(*UP)
     assert (changed["changed"], changed["golden"]["kept"]) == (True, None)
-    assert "./halab snapshot save NAME" in cli(cloud).run("fault", "run", "vip-owner-off", code=2)
     assert "./halab snapshot save NAME" in cli(cloud).run("fork", cloud.name, "mine", code=2)
     down(cloud)
     file.write_text(original)

@@ -237,10 +237,18 @@ class Cloud(AbstractContextManager["Cloud"]):
 
     @translated()
     def restore(self, name: str = "golden", *, overcommit: bool = False) -> SnapshotResult:
-        """Replace the cloud by a snapshot, also after `down`. "golden" is the cloud as its first `up` left it."""
-        from halab.snapshot import command
+        """Replace the cloud by a snapshot, also after `down`. "golden" is the unused cloud of the stack file; if
+        there is no such snapshot yet, that cloud is built and saved."""
+        from halab.snapshot import command, store
 
-        snapshot = command.find(workspace := self._desired(), name)
+        workspace = self._desired()
+        try:
+            snapshot = command.find(workspace, name)
+        except store.NoGoldenError:
+            from halab.up import rebuild
+
+            self.close()
+            return rebuild.run(workspace, self._reporter, overcommit=overcommit, first=self._claim)
         return command.restore(workspace, snapshot, self._reporter, overcommit=overcommit, first=self._claim)
 
     @translated()

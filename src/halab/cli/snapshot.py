@@ -26,7 +26,7 @@ All nodes are suspended together, so a snapshot is consistent across clusters, d
 
 ./halab snapshot restore before              also works after ./halab down
 
-./halab snapshot restore golden              as the last verified up left it
+./halab snapshot restore golden              the unused cloud of the stack file
 
 ./halab snapshot list
 
@@ -57,7 +57,7 @@ def save(
 def restore(
     name: Annotated[
         str,
-        typer.Argument(metavar="NAME", help="A snapshot's name, or golden for the one that ./halab up would restore."),
+        typer.Argument(metavar="NAME", help="A snapshot's name, or golden, which is built if it is missing."),
     ],
     stack: options.Stack = options.DEFAULT_STACK,
     overcommit: Annotated[bool, typer.Option("--overcommit", help="Continue even if memory or disk is short.")] = False,

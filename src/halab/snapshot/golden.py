@@ -73,7 +73,7 @@ def keep(workspace: Workspace, choice: Choice, reporter: Reporter, *, anew: bool
     snapshot = store.golden(workspace.state, key(workspace, site.kind))
     if not workspace.untouched:
         if anew or not snapshot.exists():
-            reporter.say("no golden snapshot is saved: this cloud may have been used, and only a first up saves one")
+            reporter.say("no golden snapshot is saved, since this cloud may have been used; fault run builds one")
         return None
     if snapshot.exists():
         if not anew and _is_readable(snapshot):

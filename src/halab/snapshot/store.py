@@ -29,6 +29,10 @@ _PARTIAL, _LOCK, _NEEDED, _USED = ".partial", ".lock", ".needed", ".used"
 _GIB = 1024**3
 
 
+class NoGoldenError(RefusedError):
+    """No golden snapshot matches the stack."""
+
+
 @dataclass(frozen=True, slots=True)
 class Snapshot:
     """A saved cloud. A `golden` one was kept by `up`, and its name derives from its key."""
@@ -119,11 +123,10 @@ def find(state: Path, stack: str, name: str, key: str = "") -> Snapshot:
     if name == GOLDEN:
         fitting = [snapshot for snapshot in mine if snapshot.golden and snapshot.folder.name == key]
         if not fitting:
-            raise RefusedError(
-                f"{stack}: no golden snapshot matches the stack file, recipes and images; only a first up saves one\n"
-                f"to build one, losing the present cloud: ./halab down --stack {stack} && ./halab up --stack {stack}\n"
-                f"to use the present cloud: ./halab snapshot save NAME --stack {stack}, then fault run --from NAME or "
-                "fork --snapshot NAME"
+            raise NoGoldenError(
+                f"{stack}: no golden snapshot matches the stack file, recipes and images\n"
+                f"to build one, losing the present cloud: ./halab snapshot restore golden --stack {stack}\n"
+                f"to use the present cloud: ./halab snapshot save NAME --stack {stack}, then use that snapshot"
             )
     elif name.startswith(f"{GOLDEN}-"):
         fitting = [

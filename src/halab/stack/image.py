@@ -38,6 +38,11 @@ def ensure(workspace: Workspace, reporter: Reporter, *, containers: bool = False
     _build(list(layers.values()), reporter.console)
 
 
+def ensure_current(workspace: Workspace, reporter: Reporter, *, containers: bool) -> None:
+    """Build the images that a new cloud of the stack gets, whichever the present one has pinned."""
+    _build([spec.top(name, containers=containers) for name in pinned.names(workspace.topology)], reporter.console)
+
+
 def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
     """Have the stack take today's images at its next up. No node is touched."""
     stack, used = workspace.stack, pinned.names(workspace.topology)
