@@ -28,12 +28,28 @@ _ALIKE = 0.8
 _NOTE = re.compile(rf"^# The timer profile in effect: ({'|'.join(PROFILES)})\n", re.MULTILINE)
 #: A stack file's name, given for the stack's.
 _FILE = re.compile(rf"(?:.*/)?(?:Pulumi\.)?({STACK_NAME.pattern})\.ya?ml")
+#: In the project of an installed halab, `stacks` links to the user's folder and `shipped` to the package's.
+_STACKS, _EXAMPLES = ("stacks", "shipped"), ("stacks/examples", "shipped/examples")
 
 
-def stack_file(project: Path, name: str) -> Path:
-    """The user's own; else, in the project of an installed halab, the one that comes with it. It need not exist."""
-    own, shipped = (project / folder / f"Pulumi.{name}.yaml" for folder in ("stacks", "shipped"))
-    return shipped if os.path.exists(shipped) and not os.path.lexists(own) else own
+def stack_file(project: Path, name: str, *, examples: bool = True) -> Path:
+    """The user's own file, which need not exist, or else the architecture or example that comes with halab.
+
+    A new stack may take an example's name, so its file is looked up without `examples`.
+    """
+    files = [project / folder / f"Pulumi.{name}.yaml" for folder in (*_STACKS, *(_EXAMPLES if examples else ()))]
+    return next(filter(os.path.lexists, files), files[0])
+
+
+def example_files(project: Path) -> dict[str, Path]:
+    """By name."""
+    return _files(project, _EXAMPLES)
+
+
+def _files(project: Path, folders: tuple[str, ...]) -> dict[str, Path]:
+    files = (file for folder in reversed(folders) for file in (project / folder).glob("Pulumi.*.yaml"))
+    named = {file.stem.removeprefix("Pulumi."): file for file in files}
+    return {name: named[name] for name in sorted(named) if STACK_NAME.fullmatch(name)}
 
 
 def load(project: Path, name: str) -> Stack:
@@ -107,22 +123,27 @@ def _bytes(path: Path, source: str, name: str) -> bytes:
             raise StackError(source, [f"{status.st_size} bytes: {rule}; stacks/Pulumi.collapsed.yaml has about 1000"])
         return path.read_bytes()
     except FileNotFoundError:
-        raise StackError("--stack", [f"{name!r}: no file {source}; {_instead(path, name)}"]) from None
+        where = f" in {shown(str(_home(path)), 200)}" if _home(path) != path.parents[1] else ""
+        raise StackError("--stack", [f"{name!r}: no file {source}{where}; {_instead(path, name)}"]) from None
     except OSError as error:
         raise StackError(source, [f"cannot be read: {error.strerror}"]) from None
 
 
+def _home(path: Path) -> Path:
+    """The folder that has stacks/, as the user knows it."""
+    generated = path.parent.is_symlink() and (path.parents[1] / "shipped").is_symlink()
+    return (path.parent.readlink() if generated else path.parent).parent
+
+
 def _instead(path: Path, name: str) -> str:
-    """What there is where a stack file is not: one of another name that must be meant, or those there are."""
-    folder, project = path.parent, path.parent.parent
-    for other in (folder / f"Pulumi.{name}.yml", folder / f"{name}.yaml", project / f"Pulumi.{name}.yaml"):
-        if other.exists():
-            return f"found {other.relative_to(project)}: rename it to {path.relative_to(project)}"
-    names = (one.name.removeprefix("Pulumi.").removesuffix(".yaml") for one in folder.glob("Pulumi.*.yaml"))
-    known = sorted(filter(STACK_NAME.fullmatch, names))
-    if not known:
-        return f"there is no stack file in {shown(str(folder), 200)}"
-    return f"{did_you_mean(name, known)}there are: {', '.join(known)}"
+    """For a missing stack file: a misnamed file that must be meant, or the stacks and examples that exist."""
+    home, project = _home(path), path.parents[1]
+    for other in (f"stacks/Pulumi.{name}.yml", f"stacks/{name}.yaml", f"Pulumi.{name}.yaml"):
+        if (home / other).exists():
+            return f"found {other}: rename it to {path.relative_to(project)}"
+    known, examples = _files(project, _STACKS), example_files(project)
+    there = f"there are: {', '.join(known)}" if known else f"there is no stack file in {shown(str(path.parent), 200)}"
+    return did_you_mean(name, known | examples) + there + (f"; examples: {', '.join(examples)}" if examples else "")
 
 
 def _lookalikes(found: document.Document) -> Iterator[Problem]:

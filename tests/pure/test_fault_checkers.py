@@ -8,15 +8,15 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from halab.components.topology import Topology
 
 from halab import Cloud
-from halab.components.topology import Topology
 from halab.errors import HalabError, NewerError, RefusedError
 from halab.fault import Event, History, Operation, Outcome, Report, Track, Verdict, checkers, experiment, result, store
 from halab.fault.catalog import find
-from halab.fault.command import watched
 from halab.fault.history import Kind
 from halab.fault.verdict import Checker, judge
+from halab.fault.watch import watched
 from halab.stack.workspace import Workspace
 from halab.verify.report import Finding
 

@@ -13,10 +13,12 @@ from halab.admission.known import known
 from halab.admission.machines import running
 from halab.components.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, Variant, document, layout, load, parse, stack_file
-from halab.components.variant.problems import Odd
+from halab.components.variant.loading import described, example_files
+from halab.components.variant.problems import Odd, did_you_mean, shown
 from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE, RefusedError
 from halab.host import budget, owner
+from halab.project import ROOT
 from halab.provider import ProviderError
 from halab.screen import text
 from halab.stack import claims, hypervisors
@@ -56,15 +58,17 @@ def _odd(value: object) -> Iterator[Odd]:
             yield from _odd(one)
 
 
-def run(project: Path, name: str, variant: Variant, settings: Sequence[str]) -> int:
+def run(project: Path, name: str, variant: Variant, settings: Sequence[str], example: str | None = None) -> int:
     """Raises StackError for what the rules of stack files forbid, RefusedError for what this host does."""
-    path = stack_file(project, name)
+    path = stack_file(project, name, examples=False)
     source = str(path.relative_to(project))
+    if path.parent == project / "shipped":
+        raise RefusedError(f"{name}: one of halab's architectures has that name; choose another")
     pulumis = _written_by_pulumi(path) if path.exists() else ""
     if pulumis is None:
         raise RefusedError(f"{name}: {source} already exists: edit it, or choose another name")
     owner.require_writable(path)
-    written = _described(project, variant, [Setting.read(one) for one in settings])
+    written = _described(_template(project, variant, example), [Setting.read(one) for one in settings])
     topology = _topology(name, written, source)
     taken = _taken(project, name)
     moved = claims.moved(topology.networks, taken)
@@ -78,7 +82,7 @@ def run(project: Path, name: str, variant: Variant, settings: Sequence[str]) -> 
     topology = _topology(name, written, source)
     left = claims.clashes(Claim.of(topology, hypervisors.SYSTEM), (), taken)
     owner.write(path, pulumis + written, "w" if pulumis else "x")
-    _tell(topology, source, variant, [line for line in reasons if line not in left])
+    _tell(topology, source, topology.stack.variant, [line for line in reasons if line not in left])
     for line in left:
         way = "this is fine on the embedded hypervisor; a system libvirtd needs up --overcommit"
         text.console().print(f"  note: {line}, and no other network is free: {way}")
@@ -94,9 +98,19 @@ def _written_by_pulumi(path: Path) -> str | None:
     return yaml.safe_dump(tree) if tree and tree.keys() <= _OF_STACK_INIT else None
 
 
-def _described(project: Path, variant: Variant, settings: Sequence[Setting]) -> str:
-    load(project, variant)
-    written = layout.spaced(stack_file(project, variant).read_text(encoding="utf-8-sig"))
+def _template(project: Path, variant: Variant, example: str | None) -> Path:
+    if example is None:
+        load(project, variant)
+        return stack_file(project, variant)
+    files = example_files(ROOT) | example_files(project)
+    if example not in files:
+        raise RefusedError(f"--example: {shown(example)}: {did_you_mean(example, files)}there are: {', '.join(files)}")
+    described(example, files[example].read_bytes(), str(files[example]))
+    return files[example]
+
+
+def _described(template: Path, settings: Sequence[Setting]) -> str:
+    written = layout.spaced(template.read_text(encoding="utf-8-sig"))
     for setting in settings:
         try:
             written = edit.put(written, (*_TOP, *setting.path), setting.value)
@@ -118,9 +132,11 @@ def _taken(project: Path, name: str) -> list[Taken]:
     own = state_folder()
     for one in known(project, running(), own):
         if one.name == name and one.state == own and one.traces:
+            how = (
+                "runs from the example" if name in example_files(project) else "still exists although its file is gone"
+            )
             raise RefusedError(
-                f"{name}: a stack of that name still exists although its file is gone: ./halab down --stack "
-                f"{name} removes it, or choose another name"
+                f"{name}: a stack of that name {how}: ./halab down --stack {name} removes it, or choose another name"
             )
         if one.topology:
             found += claims.taken_by(Claim.of(one.topology, hypervisors.SYSTEM))

@@ -68,7 +68,7 @@ def workspace(stack: str, name: str, changes: Mapping[str, object], project: Pat
         load(project, stack)  # its errors name the lines of the user's file
     # A stack without a file may be a cloud that was derived earlier; otherwise loading it raises.
     text = file.read_text(encoding="utf-8-sig") if file else Workspace.load(project, stack, state).text
-    if name != stack and stack_file(project, name).exists():
+    if name != stack and stack_file(project, name, examples=False).exists():
         raise RefusedError(f"name: {name!r}: the project has a stack of that name; choose another")
     for key, value in changes.items():
         try:

@@ -64,7 +64,7 @@ def run(
 
 @app.command(
     "watch",
-    epilog="Example: ./halab fault watch -- ./halab replace controller-2 --yes",
+    epilog="Example: ./halab fault watch --name swap --goal token=5 -- ./halab replace controller-2 --yes",
     context_settings={"ignore_unknown_options": True},
 )
 def watch(
@@ -73,10 +73,25 @@ def watch(
     limit: Annotated[
         int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not healthy by then.")
     ] = 3600,
+    name: Annotated[
+        str, typer.Option("--name", metavar="NAME", help="Store the result under this name, for ./halab compare.")
+    ] = "watch",
+    goal: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="PROBE=SECONDS", help="Fail after a longer outage; also healthy=SECONDS. May be repeated."
+        ),
+    ] = None,
     as_json: options.Json = False,
 ) -> int:
-    """Measure what clients notice while a command runs, such as a replace or an up after an edit."""
+    """Measure what clients notice while a command runs, such as a replace or an up after an edit.
+
+    If the command leaves nodes off, frozen or cut by ./halab node, the watch undoes that after 10 to 60 s."""
+    found = options.deployed(stack)
+    from halab.fault.watch import goals, watched
+
+    entry = watched(command, name, goals(goal or (), found.topology))
     from halab.fault.command import watch
     from halab.fault.experiment import Options
 
-    return watch(options.deployed(stack), command, Options(restore="", timeout=limit), as_json=as_json)
+    return watch(found, entry, Options(restore="", timeout=limit), as_json=as_json)

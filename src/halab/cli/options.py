@@ -18,7 +18,9 @@ if TYPE_CHECKING:
 DEFAULT_STACK = "collapsed"
 Stack = Annotated[
     str,
-    typer.Option("--stack", "-s", metavar="NAME", envvar="HALAB_STACK", help="Use stacks/Pulumi.NAME.yaml."),
+    typer.Option(
+        "--stack", "-s", metavar="NAME", envvar="HALAB_STACK", help="Use stacks/Pulumi.NAME.yaml, or the example NAME."
+    ),
 ]
 Json = Annotated[bool, typer.Option("--json", help="Print JSON on stdout (see docs/json.md).")]
 Verbose = Annotated[bool, typer.Option("--verbose", "-v", help="Print every line that a step writes.")]

@@ -55,6 +55,11 @@ def silence(injection: Injection, node: Node) -> None:
     _drop(injection, [f"-i {injection.cloud.connection.power.port(node.name)}"])
 
 
+def isolate(injection: Injection, node: Node) -> None:
+    """Drop all that the node sends, also after it has restarted."""
+    _drop(injection, [f"-s {nic.mac}" for nic in injection.cloud.topology.node(node.name).nics])
+
+
 def _drop(injection: Injection, matches: Sequence[str]) -> None:
     if os.geteuid() != 0:
         raise RefusedError("a partition needs root, because it filters frames on the cloud's bridge")

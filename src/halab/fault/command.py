@@ -3,20 +3,15 @@
 from __future__ import annotations
 
 import json
-import os
-import shlex
-import sys
 from collections.abc import Sequence
 from contextlib import closing
 from dataclasses import asdict
 
-from halab import children
 from halab.api.cloud import Cloud
-from halab.errors import DONE, FAILED, HalabError, RefusedError
+from halab.errors import DONE, FAILED, HalabError
 from halab.fault import catalog, display, experiment, result
 from halab.fault.catalog import Entry
 from halab.fault.experiment import Options
-from halab.fault.injection import Fault, Injection
 from halab.screen import text
 from halab.screen.progress import Reporter
 from halab.stack import nodes
@@ -55,38 +50,14 @@ def run(workspace: Workspace, names: Sequence[str], options: Options, *, as_json
     return _run(workspace, entries, options, as_json)
 
 
-class _Command(Fault):
-    """The user's own command, in the user's environment."""
-
-    may_reboot = True
-
-    def __init__(self, command: Sequence[str]) -> None:
-        super().__init__((), f"started: {shlex.join(command)}")
-        self._command = command
-
-    def inject(self, injection: Injection) -> None:
-        try:
-            code = children.run(self._command, stdout=sys.stderr, env=os.environ).returncode
-        except OSError as error:
-            raise HalabError(f"{self._command[0]}: {error.strerror}") from None
-        if code:
-            raise HalabError(f"{shlex.join(self._command)}: exit {code}")
+def watch(workspace: Workspace, entry: Entry, options: Options, *, as_json: bool) -> int:
+    """The goals are the user's own, so missing one is a failure."""
+    return _run(workspace, [entry], options, as_json, strict=True)
 
 
-def watched(command: Sequence[str]) -> Entry:
-    """The command as a fault without victims or goals."""
-    return Entry("watch", shlex.join(command), "", lambda targets, chance: _Command(command), lambda topology: {})
-
-
-def watch(workspace: Workspace, command: Sequence[str], options: Options, *, as_json: bool) -> int:
-    if not command:
-        raise RefusedError(
-            "COMMAND: none given; for example: ./halab fault watch -- ./halab replace controller-2 --yes"
-        )
-    return _run(workspace, [watched(command)], options, as_json)
-
-
-def _run(workspace: Workspace, entries: Sequence[Entry], options: Options, as_json: bool) -> int:
+def _run(
+    workspace: Workspace, entries: Sequence[Entry], options: Options, as_json: bool, *, strict: bool = False
+) -> int:
     reporter, documents, ok = Reporter(text.console(error=as_json)), [], False
     try:
         with (
@@ -94,10 +65,12 @@ def _run(workspace: Workspace, entries: Sequence[Entry], options: Options, as_js
             closing(experiment.run(cloud, entries, options, reporter.say)) as runs,
         ):
             for found in runs:
-                documents.append(asdict(found))
+                documents.append({**asdict(found), "missed": found.missed})
                 if not as_json:
                     reporter.console.print("", display.outcome(found), sep="\n")
                     reporter.say(f"result: {result.path(workspace, found)}\nhistory: {found.history}")
+                if strict and found.missed:
+                    raise HalabError(f"{found.fault}: goals not met: {', '.join(map(result.label, found.missed))}")
         ok = all(document["ok"] for document in documents)
     finally:
         if as_json and documents:

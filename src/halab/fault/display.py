@@ -53,7 +53,7 @@ def outcome(result: Result) -> RenderableType:
         probes.add_row(
             name,
             seconds,
-            "" if goal is None else f"≤ {goal:.0f} s",
+            "" if goal is None else f"≤ {goal:g} s",
             str(one["failures"]),
             str(one["asked"]),
             _milliseconds(one["before"]["median"]),
@@ -69,13 +69,13 @@ def outcome(result: Result) -> RenderableType:
     lines += [f"{node} rebooted by itself and was not fenced" for node in result.rebooted]
     if result.well is not None:
         goal = result.goals.get("well")
-        lines.append(f"the cloud was healthy after {duration(result.well)}" + (f" (goal {goal:.0f} s)" if goal else ""))
+        lines.append(f"the cloud was healthy after {duration(result.well)}" + (f" (goal {goal:g} s)" if goal else ""))
     lines.append(f"{result.acknowledged} writes confirmed, {result.lost} lost")
     lines += [f"operator action: {action}" for action in result.hands]
     lines += [f"stuck: {resource}" for resource in result.stuck]
     states = [check.get("verdict") or ("pass" if check["ok"] else "fail") for check in result.checks]
     lines.append("checks: " + ", ".join(f"{states.count(state)} {state}" for state in ("pass", "fail", "unknown")))
-    missed = [label(name) for name in result.goals if not result.met(name)]
+    missed = [label(name) for name in result.missed]
     if missed:
         why = ": guests are emulated on this host" if result.accelerator == "qemu" else ""
         lines.append(f"goals not met: {', '.join(missed)}{why}")

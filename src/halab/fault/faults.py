@@ -51,14 +51,19 @@ def _names(nodes: Iterable[Node]) -> str:
     return ", ".join(sorted(node.name for node in nodes))
 
 
+def script(*call: object) -> str:
+    """A script that calls a function of faults.sh."""
+    return f"{_FUNCTIONS.read_text()}\n{shlex.join(map(str, call))}"
+
+
 def _call(
     injection: Injection, node: Node, do: Sequence[object], undo: Sequence[object] = (), *, persistent: bool = False
 ) -> None:
     """Run a function of faults.sh on the node, after announcing the function that undoes it."""
-    functions = f"ID=halab-fault-{secrets.token_hex(4)}\n{_FUNCTIONS.read_text()}\n"
+    name = f"ID=halab-fault-{secrets.token_hex(4)}\n"
     if undo:
-        injection.undo_with(node, functions + shlex.join(map(str, undo)), persistent=persistent)
-    node.run(functions + shlex.join(map(str, do)))
+        injection.undo_with(node, name + script(*undo), persistent=persistent)
+    node.run(name + script(*do))
 
 
 def _in_containers(injection: Injection) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
-from halab.stack.undo import Action, Journal, Undo
+from halab.stack.undo import Action, Held, Journal, Undo
 
 if TYPE_CHECKING:
     from halab.api.cloud import Cloud
@@ -19,6 +19,8 @@ class Fault:
 
     #: Whether a node may reboot by itself, which a scenario then tells apart from fencing.
     may_reboot = False
+    #: Nodes that it may hit although they are no known victims. No probe should run there.
+    suspects: tuple[Node, ...] = ()
 
     def __init__(self, nodes: Iterable[Node], description: str) -> None:
         self.nodes, self.description = tuple(dict.fromkeys(nodes)), description
@@ -51,7 +53,7 @@ class Together(Fault):
 class Injection:
     """One injected fault. `random` has the scenario's seed. `repairs`: what the undo changed on the hypervisor."""
 
-    def __init__(self, cloud: Cloud, chance: random.Random, journal: Journal) -> None:
+    def __init__(self, cloud: Cloud, chance: random.Random, journal: Journal | Held) -> None:
         self.cloud, self.random, self._journal = cloud, chance, journal
         self.repairs: list[str] = []
         self._steps = ExitStack()

@@ -10,6 +10,7 @@ from typing import Any
 
 from halab.fault.history import History, Kind
 from halab.fault.outage import summary
+from halab.stack import values
 from halab.stack.workspace import Workspace, write_json
 
 #: Raised when the meaning of a key changes.
@@ -24,6 +25,7 @@ class Result:
     fenced or powered off ran again. `hands`: what an operator would have had to do. `held`: each victim's roles.
     `key`: the beginning of the golden cloud's key. `limitation`: what this kind of node cannot show of the fault.
     `verdict`: "pass", "fail" or "unknown", and `profile`: of the timers; both are "" in results of older releases.
+    `changes`: digests of the user's settings, code and files in force. `stack_digest`: of the stack file's values.
     """
 
     fault: str
@@ -57,6 +59,8 @@ class Result:
     stuck: tuple[str, ...] = ()
     history: str = ""
     profile: str = ""
+    changes: Mapping[str, str] = field(default_factory=dict)
+    stack_digest: str = ""
     version: int = VERSION
 
     def measured(self, what: str) -> float | None:
@@ -69,6 +73,15 @@ class Result:
     def met(self, what: str) -> bool:
         seconds = self.measured(what)
         return seconds is not None and seconds <= self.goals[what]
+
+    @property
+    def missed(self) -> list[str]:
+        return [what for what in self.goals if not self.met(what)]
+
+
+def deployed(workspace: Workspace) -> dict[str, Any]:
+    """The fields of a result that tell which configuration was measured."""
+    return {"stack_digest": values.digest(workspace.description)}
 
 
 def timeline(history: History) -> dict[str, Any]:

@@ -303,7 +303,7 @@ class Scenario:
 
 def prepare(cloud: Cloud) -> None:
     """Undo what an interrupted scenario left. Raises HalabError unless the cloud is healthy."""
-    if undo.replay(cloud.connection):
+    if undo.replay_interrupted(cloud.connection):
         cloud.wait_healthy()
     if not (report := cloud.status()).healthy:
         raise HalabError(

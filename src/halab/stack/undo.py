@@ -1,7 +1,8 @@
 """The journal of steps that undo injected faults, and its replay after the injecting process has died.
 
 Each scenario locks a file of its own. A guard process waits on a pipe for its end and replays what is left in the
-file, and so do `up` and the next scenario, in case the guard was killed too.
+file, and so do `up` and the next scenario, in case the guard was killed too. What `halab node` does has no guard:
+it is held until the opposite verb or `up`.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import fcntl
 import json
 import os
 import secrets
+import shutil
 import subprocess
 import sys
 import threading
@@ -20,13 +22,14 @@ from enum import StrEnum, auto
 from pathlib import Path
 
 from halab import children
-from halab.errors import HalabError, NewerError
-from halab.stack.connection import Connection
+from halab.errors import HalabError, NewerError, RefusedError
+from halab.stack.connection import Connection, network, running
 from halab.stack.nodes import EMULATED
 from halab.stack.remote import RemoteError
 from halab.stack.workspace import Workspace, write_json
 
 VERSION = 1
+_HELD = "held"
 #: Seconds for a node that may be booting to run its script.
 _TIMEOUT, _EMULATED_TIMEOUT = 120.0, 900.0
 
@@ -93,12 +96,75 @@ class Journal:
         threading.Thread(target=self._guard.wait, daemon=True).start()
 
 
+class Held:
+    """The journal of a fault that outlasts its process, with a name like ("off", "controller-1"). False if empty."""
+
+    def __init__(self, connection: Connection, name: tuple[str, ...]) -> None:
+        self._connection, self._file = connection, _folder(connection.workspace) / _HELD / f"{'.'.join(name)}.json"
+
+    def __bool__(self) -> bool:
+        return self._file.exists()
+
+    @property
+    def steps(self) -> list[Undo]:
+        return _load(self._file)
+
+    def replace(self, steps: list[Undo]) -> None:
+        _store(self._file, steps)
+
+    def add(self, undo: Undo) -> None:
+        if undo not in self.steps:
+            self.replace([*self.steps, undo])
+
+    def take(self, undo: Undo) -> str:
+        repair = _take(self._connection, undo)
+        self.replace([step for step in self.steps if step != undo])
+        return repair
+
+    def release(self) -> None:
+        """Take all steps, the last one first. Raises HalabError, and keeps the steps that are left."""
+        for undo in reversed(self.steps):
+            self.take(undo)
+
+
+def held(workspace: Workspace) -> list[tuple[str, ...]]:
+    """The names of the held faults."""
+    return sorted(tuple(file.stem.split(".")) for file in (_folder(workspace) / _HELD).glob("*.json"))
+
+
+def discard(workspace: Workspace) -> None:
+    """Before the nodes are deleted or restored: remove what faults left on the host, and forget the held faults."""
+    steps = [undo for file in _folder(workspace).rglob("*.json") for undo in _load(file) if undo.action is Action.HOST]
+    for undo in steps:
+        # An embedded hypervisor that has ended took its bridges and their filters with it.
+        with suppress(RefusedError), network(running(workspace)):
+            children.ask(["/bin/sh", "-c", undo.script])
+    shutil.rmtree(_folder(workspace) / _HELD, ignore_errors=True)
+
+
 def pending(workspace: Workspace) -> bool:
     """Whether any fault has not been undone yet."""
-    return any(_folder(workspace).glob("*.json"))
+    return any(_folder(workspace).rglob("*.json"))
 
 
 def replay(connection: Connection) -> list[str]:
+    """Undo the held and the interrupted faults; returns lines to show. `up` calls it before and after it starts nodes."""
+    lines = []
+    faults = [(name, Held(connection, name)) for name in held(connection.workspace)]
+    # A script on a node needs that node thawed and connected.
+    for name, fault in sorted(faults, key=lambda pair: any(undo.action is Action.PERSISTENT for undo in pair[1].steps)):
+        off = {node for node, vm in connection.power.vms().items() if not vm.id}
+        if any(undo.node in off for undo in fault.steps if undo.action in (Action.POWER_ON, Action.PERSISTENT)):
+            continue
+        try:
+            fault.release()
+            lines.append(f"undid what ./halab node had left: {name[0]} ({', '.join(name[1:])})")
+        except HalabError as error:
+            lines.append(str(error))
+    return lines + replay_interrupted(connection)
+
+
+def replay_interrupted(connection: Connection) -> list[str]:
     """Undo the faults of scenarios that no longer run. Returns a line for each step; a step that fails is kept."""
     lines = []
     for file in sorted(_folder(connection.workspace).glob("*.json"), reverse=True):
@@ -189,4 +255,4 @@ def _load(file: Path) -> list[Undo]:
 
 if __name__ == "__main__":
     with closing(Connection(Workspace.deployed(Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3])))) as opened:
-        replay(opened)
+        replay_interrupted(opened)

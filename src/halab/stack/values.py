@@ -1,0 +1,33 @@
+"""A stack file as a flat mapping, to tell two files apart whatever their layout and comments."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from halab.components.variant import CONFIG_KEY, document
+
+
+def read(file: Path) -> dict[str, object]:
+    """For example {"timers.token": 3000}. Empty if the file describes no stack."""
+    try:
+        return dict(_flat(document.tree(file.read_bytes())["config"][CONFIG_KEY]))
+    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+        return {}
+
+
+def _flat(tree: Mapping[str, object], prefix: str = "") -> Iterator[tuple[str, object]]:
+    for key, value in tree.items():
+        # A role without keys still has nodes.
+        if isinstance(value, Mapping) and (value or prefix != "roles."):
+            yield from _flat(value, f"{prefix}{key}.")
+        else:
+            yield f"{prefix}{key}", value
+
+
+def digest(file: Path) -> str:
+    """It leaves out the timer profile, which `compare --profile` overrides and a result stores by itself."""
+    values = {key: value for key, value in read(file).items() if key != "timers.profile"}
+    return hashlib.sha256(json.dumps(values, sort_keys=True, default=str).encode()).hexdigest()[:12] if values else ""
