@@ -388,7 +388,7 @@ def test_a_snapshot_is_found_by_its_name_and_a_golden_one_by_the_start_of_its_ke
     for name in ("theirs", "golden-", "golden-ff", "befor"):
         with pytest.raises(RefusedError, match="there are: before"):
             store.find(tmp_path, "collapsed", name)
-    with pytest.raises(RefusedError, match=r"to build one, losing the present cloud: \./halab down"):
+    with pytest.raises(RefusedError, match=r"(?s)snapshot restore golden.*snapshot save NAME"):
         store.find(tmp_path, "collapsed", "golden", "ef" * 32)
 
 
