@@ -38,7 +38,7 @@ def stack_file(project: Path, name: str, *, examples: bool = True) -> Path:
     A new stack may take an example's name, so its file is looked up without `examples`.
     """
     files = [project / folder / f"Pulumi.{name}.yaml" for folder in (*_STACKS, *(_EXAMPLES if examples else ()))]
-    return next(filter(os.path.lexists, files), files[0])
+    return next((file for file in files if os.path.lexists(file)), files[0])
 
 
 def example_files(project: Path) -> dict[str, Path]:

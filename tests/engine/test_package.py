@@ -48,6 +48,14 @@ def test_the_five_architectures_and_the_images_come_with_it(halab: Halab) -> Non
     assert "controller" in halab("image", "list")
 
 
+def test_the_examples_work_by_name_and_a_wrong_name_leads_to_them(halab: Halab, folder: Path) -> None:
+    assert json.loads(halab("preview", "--stack", "trial", "--json"))["failures"] == []
+    halab("new", "all", "--example", "full")
+    assert "octavia" in (folder / "lab/stacks/Pulumi.all.yaml").read_text()
+    with pytest.raises(AssertionError, match=rf"in '{folder}/lab'; did you mean instances\?.*; examples: data-tier"):
+        halab("preview", "--stack", "instance")
+
+
 def test_pytest_has_the_plugin_once_and_no_warning_also_with_the_checkout_s_conftest(
     halab: Halab, folder: Path
 ) -> None:

@@ -220,10 +220,12 @@ def test_a_user_s_own_fault_and_probe_are_compared_and_kept(topologies: dict[str
 
 def test_the_main_source_of_many_faults_does_not_list_them(topologies: dict[str, Topology]) -> None:
     results = [run("collapsed", fault, 4.0) for fault in ("freeze", "partition", "reboot", "vip-move")]
-    results.append(run("collapsed", "api-kill", 2.0, versions={"halab": "def"}))
+    later: dict[str, Any] = {"versions": {"halab": "def"}, "began": "2026-12-01T00:00:00Z"}
+    results += [run("collapsed", fault, 2.0, **later) for fault in ("api-kill", "proxy-kill")]
     page = display.markdown(compare(topologies, results, dict.fromkeys(NAMES, 60), {}, Figures()))
     sources = [line.partition(":")[0] for line in page.splitlines() if ", timers " in line]
-    assert sources == ["- api-kill (collapsed)", "- all other faults"]
+    assert sources == ["- api-kill, proxy-kill (collapsed)", "- all other faults"]
+    assert page.count("commit def") == 1
 
 
 def test_what_was_measured_on_several_days_is_said_to_be(topologies: dict[str, Topology]) -> None:
@@ -235,8 +237,9 @@ def test_what_was_measured_on_several_days_is_said_to_be(topologies: dict[str, T
     ]
     found = compare(topologies, results, dict.fromkeys(NAMES, 60), TIMES, Figures())
     machine = "Some CPU, 2 cores, 23.5 GiB, Linux 6.1, guests emulated (TCG)"
-    assert f"- api-kill (collapsed): 2026-11-20, {machine}, commit def" in display.markdown(found)
-    assert f"- vip-owner-off, api-kill (keepalived): 2026-11-21, {machine}, commit abc" in display.markdown(found)
+    assert f"{machine}, commit def:" in display.markdown(found)
+    assert "- api-kill (collapsed): 2026-11-20, timers" in display.markdown(found)
+    assert "- vip-owner-off; api-kill (keepalived): 2026-11-21, timers" in display.markdown(found)
 
 
 def test_what_is_there_is_written_without_a_run(topologies: dict[str, Topology], tmp_path: Path, state: Path) -> None:
@@ -478,10 +481,10 @@ def test_newer_runs_take_the_place_of_kept_ones_and_older_ones_do_not(
     assert "|vip-owner-off|worst|ping 3.0 s (≤5)|another table|" in text
     assert "|vip-owner-off|worst|another table|ping 26/41 s ✗ (≤5), 2 runs|" in text
     first = "Some CPU, 2 cores, 23.5 GiB, Linux 6.1, guests emulated (TCG)"
-    assert [line.removesuffix(", timers patient") for line in text.splitlines() if re.match("- .* CPU, ", line)] == [
+    assert [line.removesuffix(", timers patient") for line in text.splitlines() if re.match("- .*: 2026", line)] == [
         f"- up: 2026-11-20, {first}",
-        "- vip-owner-off (collapsed): 2026-12-17, Other CPU, 2 cores, 23.5 GiB, Linux 6.1, KVM, commit abc",
-        f"- all-off, vip-owner-off (keepalived): 2026-11-21 to 2026-11-22, {first}, commit abc",
+        "- vip-owner-off (collapsed): 2026-12-17",
+        "- all-off; vip-owner-off (keepalived): 2026-11-21 to 2026-11-22",
     ]
 
 

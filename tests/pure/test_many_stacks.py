@@ -14,12 +14,12 @@ from typing import Any
 
 import pytest
 import yaml
+from halab.components.topology import derive
+from halab.components.variant import Variant, load
 
 from halab.admission import admission, doctor, routes, survey
 from halab.admission.machines import Running
 from halab.cli.app import run
-from halab.components.topology import derive
-from halab.components.variant import Variant, load
 from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import Lock
 from halab.errors import RefusedError
@@ -90,6 +90,15 @@ def test_a_new_stack_is_its_variant_s_file_with_every_comment(
     assert "halab preview --stack mine" in capsys.readouterr().out
 
 
+def test_an_example_works_by_name_until_a_stack_of_one_s_own_takes_that_name(project: Path) -> None:
+    shutil.copytree(PROJECT / "stacks/examples", project / "stacks/examples")
+    assert load(project, "trial").trial
+    assert run(["new", "trial"]) == 0
+    assert not load(project, "trial").trial
+    assert run(["new", "mine", "--example", "trial"]) == 0
+    assert load(project, "mine").trial
+
+
 def test_a_file_that_is_there_is_never_overwritten(project: Path, capsys: pytest.CaptureFixture[str]) -> None:
     written(project, "mine").write_text("mine")
     assert run(["new", "mine"]) == 2
@@ -112,6 +121,8 @@ def test_settings_are_put_where_they_belong(project: Path) -> None:
         (["mine", "--set", "roles.compute.count"], ["roles.compute.count=2"]),
         (["mine", "--set", "variant.x=1"], ["is not a mapping"]),
         (["mine", "--set", "roles={"], ["YAML"]),
+        (["mine", "--example", "ful"], ["did you mean full?"]),
+        (["mine", "--example", "full", "--variant", "collapsed"], ["--variant or --example"]),
         (["Mine"], ["'Mine'"]),
         (["../mine"], ["'../mine'"]),
     ],

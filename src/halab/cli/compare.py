@@ -12,16 +12,21 @@ from halab.cli import options
 from halab.errors import RefusedError
 
 HELP = options.prose(
-    """Compare the architectures: the outages that each fault causes, and the time to build each cloud.
+    """Compare the outages that each fault causes: of the architectures, or of two stacks side by side.
 
 Shows the results that ./halab fault run has stored on this host, and those in docs/comparison.json. With --run, halab
 first brings each stack up, runs the faults in random order, and takes the stack down. It restores a cloud only after a
-run has failed."""
+run has failed.
+
+Given two stacks, it shows how their files differ, the median and range of each outage on this host, and whether the
+runs support a difference. That takes five runs of each stack."""
 )
 
 EPILOG = """Examples:
 
 ./halab compare
+
+./halab compare collapsed mine --run --fault node-lost --runs 5
 
 ./halab compare --run --write             takes hours
 
@@ -34,6 +39,9 @@ missed goal is only reported."""
 
 
 def compare(
+    pair: Annotated[
+        list[str] | None, typer.Argument(metavar="[STACK STACK]", help="Two stacks; verdicts are about the second.")
+    ] = None,
     stack: Annotated[
         list[str] | None, typer.Option("--stack", "-s", metavar="NAME", help="Compare this stack; default: all five.")
     ] = None,
@@ -57,14 +65,24 @@ def compare(
     as_json: options.Json = False,
 ) -> int:
     from halab.compare.campaign import Campaign
-    from halab.compare.command import run
+    from halab.compare.command import run, run_pair
     from halab.components.variant import Variant
+    from halab.components.variant.problems import shown
 
     if not carry_out and (runs != 1 or seed is not None or profile):
         raise RefusedError("--runs, --seed and --profile need --run")
+    campaign = Campaign(fault or [], runs, secrets.randbelow(10**6) if seed is None else seed, profile or "")
+    if pair:
+        if len(pair) != 2 or pair[0] == pair[1]:
+            raise RefusedError(
+                f"STACK: {shown(' '.join(pair))}: two different stacks are needed; --stack takes any number"
+            )
+        if stack or write or baseline:
+            raise RefusedError("--stack, --write and --baseline do not apply to two stacks side by side")
+        first, second = map(options.workspace, pair)
+        return run_pair(first, second, campaign, carry_out=carry_out, as_json=as_json)
     chosen = stack or list(Variant)
     found = {name: options.workspace(name) for name in dict.fromkeys([*Variant, *chosen] if write else chosen)}
     written = list(found.values()) if write else []
-    campaign = Campaign(fault or [], runs, secrets.randbelow(10**6) if seed is None else seed, profile or "")
     compared = [found[name] for name in chosen]
     return run(compared, campaign, carry_out=carry_out, written=written, as_json=as_json, against=baseline)

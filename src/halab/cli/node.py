@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 HELP = options.prose(
     """Power nodes off and on, reboot or freeze them, or cut their network.
 
-The effect lasts until the opposite verb, ./halab up or a restore. Run a verb under ./halab fault watch to measure it."""
+The effect lasts until the opposite verb, ./halab up or a restore. To measure it, use ./halab fault watch."""
 )
 
 EPILOG = """Examples:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from halab.compare.comparison import CHANGED
 from halab.compare.figures import Figures, Series
 from halab.fault.result import label
 from halab.screen.text import duration
@@ -15,10 +16,10 @@ _FRACTION, _SECONDS = 0.2, 1.0
 def regressions(faults: Mapping[str, Mapping[str, Series]], baseline: Figures) -> list[str]:
     """A line each. Having no figure in common with the baseline is one too, since nothing was checked."""
     common = [
-        (f"{fault} on {stack}", series, baseline.faults[stack][fault])
+        (f"{fault} on {stack}", series, baseline.faults[stack][fault.removesuffix(CHANGED)])
         for stack, measured in faults.items()
         for fault, series in measured.items()
-        if fault in baseline.faults.get(stack, {})
+        if fault.removesuffix(CHANGED) in baseline.faults.get(stack, {})
     ]
     if not common:
         return ["--baseline: none of its faults has run on these stacks on this host; add --run"]

@@ -14,7 +14,7 @@ from rich.console import Console
 
 from halab.api import inputs
 from halab.api.cloud import Cloud
-from halab.compare import baseline, comparison, figures, headline
+from halab.compare import baseline, comparison, figures, headline, pair, pair_display
 from halab.compare import campaign as campaigns
 from halab.compare import pages as display
 from halab.compare.campaign import Campaign, Run
@@ -29,7 +29,7 @@ from halab.fault.result import Result
 from halab.host import owner
 from halab.screen import text
 from halab.screen.progress import Reporter
-from halab.stack import nodes, provenance
+from halab.stack import nodes, provenance, values
 from halab.stack.timing import whole
 from halab.stack.workspace import Workspace
 
@@ -62,11 +62,34 @@ def run(
         problems += baseline.regressions(_found(workspaces, Figures()).faults, before)
     found = _found(workspaces, kept)
     if written:
-        _write(docs, found, kept, written, console)
+        _write(docs, _found(workspaces, kept, plain=True), kept, written, console)
+    return _show(found, problems, console, as_json)
+
+
+def run_pair(first: Workspace, second: Workspace, campaign: Campaign, *, carry_out: bool, as_json: bool) -> int:
+    """Raises RefusedError for an unknown fault. Without `carry_out`, the name of a stored watch is known too."""
+    console = text.console(error=as_json)
+    stored = {run.fault for run in result.read_all(first.state, [first.stack, second.stack])}
+    for name in campaign.faults:
+        for workspace in (first, second) if carry_out or name not in stored else ():
+            if why := find(name, "--fault").why_not(workspace.topology, nodes.expected(workspace)):
+                raise RefusedError(f"--fault: {name!r}: does not apply to stack {workspace.stack}: {why}")
+    problems = _all([first, second], campaign, console) if carry_out else []
+    return _show(pair.compare(_side(first), _side(second), campaign.faults), problems, console, as_json)
+
+
+def _side(workspace: Workspace) -> pair.Side:
+    file, results = workspace.file, result.read_all(workspace.state, [workspace.stack])
+    return pair.Side(
+        workspace.stack, workspace.topology.timing.profile, values.read(file), values.digest(file), results
+    )
+
+
+def _show(found: Comparison | pair.Pair, problems: Sequence[str], console: Console, as_json: bool) -> int:
     if as_json:
-        print(json.dumps({**asdict(found), "problems": problems}, indent=1))
+        print(json.dumps({**asdict(found), "problems": problems}, indent=1, default=str))
     else:
-        console.print(display.screen(found))
+        console.print(display.screen(found) if isinstance(found, Comparison) else pair_display.screen(found))
     for problem in problems:
         console.print(problem, style="bold red")
     return FAILED if problems else DONE
@@ -83,9 +106,20 @@ def _kept(file: Path) -> Figures:
         raise RefusedError(f"{file}: {error}") from None
 
 
-def _found(workspaces: Sequence[Workspace], kept: Figures) -> Comparison:
+def _current(workspace: Workspace) -> list[Result]:
+    """The stack's results, without those that are known to be of another stack file than today's."""
+    runs = result.read_all(workspace.state, [workspace.stack])
+    digest = values.digest(workspace.file) if any(run.stack_digest for run in runs) else ""
+    return [run for run in runs if run.stack_digest in ("", digest)]
+
+
+def _found(workspaces: Sequence[Workspace], kept: Figures, *, plain: bool = False) -> Comparison:
+    """`plain`: only the runs that may be published."""
     times = {workspace.stack: found for workspace in workspaces if (found := _whole_up(workspace))}
-    results = result.read_all(workspaces[0].state, [workspace.stack for workspace in workspaces])
+    if plain:
+        results = [run for workspace in workspaces for run in _current(workspace) if not run.changes]
+    else:
+        results = result.read_all(workspaces[0].state, [workspace.stack for workspace in workspaces])
     return _compare(workspaces, results, times, kept)
 
 
@@ -139,8 +173,7 @@ def _all(workspaces: Sequence[Workspace], campaign: Campaign, console: Console) 
     problems = []
     for workspace in map(by_name.__getitem__, campaigns.order(by_name, campaign)):
         planned = campaigns.runs(workspace.topology, _comparable(workspace, campaign.faults, console), campaign)
-        stored = result.read_all(workspace.state, [workspace.stack])
-        pending = campaigns.pending(planned, stored, provenance.versions(workspace))
+        pending = campaigns.pending(planned, _current(workspace), provenance.versions(workspace))
         console.print(f"{workspace.stack}: {len(pending)} of {text.counted(len(planned), 'run')} to do")
         problems += _on_one_cloud(workspace, pending, console) if pending else []
     return problems

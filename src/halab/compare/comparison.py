@@ -16,6 +16,8 @@ from halab.fault.result import Result
 
 #: The measure that is not a probe: the time until the cloud is healthy.
 HEALTHY = "well"
+#: Ends the name of a series whose cloud had the user's own settings, code or files.
+CHANGED = " (changed)"
 EMULATED = "guests emulated (TCG)"
 
 
@@ -83,15 +85,19 @@ def to_keep(comparison: Comparison, kept: Figures) -> Figures:
 
 
 def _faults(topology: Topology, results: Iterable[Result], kept: Mapping[str, Series]) -> dict[str, Series]:
-    """Runs under another timer profile than the stack's own are a series apart, such as "node-lost (upstream)"."""
     runs: dict[str, list[Result]] = {}
     for result in results:
         if result.stack == topology.stack.name and not result.limitation:
-            own = result.profile in ("", topology.timing.profile)
-            runs.setdefault(result.fault if own else f"{result.fault} ({result.profile})", []).append(result)
-    local = {fault: _series(_comparable(found)) for fault, found in runs.items()}
+            name = series_name(result, topology.timing.profile) + CHANGED * bool(result.changes)
+            runs.setdefault(name, []).append(result)
+    local = {fault: _series(comparable(found)) for fault, found in runs.items()}
     newer = {fault: old for fault, old in kept.items() if fault not in local or max(old.runs) > max(local[fault].runs)}
     return dict(sorted((local | newer).items()))
+
+
+def series_name(run: Result, profile: str) -> str:
+    """Runs under another timer profile than the stack's own are a series apart, such as "node-lost (upstream)"."""
+    return run.fault if run.profile in ("", profile) else f"{run.fault} ({run.profile})"
 
 
 def fault_of(series: str) -> str:
@@ -99,9 +105,11 @@ def fault_of(series: str) -> str:
     return series.partition(" (")[0]
 
 
-def _comparable(runs: Sequence[Result]) -> list[Result]:
-    """The newest run, and those with its machine, kind of node and commit."""
-    origins = [(machine(run.host, run.accelerator), run.versions.get("halab")) for run in runs]
+def comparable(runs: Sequence[Result]) -> list[Result]:
+    """The newest run, and those with its machine, kind of node, commit, stack file and changes."""
+    origins = [
+        (machine(run.host, run.accelerator), run.versions.get("halab"), run.stack_digest, run.changes) for run in runs
+    ]
     newest = max(zip(runs, origins, strict=True), key=lambda pair: pair[0].began)[1]
     return [run for run, origin in zip(runs, origins, strict=True) if origin == newest]
 

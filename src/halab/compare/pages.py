@@ -160,7 +160,7 @@ def _notes(comparison: Comparison) -> Iterator[str]:
 
 
 def _sources(comparison: Comparison) -> Iterator[str]:
-    """One line for each combination of dates, machines and commits, so that mixed figures are visible."""
+    """One line for each combination of dates and timers, with the machine and commit unless captions have them."""
     sources: dict[str, dict[str, list[str]]] = {}
     dates: dict[str, set[str]] = {}
     for runs in comparison.series:
@@ -169,11 +169,16 @@ def _sources(comparison: Comparison) -> Iterator[str]:
         measured = {"up": f"{cost.built}, {cost.machine or 'unknown machine'}"} if cost.built else {}
         for fault, runs in comparison.faults[stack].items():
             days = " to ".join(sorted({min(dates[runs.origin]), max(dates[runs.origin])}))
-            measured[fault] = f"{days}, {runs.origin}, timers {runs.profile}"
+            origin = f", {runs.origin}" if len(dates) == 1 else ""
+            measured[fault] = f"{days}{origin}, timers {runs.profile}"
         for name, source in measured.items():
             sources.setdefault(source, {}).setdefault(name, []).append(stack)
     largest = max(sources.values(), key=len, default={})
     for source, names in sorted(sources.items(), key=lambda item: (item[1] is largest, item[0])):
-        everywhere = list(comparison.stacks)
-        parts = (name if stacks == everywhere else f"{name} ({', '.join(stacks)})" for name, stacks in names.items())
-        yield f"{'all other faults' if names is largest and len(names) > _NAMED else ', '.join(parts)}: {source}"
+        by_stacks: dict[str, list[str]] = {}
+        for name, stacks in names.items():
+            by_stacks.setdefault("" if tuple(stacks) == comparison.stacks else f" ({', '.join(stacks)})", []).append(
+                name
+            )
+        groups = "; ".join(", ".join(faults) + stacks for stacks, faults in by_stacks.items())
+        yield f"{'all other faults' if names is largest and len(names) > _NAMED else groups}: {source}"

@@ -46,7 +46,7 @@ class _Command(Fault):
         def left() -> list[tuple[str, ...]]:
             return [name for name in undo.held(cloud.workspace) if name not in before]
 
-        injection.defer(lambda: left() and Verbs(cloud, injection.repairs.append).undo(left()))
+        injection.defer(lambda: Verbs(cloud, injection.repairs.append).undo(left()) if left() else None)
         environment = {**os.environ, "HALAB_STACK": cloud.name}
         try:
             code = children.run(self._command, stdout=sys.stderr, env=environment).returncode

@@ -148,7 +148,7 @@ def pending(workspace: Workspace) -> bool:
 
 
 def replay(connection: Connection) -> list[str]:
-    """Undo the held and the interrupted faults; returns lines to show. `up` calls it before and after it starts nodes."""
+    """Undo held and interrupted faults; returns lines to show. `up` calls it before and after it starts nodes."""
     lines = []
     faults = [(name, Held(connection, name)) for name in held(connection.workspace)]
     # A script on a node needs that node thawed and connected.
