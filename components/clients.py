@@ -20,24 +20,35 @@ def auth_url(topology: Topology) -> str:
     return f"{openstack.address(topology, openstack.KEYSTONE)}/v3"
 
 
-def documents(topology: Topology, ca: str, password: str) -> dict[str, str]:
+def documents(topology: Topology, ca: str, password: str, *, named: bool = False) -> dict[str, str]:
     """Each document's text by its name. Both contain the password. `ca` is the path of the CA certificate.
 
-    Only the cloud's nodes can resolve its names, so the documents use keystone's address and the `admin` endpoints,
-    which are addresses too.
+    `named`: whether the client resolves the cloud's names. Otherwise it gets keystone's address and the `admin`
+    endpoints, which are addresses too.
     """
+    auth, others = _login(topology, ca, password, named)
+    clouds = {"clouds": {str(topology.stack.name): {"auth": auth, **others}}}
+    exports = [f"export OS_{key.upper()}={shlex.quote(value)}\n" for key, value in (auth | others).items()]
+    return {
+        CLOUDS: _AWAY + yaml.safe_dump(clouds, sort_keys=False),
+        OPENRC: f"{_AWAY}{FORGET}\n{''.join(exports)}",
+    }
+
+
+def variables(topology: Topology, ca: str, password: str, *, named: bool) -> dict[str, str]:
+    """The same login as environment variables. gophercloud reads no other domain than OS_DOMAIN_NAME."""
+    auth, others = _login(topology, ca, password, named)
+    login = auth | others | {"domain_name": "Default"}
+    return {f"OS_{key.upper()}": value for key, value in login.items()}
+
+
+def _login(topology: Topology, ca: str, password: str, named: bool) -> tuple[dict[str, str], dict[str, str]]:
     auth = {
-        "auth_url": auth_url(topology),
+        "auth_url": f"{openstack.endpoint(topology, openstack.KEYSTONE)}/v3" if named else auth_url(topology),
         "username": "admin",
         "password": password,
         "project_name": "admin",
         "user_domain_name": "Default",
         "project_domain_name": "Default",
     }
-    others = {"region_name": openstack.REGION, "interface": "admin", "cacert": ca}
-    clouds = {"clouds": {str(topology.stack.name): {"auth": auth, **others}}}
-    exports = [f"export OS_{key.upper()}={shlex.quote(value)}\n" for key, value in {**auth, **others}.items()]
-    return {
-        CLOUDS: _AWAY + yaml.safe_dump(clouds, sort_keys=False),
-        OPENRC: f"{_AWAY}{FORGET}\n{''.join(exports)}",
-    }
+    return auth, {"region_name": openstack.REGION, "interface": "public" if named else "admin", "cacert": ca}

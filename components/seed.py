@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-
 from halab.components.secrets import Secrets
 from halab.components.topology import Network, Node, Topology, digest
 from halab.components.variant import Service
@@ -64,9 +63,13 @@ def _gateway(topology: Topology) -> Node | None:
 
 
 def hosts(topology: Topology) -> str:
-    """hosts(5) of every node: all nodes and VIPs, by short and by full name."""
-    lines = ["127.0.0.1 localhost", "::1 localhost ip6-localhost ip6-loopback"]
-    lines += [f"{node.ip} {node.name}.{topology.domain} {node.name}" for node in topology.nodes]
+    """hosts(5) of every node."""
+    return f"127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n{names(topology)}"
+
+
+def names(topology: Topology) -> str:
+    """The lines of hosts(5) for all nodes and VIPs."""
+    lines = [f"{node.ip} {node.name}.{topology.domain} {node.name}" for node in topology.nodes]
     lines += [f"{vip.ip} {vip.name}.{topology.domain}" for vip in topology.vips]
     return "\n".join(lines) + "\n"
 

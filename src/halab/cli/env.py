@@ -9,9 +9,10 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """Use OpenStack's client on this host, as admin of the cloud.
+    """Use OpenStack's clients on this host, as admin of the cloud.
 
-Prints shell commands that point openstack at the cloud, or runs a command in the cloud's network."""
+Runs a command in the cloud's network, with its host names, the OS_* login and its CA. Without a command, prints shell
+commands that point openstack at the cloud."""
 )
 
 EPILOG = """Examples:
@@ -23,6 +24,8 @@ eval "$(./halab env)"; openstack catalog list
 ./halab env --stack mine -- bash               every program reaches the cloud there
 
 ./halab env --format clouds.yaml               for another machine; shows the password
+
+./halab env --format ssh-config >ssh.conf      for ssh -F, scp, rsync and Ansible
 
 The exit code is that of the command."""
 
@@ -36,7 +39,8 @@ def env(
         list[str] | None, typer.Argument(metavar="COMMAND", help="Run it in the cloud's network, as admin.")
     ] = None,
     format_: Annotated[
-        Literal["clouds.yaml", "openrc"] | None, typer.Option("--format", help="Print this document instead.")
+        Literal["clouds.yaml", "openrc", "ssh-config"] | None,
+        typer.Option("--format", help="Print this document instead."),
     ] = None,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:

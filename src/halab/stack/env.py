@@ -6,30 +6,40 @@ import os
 import shlex
 import shutil
 import signal
+import ssl
 import sys
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import NoReturn
 
 from halab import project
-from halab.components import clients
+from halab.components import clients, seed
 from halab.components.services import keystone
+from halab.components.topology import digest
 from halab.components.variant.problems import shown
 from halab.embedded.hypervisor.hypervisor import Hypervisor
 from halab.errors import DONE, RefusedError
+from halab.host import names
+from halab.stack import ssh
 from halab.stack.connection import network, running
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace, write_text
 
 _PROXIES = {"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"}
+#: Where OpenSSL and Go, requests, and curl look for the authorities that they trust.
+_BUNDLES = ("SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE")
 
 
 def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> int:
-    """Print a document of components/clients.py or lines for a shell, or replace this process by the command."""
+    """Print a document or lines for a shell, or replace this process by the command."""
     hypervisor = running(workspace)
     own = Keys.of(workspace)
     workspace.mark_touched()
     documents = clients.documents(workspace.topology, str(own.ca), own.secrets.value(keystone.ADMIN))
+    if document == "ssh-config":
+        print(ssh.config(workspace, embedded=hypervisor is not None), end="")
+        return DONE
     if document:
         print(documents[document], end="")
         return DONE
@@ -38,7 +48,7 @@ def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> i
     write_text(file, documents[clients.CLOUDS])
     settings = _settings(workspace, file, os.environ)
     if command:
-        _exec(command, _cleared(os.environ) | settings, hypervisor)
+        _exec(workspace, own, command, _cleared(os.environ) | settings, hypervisor)
     again = shlex.join([str(project.own() / "halab"), "env", "--stack", workspace.stack, "--", "openstack"])
     exports = (f"export {name}={shlex.quote(value)}" for name, value in settings.items())
     print(clients.FORGET, *exports, f'openstack() {{ {again} "$@"; }}', sep="\n")
@@ -51,14 +61,47 @@ def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> i
     return DONE
 
 
-def _exec(command: Sequence[str], environment: Mapping[str, str], hypervisor: Hypervisor | None) -> NoReturn:
-    """Replace this process by the program, in the cloud's network."""
+def _exec(
+    workspace: Workspace, own: Keys, command: Sequence[str], environment: dict[str, str], hypervisor: Hypervisor | None
+) -> NoReturn:
+    """Replace this process by the program, in the cloud's network and with its names."""
     program = shutil.which(command[0], path=environment["PATH"])
     if program is None:
         raise RefusedError(f"COMMAND: {shown(command[0])}: no such program on this host (--stack names a stack)")
+    named = names.add(seed.names(workspace.topology), own.folder)
+    if not named:
+        print(
+            "note: this host allows you no mount namespace, so the names of the public endpoints do not resolve; "
+            "clients must use the interface admin",
+            file=sys.stderr,
+        )
+    environment = environment | _login(workspace, own, named) | _trust(own, environment)
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and so would the program
     with network(hypervisor):
         os.execve(program, list(command), environment)
+
+
+def _login(workspace: Workspace, own: Keys, named: bool) -> dict[str, str]:
+    login = workspace.topology, str(own.ca), own.secrets.value(keystone.ADMIN)
+    # Shells that do not know the names go on reading clouds.yaml.
+    file = own.folder / "command-clouds.yaml"
+    write_text(file, clients.documents(*login, named=named)[clients.CLOUDS])
+    return clients.variables(*login, named=named) | {"OS_CLIENT_CONFIG_FILE": str(file)}
+
+
+def _trust(own: Keys, environ: Mapping[str, str]) -> dict[str, str]:
+    """For clients that ignore OS_CACERT: the cloud's CA, added to those that they trust already."""
+    found = {}
+    for name in _BUNDLES:
+        trusted, source = "", environ.get(name) or ssl.get_default_verify_paths().cafile or os.devnull
+        with suppress(OSError):
+            trusted = Path(source).read_text(errors="ignore")
+        bundle = own.secrets.ca_pem + trusted.removeprefix(own.secrets.ca_pem)
+        file = own.folder / f"trusted-{digest(bundle).hex()[:16]}.pem"
+        if not file.exists():
+            write_text(file, bundle)
+        found[name] = str(file)
+    return found
 
 
 def _settings(workspace: Workspace, file: Path, environ: Mapping[str, str]) -> dict[str, str]:
@@ -66,7 +109,8 @@ def _settings(workspace: Workspace, file: Path, environ: Mapping[str, str]) -> d
     found = {"OS_CLOUD": workspace.stack, "OS_CLIENT_CONFIG_FILE": str(file)}
     if environ.keys() & _PROXIES:
         past = (environ.get("no_proxy") or environ.get("NO_PROXY") or "").split(",")
-        direct = ",".join(dict.fromkeys([*filter(None, past), str(workspace.topology.cloud.cidr)]))
+        cloud = str(workspace.topology.cloud.cidr), f".{workspace.topology.domain}"
+        direct = ",".join(dict.fromkeys([*filter(None, past), *cloud]))
         found |= {"no_proxy": direct, "NO_PROXY": direct}
     return found
 

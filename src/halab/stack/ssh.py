@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 from pathlib import Path
 
+from halab import project
 from halab.components.topology import Node
 from halab.components.variant import Role
 from halab.components.variant.problems import did_you_mean, shown
@@ -32,8 +34,25 @@ def node(workspace: Workspace, name: str | None) -> Node:
 
 
 def command(workspace: Workspace, target: Node) -> list[str]:
+    flags = [flag for key, value in _options(workspace).items() for flag in ("-o", f"{key}={value}")]
+    return ["ssh", "-F", "/dev/null", *flags, f"root@{target.ip}"]
+
+
+def config(workspace: Workspace, *, embedded: bool) -> str:
+    """ssh_config(5) with every node as NODE and as NODE.STACK. It stays valid when the cloud is built again."""
+    options = {"User": "root", **_options(workspace)}
+    if embedded:
+        folders = f"HALAB_STATE={workspace.state}", f"HALAB_CACHE={project.cache_root()}"
+        enter = shlex.join(["env", *folders, str(project.own() / "halab"), "env", "--stack", workspace.stack])
+        options["ProxyCommand"] = f"{enter.replace('%', '%%')} -- busybox nc %h %p"
+    aliases = {f"{one.name} {one.name}.{workspace.stack}": one.ip for one in workspace.topology.nodes}
+    hosts = "".join(f"Host {names}\n    HostName {address}\n" for names, address in aliases.items())
+    return f"{hosts}Host {' '.join(aliases)}\n" + "".join(f"    {key} {value}\n" for key, value in options.items())
+
+
+def _options(workspace: Workspace) -> dict[str, str]:
     own = Keys.of(workspace)
-    options = {
+    return {
         "IdentityFile": _quoted(own.client),
         "IdentitiesOnly": "yes",
         "UserKnownHostsFile": _quoted(own.known_hosts),
@@ -42,8 +61,6 @@ def command(workspace: Workspace, target: Node) -> list[str]:
         "ConnectTimeout": "20",
         "LogLevel": "ERROR",
     }
-    flags = [flag for key, value in options.items() for flag in ("-o", f"{key}={value}")]
-    return ["ssh", "-F", "/dev/null", *flags, f"root@{target.ip}"]
 
 
 def _quoted(path: Path) -> str:
