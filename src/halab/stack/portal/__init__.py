@@ -1,0 +1,1 @@
+"""`halab open`: the HTTPS services of a cloud as http://SERVICE.localhost:PORT."""
