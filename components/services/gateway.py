@@ -8,7 +8,7 @@ from pathlib import Path
 from halab.components.cluster import survivors
 from halab.components.parts import Listener, ServicePart
 from halab.components.recipe import File, Recipe
-from halab.components.services import haproxy, openstack, provider
+from halab.components.services import egress, haproxy, openstack, provider
 from halab.components.steps import Step, configured
 from halab.components.topology import Node, Topology
 from halab.components.variant import Service
@@ -34,7 +34,7 @@ def ruleset(topology: Topology, node: Node) -> str:
     """nftables rules of a gateway, whose seed names its interfaces.
 
     Only what was translated here is forwarded, so that nothing else of the cloud can be reached from outside, whatever
-    routes the outside has. Nothing is forwarded outwards: no node of the cloud needs the outside, so none gets it.
+    routes the outside has. The nodes are forwarded outwards only with `networks.egress`.
     """
     outer = node.nics[1].ip
     translate = "".join(
@@ -57,19 +57,19 @@ table inet halab {{
         iifname $CLOUD ip saddr {topology.cloud.cidr} udp dport 53 accept
         iifname $CLOUD udp dport 67 accept
         iifname $CLOUD ip saddr {topology.cloud.cidr} udp dport {survivors.PORT} accept
-    }}
+{egress.rules(topology, "input")}    }}
     chain forward {{
         type filter hook forward priority filter; policy drop;
         ct state established,related accept
         iifname $OUTER oifname $CLOUD ct status dnat accept
-{provider.forwarding(topology, node)}    }}
+{provider.forwarding(topology, node)}{egress.rules(topology, "forward")}    }}
     chain prerouting {{
         type nat hook prerouting priority dstnat; policy accept;
 {translate}    }}
     chain postrouting {{
         type nat hook postrouting priority srcnat; policy accept;
         oifname $CLOUD ct status dnat masquerade
-    }}
+{egress.rules(topology, "postrouting")}    }}
 }}
 """
 
@@ -79,17 +79,18 @@ def _address(topology: Topology, offset: int) -> IPv4Address:
 
 
 def dnsmasq(topology: Topology, node: Node) -> str:
-    """dnsmasq.conf: the cloud's own zone and leases by MAC; it asks no other server."""
+    """dnsmasq.conf: the cloud's own zone and leases by MAC. It asks another server only with `networks.egress`."""
     domain = topology.domain
     hosts = "".join(f"host-record={one.name}.{domain},{one.name},{one.ip}\n" for one in topology.nodes)
     vips = "".join(f"host-record={vip.name}.{domain},{vip.ip}\n" for vip in topology.vips)
     leases = "".join(f"dhcp-host={one.nics[0].mac},{one.ip},{one.name},infinite\n" for one in topology.nodes)
     first, last = (_address(topology, offset) for offset in GUESTS)
+    upstream = f"server={egress.NAME_SERVER}\n" if topology.stack.networks.egress else ""
     return f"""listen-address=127.0.0.1,{node.ip}
 bind-interfaces
 no-hosts
 no-resolv
-domain-needed
+{upstream}domain-needed
 bogus-priv
 domain={domain}
 local=/{domain}/
@@ -114,6 +115,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         )
         for node in nodes
     )
+    configure += egress.steps(topology)
     checks = {vip.name: vip.ip for vip in topology.vips}
     ready = Step(
         name="gateway.ready",

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from halab.image import build, spec
+from tests.engine import egress_router
 from tests.stock.host import StockHost, booted
 
 pytestmark = [
@@ -86,6 +87,12 @@ def test_a_vm_starts_on_a_newly_installed_system_libvirtd_and_down_leaves_nothin
     assert seen["speaks"]
     assert ENFORCED.fullmatch(seen["label"])
     assert seen["left"] == []
+
+
+@pytest.mark.long
+def test_the_egress_router_leads_out_and_leaves_nothing(host: StockHost) -> None:
+    host.run("command -v dnsmasq || apt-get -qy install dnsmasq-base")
+    assert observe(host, "egress")["egress"] == egress_router.EXPECTED
 
 
 def test_apparmor_has_denied_nothing_and_a_denial_would_be_noticed(host: StockHost) -> None:

@@ -23,6 +23,8 @@ systemctl mask apt-daily{,-upgrade}.timer systemd-networkd-wait-online.service
 
 # Without a mirror, up ends after it has installed the packages.
 HALAB_MIRROR=file:/none ./halab up --overcommit || command -v fence_virtd
+# halab installs it only for a stack with networks.egress.
+apt-get -qy install slirp4netns
 rm -rf /var/lib/halab /var/cache/halab/pip
 # Compiled now, not under emulation at the first import.
 (cd /var/cache/halab/venv/*/lib/*/site-packages && python3 -m compileall -q -j0 pulumi* asyncssh rich typer yaml lxml \

@@ -38,6 +38,7 @@ from halab.stack.keys import Keys
 from halab.stack.power import Power
 from halab.stack.workspace import Workspace
 from halab.up import down
+from tests.engine import egress_router
 
 #: The packages that all images have, which the test has put there.
 TREE = Path("/srv/tree")
@@ -239,6 +240,10 @@ def system_vm() -> dict[str, Any]:
     cloud = start_vm("system", hypervisors.SYSTEM)
     seen |= {"speaks": speaks(cloud), "label": label(*pids("-f", f"guest={cloud.node.domain}"))}
     return seen | {"left": cloud.down()}
+
+
+def egress() -> dict[str, Any]:
+    return egress_router.on_an_isolated_host(state_folder())
 
 
 if __name__ == "__main__":

@@ -24,7 +24,7 @@ from halab.host.budget import Use
 from halab.host.capacity import occupied
 from halab.image import cache
 from halab.provider import ProviderError
-from halab.stack import claims, nodes, objects, pinned
+from halab.stack import claims, egress, nodes, objects, pinned
 from halab.stack.claims import EMBEDDED, Claim, Taken
 from halab.stack.deployed import Deployed
 from halab.stack.destroyed import is_destroyed
@@ -98,6 +98,7 @@ def refuse(
     Let pass are shortages and the host's routes with `overcommit`, and of a stack whose networks are there already all
     clashes but with strangers. `deployed`: the state of a plain `pulumi up`.
     """
+    egress.require(workspace, at)
     try:
         found = look(workspace, at, emulated, deployed)
     except ProviderError as error:

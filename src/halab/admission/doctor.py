@@ -112,6 +112,7 @@ def demand(workspace: Workspace, embedded: bool) -> Demand:
         embedded=embedded,
         state=workspace.state,
         disks=workspace.paths.pool if embedded else INSIDE_POOL,
+        egress=workspace.topology.stack.networks.egress,
     )
 
 
@@ -135,7 +136,7 @@ def packages(workspace: Workspace, embedded: bool, yes: bool, console: Console, 
 
     Does nothing except as root on a known release. Raises InstallError.
     """
-    lacking, release = host.lacks(embedded, test=test), host.release()
+    lacking, release = host.lacks(embedded, test=test, egress=workspace.topology.stack.networks.egress), host.release()
     if not lacking or release is None or os.geteuid() != 0:
         return
     log = workspace.state / "log" / "install.log"

@@ -65,6 +65,7 @@ class Demand:
     embedded: bool
     state: Path
     disks: Path
+    egress: bool = False
 
 
 def release() -> Release | None:
@@ -79,8 +80,9 @@ def _os_release() -> str:
         return ""
 
 
-def needs(embedded: bool, test: bool = False) -> list[Need]:
-    return [Need.ALWAYS, *([Need.EMBEDDED] if embedded else []), *([Need.TEST] if test else [])]
+def needs(embedded: bool, test: bool = False, egress: bool = False) -> list[Need]:
+    applies = {Need.ALWAYS: True, Need.EMBEDDED: embedded, Need.EGRESS: egress or test, Need.TEST: test}
+    return [need for need in applies if applies[need]]
 
 
 def examine(demand: Demand) -> list[Check]:
@@ -89,7 +91,7 @@ def examine(demand: Demand) -> list[Check]:
     if system.verdict is Verdict.FAIL:
         return [system]
     found: list[Check | None] = [system, _privilege(demand.embedded)]
-    requirements = wanted(needs(demand.embedded))
+    requirements = wanted(needs(demand.embedded, egress=demand.egress))
     versions = _versions(requirements)
     found += [_requirement(one, versions) for one in requirements]
     if exists("qemu-system-x86_64"):
@@ -107,9 +109,9 @@ def failed(checks: Iterable[Check]) -> list[Check]:
     return [one for one in checks if one.verdict is Verdict.FAIL]
 
 
-def lacks(embedded: bool, *, test: bool = False) -> list[Requirement]:
+def lacks(embedded: bool, *, test: bool = False, egress: bool = False) -> list[Requirement]:
     """The requirements this host does not meet but could, an old QEMU among them."""
-    chosen, host = needs(embedded, test), release()
+    chosen, host = needs(embedded, test, egress), release()
     lacking = [one for one in missing(exists, chosen) if host is None or one.packages_on(host)]
     version = qemu_version()
     if version and version < QEMU_MINIMUM:

@@ -22,10 +22,11 @@ CODENAME = {Release.DEBIAN_12: "bookworm", Release.DEBIAN_13: "trixie", Release.
 
 
 class Need(StrEnum):
-    """Who needs it: every stack, only the embedded hypervisor, only `halab test`, only `halab test --all`."""
+    """Who needs it: every stack, the embedded hypervisor, `networks.egress`, `halab test`, `halab test --all`."""
 
     ALWAYS = "always"
     EMBEDDED = "embedded"
+    EGRESS = "egress"
     TEST = "test"
     ALL_TESTS = "all tests"
 
@@ -127,6 +128,9 @@ REQUIREMENTS: tuple[Requirement, ...] = (
     Requirement("ssh", "logs in to the nodes", ("ssh",), ("openssh-client",)),
     Requirement("ssh-keygen", "reads and creates SSH keys", ("ssh-keygen",), ("openssh-client",)),
     Requirement("dot", "draws the topology", ("dot",), ("graphviz",)),
+    Requirement(
+        "slirp4netns", "carries the traffic of networks.egress", ("slirp4netns",), ("slirp4netns",), Need.EGRESS
+    ),
     Requirement("fence_xvm", "sends fence requests in tests", ("fence_xvm",), ("fence-virt",), Need.TEST),
     Requirement("haproxy", "checks the rendered haproxy.cfg", ("haproxy",), ("haproxy",), Need.TEST),
     Requirement("keepalived", "checks the rendered keepalived.conf", ("keepalived",), ("keepalived",), Need.TEST),
@@ -151,6 +155,7 @@ REQUIREMENTS: tuple[Requirement, ...] = (
     Requirement(
         "swift", "builds the rings", ("/usr/lib/python3/dist-packages/swift",), ("python3-swift",), Need.ALL_TESTS
     ),
+    Requirement("rsync", "copies files to a node in tests", ("rsync",), ("rsync",), Need.ALL_TESTS),
     Requirement("go", "builds the Pulumi CLI", ("go",), ("golang-go",), Need.ALL_TESTS, backports=_OLD),
 )
 

@@ -17,6 +17,7 @@ from halab.embedded.providers.libvirt.host import Host, api, find
 from halab.embedded.providers.libvirt.network import network_xml, stop_bridgeless
 from halab.embedded.providers.libvirt.xml import node, render
 from halab.errors import HalabError, RefusedError
+from halab.stack import egress
 from halab.stack.claims import on_this_host
 from halab.stack.deployed import DOMAIN, NETWORK, Deployed
 from halab.stack.hypervisors import Choice, opened
@@ -24,7 +25,7 @@ from halab.stack.workspace import Workspace
 
 
 def repair(workspace: Workspace, choice: Choice, deployed: Deployed) -> list[str]:
-    """Restore the networks of the stack's state, and restart the fence daemon if its bridge was affected.
+    """Restore the networks of the stack's state, and restart the daemons whose bridge was affected.
 
     Returns a line for each repair. Raises RefusedError if a foreign network has one of the names.
     """
@@ -38,6 +39,7 @@ def repair(workspace: Workspace, choice: Choice, deployed: Deployed) -> list[str
     # A daemon that listened on a deleted bridge does not hear a new bridge of the same name.
     if fence.setting("interface") in found and not fence.held:
         fence.start(prefix or ())
+    egress.resume(workspace, choice.uri)
     if found:
         workspace.note(verified="")
     return list(found.values())

@@ -8,7 +8,7 @@ from pathlib import Path
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.embedded.providers.libvirt.host import api
 from halab.provider import ProviderError
-from halab.stack import nodes
+from halab.stack import egress, nodes
 from halab.stack.hypervisors import Choice, opened
 from halab.stack.workspace import Workspace
 
@@ -24,12 +24,14 @@ def hypervisor(workspace: Workspace, choice: Choice, domain_type: str) -> Hyperv
         kvm, containers = domain_type == nodes.KVM, domain_type == nodes.CONTAINERS
         embedded = Hypervisor(workspace.stack, workspace.state, kvm, containers=containers)
         embedded.start()
+        egress.resume(workspace, embedded.uri)
         return embedded
     provide_mac_folder(choice.uri)
     fence = Fence(workspace.paths, choice.uri)
     there = Path("/sys/class/net", fence.setting("interface") or "").exists()
     if fence.config_file.exists() and there and not fence.held and not fence.listening():
         fence.start(())
+    egress.resume(workspace, choice.uri)
     return None
 
 

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from halab import children
 from halab.embedded.hypervisor.daemons import START_LIMIT, answers, lay_out, qemu_gid, start_daemon
+from halab.embedded.hypervisor.egress import Egress
 from halab.embedded.hypervisor.fence import Fence, FenceConfig
 from halab.embedded.hypervisor.leftovers import drop_groups, files, mounts
 from halab.embedded.hypervisor.links import delete_unnoted_bridges, links
@@ -153,7 +154,7 @@ class Hypervisor:
     def leftovers(self) -> list[str]:
         """What of the stack still exists on this host, a line each."""
         processes = self.processes()
-        found = [f"process {one.pid} ({one.role})" for one in processes]
+        found = [f"process {one.pid} ({one.role})" for one in (*processes, *Egress(self.paths).processes())]
         netns = self._recorded_netns(processes)
         if netns is not None:
             mine = {one.pid for one in processes} | {os.getpid()}
@@ -171,6 +172,7 @@ class Hypervisor:
     def _stop(self) -> list[str]:
         processes = self.processes()
         netns = self._recorded_netns(processes)
+        Egress(self.paths).stop()
         # libvirtd first, lest it note as a crash what is an end; then its VMs, the logs they write, the namespaces
         self.fence.stop()
         for roles, grace in ((("libvirtd",), 5.0), (("container",), 0.0), (("qemu",), 5.0), ((), 2.0)):
