@@ -135,6 +135,25 @@ def test_fails(cloud, path): write(cloud, "own"); assert False
     }
 
 
+@pytest.mark.parametrize(
+    ("passphrase", "said", "files"),
+    [("ours", "*halab snapshot import */cloud.halab*", 1), ("fails", "*was not exported: the disk is full", 0)],
+)
+def test_only_a_failed_test_s_cloud_is_exported_and_its_snapshot_does_not_stay(
+    project: Project, monkeypatch: pytest.MonkeyPatch, passphrase: str, said: str, files: int
+) -> None:
+    monkeypatch.setenv("HALAB_EXPORT_PASSPHRASE", passphrase)
+    result = project.run("def test_passes(cloud): ...\ndef test_fails(cloud): assert False", "--halab-export")
+    result.stdout.fnmatch_lines([said])
+    assert project.calls == ["up collapsed-1", "save as_it_is=True", "delete", "down collapsed-1"]
+    assert len(list(project.pytester.path.glob("halab-logs/*test_fails/cloud.halab"))) == files
+
+
+def test_an_export_without_a_passphrase_is_refused_before_any_cloud_starts(project: Project) -> None:
+    project.run("def test_it(cloud): ...", "--halab-export").stderr.fnmatch_lines(["*HALAB_EXPORT_PASSPHRASE is not*"])
+    assert project.calls == []
+
+
 def test_a_kept_cloud_is_named_reused_restored_after_a_fault_and_removed_by_a_run_without_keep(
     project: Project,
 ) -> None:

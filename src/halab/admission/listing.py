@@ -13,9 +13,11 @@ from rich.text import Text
 from halab.admission import ages
 from halab.admission.known import Condition
 from halab.admission.survey import Row, survey
+from halab.components.variant.loading import example_files
 from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE
 from halab.host import capacity
+from halab.project import ROOT
 from halab.screen import text
 from halab.screen.model import table
 
@@ -74,4 +76,6 @@ def _remark(row: Row, state: str) -> str:
         return f"in {row.state}"
     if row.condition is Condition.DESTROYED:
         return f"keys and logs are left: ./halab down -s {row.name}"
-    return "" if row.file else "no stack file in this project"
+    if row.stopped is not None:
+        return f"stopped {ages.told(row.stopped)} ago: ./halab up -s {row.name}"
+    return "" if row.file or row.name in example_files(ROOT) else "no stack file in this project"

@@ -19,7 +19,7 @@ from halab.host.capacity import occupied
 from halab.provider import ProviderError
 from halab.stack import claims, hypervisors, objects
 from halab.stack.claims import EMBEDDED
-from halab.stack.record import FILE, refuse_newer
+from halab.stack.record import FILE, STOPPED, refuse_newer
 from halab.stack.workspace import Workspace
 
 #: Seconds for a libvirt to say that it is there: a list is not worth waiting for one that hangs.
@@ -31,7 +31,8 @@ class Row:
     """`age` in seconds since the first up, or of the file of a stack that is down; None where it is not known.
 
     `running` of `defined` VMs (None: their libvirt does not answer), `memory` in bytes that they have and `promised` in
-    MiB that they may take, `disk` in bytes; `state`: the folder of the stacks it is among.
+    MiB that they may take, `disk` in bytes; `state`: the folder of the stacks it is among; `stopped`:
+    seconds since `halab stop`, or None.
     """
 
     name: str
@@ -48,6 +49,7 @@ class Row:
     hypervisor: str
     file: str
     state: str
+    stopped: float | None = None
 
     @property
     def own_file(self) -> bool:
@@ -84,7 +86,7 @@ def _row(one: Known, there: Mapping[str, Mapping[str, Sequence[str]] | None], no
         owners = there[at]
         cloud = one.topology.stack.cloud if one.topology else one.name
         defined = None if owners is None else len(owners.get(cloud, ()))
-    disk = occupied(one.root)
+    disk, mark = occupied(one.root), one.root / STOPPED
     if at not in ("", EMBEDDED) and one.topology and claims.on_this_host(at):
         disk += occupied(pool_folder(one.topology, at, one.root / "pool"))
     return Row(
@@ -104,6 +106,9 @@ def _row(one: Known, there: Mapping[str, Mapping[str, Sequence[str]] | None], no
         hypervisor=at,
         file=str(one.file.parent.resolve() / one.file.name) if one.file else "",
         state=str(one.state),
+        stopped=max(0.0, now.timestamp() - mark.stat().st_mtime)
+        if os.path.exists(mark) and not one.destroyed
+        else None,
     )
 
 
@@ -126,9 +131,12 @@ def workspace(project: Path, row: Row) -> Workspace:
 def prunable(rows: Sequence[Row], seconds: float, *, files: bool) -> list[Row]:
     """The stacks that are older than `seconds` or destroyed, oldest first, except those that a command is changing.
 
-    A stack that is down counts only with `files`, and only if its file is the user's own.
+    A stack that is down counts only with `files`, and only if its file is the user's own. A stopped stack
+    counts from its stop, which was a request to keep its data.
     """
     old = [row for row in rows if row.condition is Condition.DESTROYED or (row.age or 0) > seconds]
-    idle = [row for row in old if row.condition is not Condition.BUSY]
+    idle = [
+        row for row in old if row.condition is not Condition.BUSY and (row.stopped is None or row.stopped > seconds)
+    ]
     chosen = [row for row in idle if row.condition is not Condition.DOWN or (files and row.own_file)]
     return sorted(chosen, key=lambda row: (-(row.age or 0), row.name))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import threading
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
@@ -30,10 +31,12 @@ if TYPE_CHECKING:
     from halab.api.clients import OpenStack
     from halab.recover.command import Recovery
     from halab.snapshot.command import SnapshotResult
+    from halab.snapshot.export import ExportResult
     from halab.snapshot.store import Snapshot
     from halab.status import Report as Status
     from halab.up.down import DownResult
     from halab.up.report import UpResult
+    from halab.up.stop import StopResult
     from halab.verify import Report as Verification
 
 OnProgress = Callable[[Progress], object] | None
@@ -71,7 +74,7 @@ class Cloud(AbstractContextManager["Cloud"]):
         self._opening, self._token = threading.RLock(), ""
         #: How many faults scenarios have injected through this handle.
         self.injections = 0
-        #: For a fork: the restore that created it.
+        #: For a fork or an import: the restore that created it.
         self.source: SnapshotResult | None = None
 
     @classmethod
@@ -112,6 +115,47 @@ class Cloud(AbstractContextManager["Cloud"]):
         cloud._connect()
         return cloud
 
+    @classmethod
+    @translated()
+    def import_snapshot(
+        cls,
+        file: str | os.PathLike[str],
+        passphrase: str,
+        *,
+        name: str | None = None,
+        project: Folder = None,
+        state: Folder = None,
+        restore: bool = True,
+        keep: bool = False,
+        overcommit: bool = False,
+        install: bool = True,
+        progress: OnProgress | Reporter = None,
+    ) -> Cloud:
+        """Import a file of `export_snapshot` as a snapshot of the stack `name`, by default the exported stack's name,
+        and restore it. The other arguments are those of `up`."""
+        from halab.snapshot import command, importing
+
+        began, reporter = time.monotonic(), progress if isinstance(progress, Reporter) else Callback(progress)
+        offer = importing.read(Path(file), passphrase)
+        name = offer.manifest.stack if name is None else name
+        workspace, snapshot = importing.plan(offer, name, *inputs.folders(name, project, state))
+        offer.archive.verify()
+        if restore:
+            importing.require_host(offer, workspace, reporter, overcommit=overcommit, install=install)
+        importing.run(offer, workspace, snapshot, reporter)
+        cloud, parts = cls(workspace, reporter), {"file unpacked": time.monotonic() - began}
+
+        def claim() -> None:
+            importing.require_unused(workspace)
+            cloud._claim()
+
+        if restore:
+            with cloud._starting(keep):
+                parts |= command.restore(workspace, snapshot, reporter, overcommit=overcommit, first=claim).parts
+        found, seconds = offer.manifest, time.monotonic() - began
+        cloud.source = command.SnapshotResult(name, snapshot, len(found.guests), found.size, seconds, parts)
+        return cloud
+
     @translated()
     def update(self, **options: Unpack[UpArguments]) -> UpResult:
         """Run `up` again: start what is off, and apply changes of the stack file. Raises UpError if that fails."""
@@ -128,6 +172,14 @@ class Cloud(AbstractContextManager["Cloud"]):
         if (result := down.take_down(self._deployed(), self._reporter, verbose=verbose)).left:
             raise down.DownError(result)
         return result
+
+    @translated()
+    def stop(self) -> StopResult:
+        """Power the nodes off and keep their data. `update` starts them again."""
+        from halab.up import stop
+
+        self.close()
+        return stop.run(self._deployed(), self._reporter)
 
     def close(self) -> None:
         """Close the connections. The cloud keeps running, and the next call opens them again."""
@@ -234,6 +286,14 @@ class Cloud(AbstractContextManager["Cloud"]):
         from halab.snapshot import command, store
 
         return store.remove(command.find(self._desired(), name))
+
+    @translated()
+    def export_snapshot(self, name: str, file: str | os.PathLike[str], passphrase: str) -> ExportResult:
+        """Write a snapshot, its images and its stack file into a new encrypted file."""
+        from halab.snapshot import command, export
+
+        workspace = self._desired() if name == "golden" else self._workspace
+        return export.run(workspace, command.find(workspace, name), Path(file), passphrase, self._reporter)
 
     @translated()
     def restore(self, name: str = "golden", *, overcommit: bool = False) -> SnapshotResult:

@@ -6,6 +6,7 @@ from halab.errors import HalabError, RefusedError
 from halab.recover.command import Recovery
 from halab.screen.progress import Progress
 from halab.snapshot.command import SnapshotResult
+from halab.snapshot.export import ExportResult
 from halab.snapshot.store import Snapshot
 from halab.stack.power import PowerState
 from halab.stack.remote import Outcome, RemoteError
@@ -13,11 +14,12 @@ from halab.status import Health
 from halab.status import Report as Status
 from halab.up.down import DownError, DownResult
 from halab.up.report import UpError, UpResult
+from halab.up.stop import StopResult
 from halab.verify import Finding
 from halab.verify import Report as Verification
 
 __all__ = [
-    "Cloud", "DownError", "DownResult", "Finding", "HalabError", "Health", "Node", "Outcome", "PowerState", "Progress",
-    "Recovery", "RefusedError", "RemoteError", "Snapshot", "SnapshotResult", "Status", "UpArguments", "UpError",
-    "UpResult", "Verification",
+    "Cloud", "DownError", "DownResult", "ExportResult", "Finding", "HalabError", "Health", "Node", "Outcome",
+    "PowerState", "Progress", "Recovery", "RefusedError", "RemoteError", "Snapshot", "SnapshotResult", "Status",
+    "StopResult", "UpArguments", "UpError", "UpResult", "Verification",
 ]  # fmt: skip

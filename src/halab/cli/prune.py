@@ -24,7 +24,8 @@ HELP = options.prose(
     """Take down the stacks that are older than --older-than, and the remains of those that `pulumi destroy` removed.
 
 Asks first; without a terminal it only lists them, unless --yes is given. Their stack files stay. --files deletes your
-own stack files too, also those of stacks that are down and were not edited for as long."""
+own stack files too, also those of stacks that are down and were not edited for as long. The age of a stopped stack
+counts from ./halab stop."""
 )
 
 EPILOG = """Examples:

@@ -133,6 +133,7 @@ def _run(
         limitation=entry.limitation(domain_type),
         history=str(scenario.path),
         profile=str(cloud.topology.timing.profile),
+        **result.deployed(workspace),
         **result.timeline(history),
         **findings(history, report),
     )
@@ -190,7 +191,8 @@ def standard_workloads(cloud: Cloud, fault: Fault, canary: workloads.Canary | No
     """The messaging probes run on a survivor and use a victim's RabbitMQ, if a victim has one."""
     keystone, counter = workloads.Keystone.of(cloud), workloads.SqlCounter()
     members = {member.name for member in cloud.topology.voters(Service.RABBITMQ)}
-    broker = next((node for node in fault.nodes if node.name in members), None)
+    victims = (*fault.nodes, *fault.suspects)
+    broker = next((node for node in victims if node.name in members), None)
     load: dict[str, Workload] = {
         "ping": workloads.Pings(),
         "api": workloads.ApiRequests(keystone),
@@ -199,7 +201,7 @@ def standard_workloads(cloud: Cloud, fault: Fault, canary: workloads.Canary | No
         "listing": workloads.Listings(keystone),
         "database": workloads.SqlInserts(),
         "message": workloads.Messages(broker),
-        "rpc": workloads.RpcCalls(broker, avoid=fault.nodes),
+        "rpc": workloads.RpcCalls(broker, avoid=victims),
         "counter": counter,
         "reads": workloads.SqlReads(counter),
     }

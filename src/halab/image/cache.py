@@ -11,6 +11,8 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import shutil
+import tempfile
 import time
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
@@ -22,6 +24,7 @@ from halab.project import cache_root as cache_root
 
 FILES = ("root.qcow2", "vmlinux", "initrd")
 _SECONDS = "build-seconds.json"
+_IMPORTED = "imported"
 #: Days that an image or a layer stays which nothing uses.
 _KEPT = 14
 
@@ -139,6 +142,26 @@ def pin(tree: Path, user: Path) -> None:
     users.mkdir(exist_ok=True)
     with suppress(FileExistsError):
         (users / hashlib.sha256(bytes(user)).hexdigest()[:16]).symlink_to(user)
+
+
+def for_import(trees: Iterable[Path], user: Path) -> dict[Path, Path]:
+    """For each of another host's trees its path here, in a new folder that no build looks into. `user` pins them."""
+    found = {}
+    for tree in trees:
+        (folder := cache_root() / _IMPORTED).mkdir(parents=True, exist_ok=True, mode=0o700)
+        found[tree] = Path(tempfile.mkdtemp(dir=folder), tree.parent.name, tree.name)
+        found[tree].parent.mkdir()
+        pin(found[tree], user)
+    return found
+
+
+def release_imported() -> None:
+    """Delete the imported trees that no stack or snapshot needs any more. One without a pin is just being made."""
+    with suppress(PermissionError):  # a cache of another user's
+        for folder in (cache_root() / _IMPORTED).glob("*"):
+            if (users := list(folder.glob("*/users/*"))) and not any(user.exists() for user in users):
+                for path in (*folder.glob("*/root"), folder):  # the pins go last
+                    shutil.rmtree(path, ignore_errors=True)
 
 
 def unused(root: Path) -> list[Path]:

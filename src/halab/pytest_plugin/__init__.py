@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Generator, Iterator
 from typing import TYPE_CHECKING, Any
@@ -10,6 +11,7 @@ import pytest
 
 from halab.errors import HalabError
 from halab.pytest_plugin.marker import Wanted, leases_folder, wanted
+from halab.snapshot.passphrase import VARIABLE
 
 if TYPE_CHECKING:
     from halab import Cloud
@@ -28,9 +30,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     add("--halab-stack", default="collapsed", metavar="STACK", help="The stack of tests whose marker names none.")
     add("--halab-keep", action="store_true", help="Leave the clouds up; the next run reuses them.")
     add("--halab-logs", default="halab-logs", metavar="FOLDER", help="Where the logs of failed tests' clouds go.")
+    add("--halab-export", action="store_true", help=f"Export failed tests' clouds too, encrypted with ${VARIABLE}.")
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("halab_export") and not os.environ.get(VARIABLE):
+        raise pytest.UsageError(f"--halab-export: {VARIABLE} is not set; the exported files need a passphrase")
     signature = "halab(stack, set={key: value}, restore=None, **options of Cloud.up)"
     config.addinivalue_line("markers", f"{signature}: the stack of the fixture `cloud`")
     config.addinivalue_line("filterwarnings", "ignore:DSA is deprecated::asyncssh")  # pytest resets halab's own filter
@@ -106,7 +111,10 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     if report.failed and (lease := item.stash.get(_LEASE, None)):
         name = re.sub(r"[^\w.-]+", "-", item.nodeid).strip("-.")
         folder = item.config.invocation_params.dir / item.config.getoption("halab_logs") / name[-200:]
-        report.sections.append(("halab", lease.save_evidence(folder)))
+        lines = [lease.save_evidence(folder)]
+        if item.config.getoption("halab_export"):
+            lines.append(lease.export(folder / "cloud.halab", os.environ.get(VARIABLE, "")))
+        report.sections.append(("halab", "\n".join(lines)))
     return report
 
 

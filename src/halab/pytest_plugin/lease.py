@@ -116,6 +116,19 @@ class Lease:
             return f"the logs of {self.record.name} in {folder} are incomplete: {error}"
         return f"the status, logs and histories of {self.record.name} are in {folder}"
 
+    def export(self, file: Path, passphrase: str) -> str:
+        """Export the cloud as it is. Returns the text for the test's report."""
+        name = f"failed-{time.strftime('%Y%m%d-%H%M%S')}"
+        try:
+            self.cloud.snapshot(name, as_it_is=True)
+            try:
+                self.cloud.export_snapshot(name, file, passphrase)
+            finally:
+                self.cloud.delete_snapshot(name)
+        except HalabError as error:
+            return f"{self.record.name} was not exported: {error}"
+        return f"to start a copy of it on any host: halab snapshot import {file} --stack failed"
+
     def _histories(self) -> set[Path]:
         return set(result.folder(Path(self.record.state), self.record.name).glob("*.history.jsonl"))
 

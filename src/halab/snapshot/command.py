@@ -5,8 +5,11 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from pathlib import Path
 
 from halab.admission import admission
+from halab.components.topology import derive
+from halab.components.variant import load_deployed
 from halab.errors import RefusedError
 from halab.screen.progress import Reporter
 from halab.snapshot import golden, store
@@ -16,7 +19,8 @@ from halab.snapshot.save import save as save_cloud
 from halab.snapshot.site import Site
 from halab.snapshot.store import Snapshot
 from halab.stack import hypervisors, nodes
-from halab.stack.workspace import Workspace
+from halab.stack.connection import refuse_stopped
+from halab.stack.workspace import DERIVED, DESCRIPTION, Workspace
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +39,7 @@ def save(workspace: Workspace, name: str, reporter: Reporter, *, as_it_is: bool)
     began, snapshot = time.monotonic(), store.named(workspace.state, workspace.stack, name)
     if workspace.record() is None:
         raise RefusedError(f"{workspace.stack}: not up; ./halab up --stack {workspace.stack}")
+    refuse_stopped(workspace)
     site = Site(workspace, hypervisors.choose(workspace), reporter)
     with admission.locked(workspace):
         site.start()
@@ -52,6 +57,14 @@ def find(workspace: Workspace, name: str) -> Snapshot:
     return store.find(workspace.state, workspace.stack, name, key)
 
 
+def stack_of(snapshot: Snapshot, project: Path, state: Path) -> Workspace | None:
+    """The stack of a named snapshot that came from Python or an import, and so has no file in the project."""
+    file = snapshot.folder / DESCRIPTION
+    if (stack := load_deployed(snapshot.stack, file)) and (text := file.read_text()).startswith(DERIVED):
+        return Workspace(project, derive(stack), state, text)
+    return None
+
+
 def restore(
     workspace: Workspace,
     snapshot: Snapshot,
@@ -65,6 +78,8 @@ def restore(
     kind, engine = saved.host.domain_type, str(saved.record["engine"])
     nodes.refuse_other(workspace, kind, f"snapshot {saved.name} is of {nodes.WORDS[kind]}")
     choice = hypervisors.choose(workspace, containers=saved.containers)
+    if workspace.record() is None and (saved.imported or saved.containers):
+        choice = hypervisors.Choice(True, workspace.paths.uri, "the snapshot needs it")
     site, emulated = Site(workspace, choice, reporter, containers=saved.containers), kind == nodes.EMULATED
     admission.refuse(workspace, site.name, emulated, overcommit=overcommit)  # early: the checksums take a while
     found = checked(site, snapshot)

@@ -19,27 +19,31 @@ from halab.host.capacity import existing
 #: Between a disk's name and the id of the save that froze it.
 MARK = "~"
 _QCOW2 = b"QFI\xfb"
+#: Among the incompatible features.
+_DATA_FILE = 4
 
 
 @dataclass(frozen=True, slots=True)
 class Header:
-    """Of a qcow2 image: the name of its backing file or "", and its virtual size in bytes."""
+    """Of a qcow2 image: the name of its backing file or "", its virtual size, and whether it has a data file."""
 
     backing: str
     size: int
+    external: bool = False
 
 
 def header(path: Path) -> Header | None:
     """None for a file that is no qcow2 image. Raises OSError. (qemu: docs/interop/qcow2.rst)"""
     with path.open("rb") as file:
-        head = file.read(32)
+        head = file.read(80)
         if len(head) < 32 or head[:4] != _QCOW2:
             return None
-        at, length, _, size = struct.unpack(">8xQIIQ", head)
+        version, at, length, _, size = struct.unpack_from(">4xIQIIQ", head)
+        external = version > 2 and bool(head[-1] & _DATA_FILE)
         if not at:
-            return Header("", size)
+            return Header("", size, external)
         file.seek(at)
-        return Header(file.read(length).decode(), size)
+        return Header(file.read(length).decode(), size, external)
 
 
 def chain(pool: Path, disk: str) -> tuple[str, ...]:

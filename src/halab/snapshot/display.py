@@ -104,7 +104,8 @@ def show(snapshot: Snapshot, *, as_json: bool) -> bool:
         console.print(f"  to be resumed under {where}{found.host.cpu and ', ' + found.host.cpu}")
     for node, guest in () if found.containers else found.guests.items():
         layers = ", ".join(found.layers[disk] for disk in guest.disks)
-        console.print(f"  {node:<14} {guest.ip:<15} RAM {text.size(found.files[f'ram/{node}.save'].size):>7}  {layers}")
+        ram = found.files.get(f"ram/{node}.save")
+        console.print(f"  {node:<14} {guest.ip:<15} RAM {text.size(ram.size) if ram else 'off':>7}  {layers}")
     for path, one in found.files.items():
         console.print(f"  {one.sha256[:16]}  {text.size(one.size):>8}  {path}")
     console.print(Text(problem, style="bold red") if problem else Text("checksums: all files ok", style="green"))

@@ -15,7 +15,7 @@ from halab.snapshot import disks
 from halab.snapshot.manifest import Manifest
 
 #: An overlay notes in extended attributes which of the image's folders a container has replaced.
-_TAR = ("tar", "--numeric-owner", "--xattrs", "--xattrs-include=*")
+TAR = ("tar", "--numeric-owner", "--xattrs", "--xattrs-include=*")
 
 
 def images(saved: Manifest) -> set[Path]:
@@ -59,7 +59,7 @@ def fill(pool: Path, files: Path) -> None:
 
 def _at_once(calls: Iterable[list[str | Path]]) -> None:
     with ThreadPoolExecutor() as pool:
-        for done in pool.map(lambda arguments: children.ask([*_TAR, *arguments]), calls):
+        for done in pool.map(lambda arguments: children.ask([*TAR, *arguments]), calls):
             if done.returncode:
                 said = (done.stderr.strip() or f"tar ended with {done.returncode}").splitlines()[0]
                 raise HalabError(f"{said}; {again(said)}")

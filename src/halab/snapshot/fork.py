@@ -27,7 +27,7 @@ def run(
     workspace: Workspace, snapshot: Snapshot, reporter: Reporter, *, overcommit: bool, began: Callable[[], None]
 ) -> SnapshotResult:
     """Restore the snapshot as the stack that `plan` returned. `began` is called once that stack exists."""
-    path, file = stack_file(workspace.project, workspace.stack), not workspace.text.startswith(DERIVED)
+    path, file = stack_file(workspace.project, workspace.stack, examples=False), not workspace.text.startswith(DERIVED)
 
     def begin() -> None:
         """In this order, `down` can remove an interrupted fork, then `fork` can repeat it, then `up` can finish it."""
@@ -50,7 +50,7 @@ def plan(origin: Workspace, name: str, source: str, *, file: bool) -> tuple[Work
             f"{origin.stack}: on {choice.uri} the addresses of a fork would clash with the original's; "
             f"./halab new {name} --variant {origin.topology.stack.variant} makes a stack with addresses of its own"
         )
-    snapshot, path = command.find(origin, source), stack_file(origin.project, name)
+    snapshot, path = command.find(origin, source), stack_file(origin.project, name, examples=False)
     text = ("" if file else DERIVED) + document((snapshot.folder / DESCRIPTION).read_text(), origin)
     stack = parse(name, yaml.safe_load(text)["config"][CONFIG_KEY], str(path.relative_to(origin.project)))
     if original := load_deployed(origin.stack, snapshot.folder / DESCRIPTION):

@@ -10,6 +10,7 @@ from halab.components.topology import Cluster
 from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.stack.connection import Connection
+from halab.stack.nodes import CONTAINERS
 from halab.stack.remote import Remote, RemoteError
 from halab.status import crm
 
@@ -38,6 +39,15 @@ async def checkpoint(connection: Connection) -> None:
     members = connection.topology.running(Service.GALERA)
     requests = (connection.remote.execute(node.name, _CHECKPOINT, timeout=10.0) for node in members)
     await asyncio.gather(*requests, return_exceptions=True)
+
+
+async def sync(connection: Connection, nodes: Collection[str]) -> list[str]:
+    """Have VMs write their caches to their disks. Returns those that did not. Containers use the host's cache."""
+    if connection.domain_type == CONTAINERS:
+        return []
+    requests = (connection.remote.run(node, "sync", timeout=_ANSWER) for node in nodes)
+    ends = await asyncio.gather(*requests, return_exceptions=True)
+    return [node for node, end in zip(nodes, ends, strict=True) if isinstance(end, BaseException)]
 
 
 async def _problem(cluster: Cluster, remote: Remote) -> str | None:

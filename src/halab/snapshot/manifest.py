@@ -92,6 +92,19 @@ class Manifest:
         return self.host.domain_type == "lxc"
 
     @property
+    def power(self) -> Mapping[str, str]:
+        """The nodes that were "off" or "paused". This and `imported` are in the record, which older readers ignore."""
+        return dict(self.record.get("power", {}))
+
+    def nodes(self, *states: str) -> list[str]:
+        """Those that were in one of these states."""
+        return [node for node in self.guests if self.power.get(node, "running") in states]
+
+    @property
+    def imported(self) -> bool:
+        return bool(self.record.get("imported"))
+
+    @property
     def size(self) -> int:
         """Bytes of all files."""
         return sum(file.size for file in self.files.values())
@@ -107,7 +120,15 @@ def read(folder: Path) -> Manifest:
     """Raises DamagedError for one that is missing, cut short or changed, NewerSnapshotError for a newer halab's."""
     path = folder / NAME
     try:
-        document = json.loads(path.read_text())
+        return parse(path.read_bytes(), path)
+    except OSError as error:
+        raise DamagedError(f"{path}: {error.strerror}") from None
+
+
+def parse(content: str | bytes, path: Path) -> Manifest:
+    """The same for the content of the file `path`."""
+    try:
+        document = json.loads(content)
         body = document["snapshot"]
         if document["format"] > FORMAT:
             raise NewerSnapshotError(str(NewerError(path, document["format"], FORMAT)))
@@ -116,8 +137,6 @@ def read(folder: Path) -> Manifest:
         if document["sha256"] != _digest(body):
             raise DamagedError(f"{path}: its checksum does not match")
         return _manifest(body)
-    except OSError as error:
-        raise DamagedError(f"{path}: {error.strerror}") from None
     except (ValueError, KeyError, TypeError):
         raise DamagedError(f"{path}: not a snapshot's manifest") from None
 

@@ -16,6 +16,15 @@ def image(folder: Path, node: str) -> Path:
     return folder / f"{node}.save"
 
 
+def definition(path: Path) -> str:
+    """The domain's XML in a RAM image; "" if the image is not whole."""
+    if not is_whole(path):
+        return ""
+    with path.open("rb") as file:
+        _, length, _, _ = struct.unpack_from(_FIELDS, file.read(_HEADER), len(_FINISHED))
+        return file.read(length).partition(b"\0")[0].decode()
+
+
 def is_whole(path: Path) -> bool:
     """Whether a RAM image is there, libvirt finished it, and qemu wrote something into it."""
     try:

@@ -6,24 +6,27 @@ A fork is a restore into another stack, for which the state is rewritten.
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
 from halab.embedded.engine.lock import locked
 from halab.embedded.hypervisor import FenceConfig
 from halab.errors import HalabError, RefusedError
-from halab.snapshot import disks, folders, guests, host, save, state, store
+from halab.snapshot import disks, folders, guests, held, host, save, state, store
 from halab.snapshot.live import Live, pool_folder, uuid_of
 from halab.snapshot.manifest import DamagedError, Manifest
 from halab.snapshot.site import Site
 from halab.snapshot.store import Snapshot
-from halab.stack import fence_daemon, intent, pinned
+from halab.stack import egress, fence_daemon, intent, pinned, undo
 from halab.stack.connection import Connection, connected
 from halab.stack.intent import Intent, Phase
 from halab.stack.keys import read_seed
+from halab.stack.record import STOPPED
 from halab.status import waiting
 
 
@@ -54,7 +57,12 @@ def checked(site: Site, snapshot: Snapshot) -> Manifest:
             f"snapshot {snapshot.name} is of the cloud {found.cloud}, whose names its nodes have, not of "
             f"{workspace.topology.stack.cloud}; ./halab fork {found.cloud} NAME makes a second one"
         )
-    if reason := host.differs(found.host, host.here(site.kind, found.host.domain_type)):
+    if found.imported and not site.embedded:
+        raise RefusedError(
+            f"snapshot {snapshot.name} was imported, and needs the embedded hypervisor: first ./halab down --stack "
+            f"{workspace.stack}"
+        )
+    if (reason := _unresumable(site, found)) and not found.imported:
         raise RefusedError(f"snapshot {snapshot.name}: {reason}; ./halab up --fresh builds the cloud here")
     if gone := [image for image in folders.images(found) if not image.exists()]:
         raise DamagedError(f"snapshot {snapshot.name}: its image {gone[0]} is gone; run ./halab up --fresh")
@@ -70,29 +78,49 @@ def checked(site: Site, snapshot: Snapshot) -> Manifest:
     return found
 
 
+def _unresumable(site: Site, found: Manifest) -> str | None:
+    return host.differs(found.host, host.here(site.kind, found.host.domain_type))
+
+
+def _for_boot(found: Manifest) -> Manifest:
+    """With this QEMU's own version of the machine type: it may not know the exporting host's."""
+    machine = re.compile(r"machine='pc-i440fx-[^']*'")
+    defined = {node: replace(guest, xml=machine.sub("machine='pc'", guest.xml)) for node, guest in found.guests.items()}
+    return replace(found, guests=defined)
+
+
 def _apply(site: Site, snapshot: Snapshot, found: Manifest) -> None:
     """Idempotent: it may be interrupted anywhere, and repeated from its start."""
-    workspace, nodes = site.workspace, list(found.guests)
+    workspace, nodes = site.workspace, found.nodes("running", "paused")
+    if reason := found.imported and _unresumable(site, found):
+        site.warn(f"{snapshot.name}: {reason}; its VMs boot from their disks, as after a power loss")
+        found = _for_boot(found)
+    boots = found.containers or bool(reason)
     workspace.mark_touched()
+    (workspace.paths.root / STOPPED).unlink(missing_ok=True)
     site.fence.hold()
     site.start()
     with site.live() as live:
         with site.step("disks and definitions put in place"):
-            live.clear(nodes)
+            live.clear(found.guests)
+            undo.discard(workspace)
             workspace.note(cloud_id=uuid_of(found.pool))
             _objects(site, live, snapshot.folder, found)
             config = _state(site, snapshot.folder, found)
             # as it was saved, which its file may not say any more
             site.workspace = workspace.as_deployed()
-        if found.containers:
-            with site.step(f"{len(nodes)} containers started"):
+            egress.converge(site.workspace, site.uri)
+            held.put_back(site.workspace, found.record.get("held", {}))
+        if boots:
+            with site.step(f"{len(nodes)} {'containers' if found.containers else 'VMs'} started"):
                 live.start(nodes)
+                live.suspend(found.nodes("paused"))
         else:
             with site.step(f"RAM of {len(nodes)} VMs back"):
                 live.load_ram(snapshot.folder / "ram", nodes)
             with site.step("all VMs resumed"):
-                live.resume(nodes)
-    if not found.containers:
+                live.resume(found.nodes("running"))
+    if not boots:
         _awake(site, found)
     # Clusters that boot start their fence devices first of all.
     with site.step("fencing on"):
@@ -101,7 +129,7 @@ def _apply(site: Site, snapshot: Snapshot, found: Manifest) -> None:
         site.fence.release(site.prefix)
     intent.forget(workspace)
     snapshot.touch()
-    if found.containers and found.well:
+    if boots and found.well:
         with site.step("services started"):
             report = waiting.health(site.workspace, wait=True)
         if not report.serves:
@@ -148,7 +176,7 @@ def _awake(site: Site, found: Manifest) -> None:
     """Set the guests' clocks, and wait until their clusters have formed again."""
 
     async def wake(connection: Connection) -> list[str]:
-        clocks = guests.set_clocks(connection, found.guests)
+        clocks = guests.set_clocks(connection, found.nodes("running"))
         return (await asyncio.gather(clocks, guests.wait_for_quorum(connection)))[0] if found.well else await clocks
 
     with site.step("clocks set, clusters quorate" if found.well else "clocks set"):

@@ -20,7 +20,7 @@ from halab.embedded.engine.lock import locked
 from halab.errors import HalabError, RefusedError, again
 from halab.host.capacity import free, occupied
 from halab.image import cache
-from halab.snapshot import disks, folders, guests, host, manifest, ram, state, store
+from halab.snapshot import disks, folders, guests, held, host, manifest, ram, state, store
 from halab.snapshot.live import Live, pool_folder
 from halab.snapshot.live import disks as disks_of
 from halab.snapshot.manifest import Guest, Manifest
@@ -73,10 +73,10 @@ def _draft(site: Site, snapshot: Snapshot, live: Live, as_it_is: bool) -> Manife
             f"{workspace.stack}: an up was interrupted; ./halab up --stack {workspace.stack} continues it"
         )
     states = live.states()
-    off = [f"{node} is {word}" for node, word in states.items() if word != "running"]
-    if off or not states:
-        what = ", ".join(off) or "there are no nodes"
-        raise RefusedError(f"{workspace.stack}: {what}; a snapshot needs all nodes running")
+    power = {node: word for node, word in states.items() if word != "running"}
+    if not states or not set(power.values()) <= ({"off", "paused"} if as_it_is else set()):
+        what = ", ".join(f"{node} is {word}" for node, word in power.items()) or "there are no nodes"
+        raise RefusedError(f"{workspace.stack}: {what}; without --as-it-is a snapshot needs all nodes running")
     pool = live.pool()
     folder = pool_folder(pool)
     definitions = {node: live.definition(node) for node in states}
@@ -101,7 +101,7 @@ def _draft(site: Site, snapshot: Snapshot, live: Live, as_it_is: bool) -> Manife
         layers={disk: disks.layer_of(disk, id_) for guest in found.values() for disk in guest.disks},
         networks=live.networks(),
         pool=pool,
-        record=asdict(record),
+        record=asdict(record) | ({"power": power, "held": held.of(workspace)} if power else {}),
     )
 
 
@@ -138,7 +138,7 @@ def _reserve(draft: Manifest) -> int:
 
 def _copy(site: Site, live: Live, draft: Manifest, folder: Path) -> None:
     """Copy the containers' files while all are frozen."""
-    nodes = list(draft.guests)
+    nodes = draft.nodes("running")
     if draft.well:
         connected(site.workspace, guests.checkpoint)
     store.need(folder, intent.file(site.workspace))
@@ -178,7 +178,9 @@ def _make_room(folder: Path) -> None:
 
 def _freeze(site: Site, live: Live, draft: Manifest, folder: Path) -> None:
     """Write the VMs' RAM, put their disks under new overlays, and resume them."""
-    workspace, nodes = site.workspace, list(draft.guests)
+    workspace, nodes, running = site.workspace, draft.nodes("running", "paused"), draft.nodes("running")
+    if draft.well:  # Another host may have to boot an exported snapshot from its disks.
+        connected(workspace, lambda connection: guests.sync(connection, nodes))
     now = Intent("save", str(folder), Phase.SAVING, draft.layers)
 
     def reached(phase: Phase) -> None:
@@ -195,7 +197,7 @@ def _freeze(site: Site, live: Live, draft: Manifest, folder: Path) -> None:
     with _undone_on_failure(site):
         with site.step("fencing held off, all VMs suspended"):
             site.fence.hold()
-            live.suspend(nodes)
+            live.suspend(running)
         with site.step(f"RAM of {len(nodes)} VMs written"):
             live.save_ram(folder / "ram", nodes)
         with site.step("disks frozen"):
@@ -207,8 +209,8 @@ def _freeze(site: Site, live: Live, draft: Manifest, folder: Path) -> None:
         with site.step("VMs back and resumed"):
             live.load_ram(folder / "ram", nodes)
             reached(Phase.RESUMING)
-            live.resume(nodes)
-        awake(site, nodes)
+            live.resume(running)
+        awake(site, running)
     (folder / _RESERVE).unlink()
 
 

@@ -52,13 +52,29 @@ def keep(workspace: Workspace, folder: Path) -> None:
 
 def load(workspace: Workspace, folder: Path) -> tuple[Loaded, Sealer]:
     """A snapshot's state, and what encrypts it for this stack. Raises StateError, PassphraseError."""
-    deployment = checkpoint.deployment_of(json.loads((folder / STATE).read_text()))
-    salt = checkpoint.salt_of(deployment)
-    own, where = folder / PASSPHRASE, f"the snapshot {folder}"
     mine = workspace.passphrase()
-    theirs = own.read_text().strip() if own.exists() else mine
-    opened = Sealer(Cipher.open(theirs, salt, where) if salt else Cipher.new(mine))
-    return checkpoint.decode(deployment, opened), opened if theirs == mine else Sealer(Cipher.new(mine))
+    loaded, opened = decrypt(folder, mine)
+    return loaded, opened if _passphrase(folder, mine) == mine else Sealer(Cipher.new(mine))
+
+
+def decrypt(folder: Path, passphrase: str) -> tuple[Loaded, Sealer]:
+    """A snapshot's state, and what encrypted it. `passphrase` is for a snapshot that has none of its own."""
+    deployment = checkpoint.deployment_of(json.loads((folder / STATE).read_text()))
+    salt, theirs = checkpoint.salt_of(deployment), _passphrase(folder, passphrase)
+    opened = Sealer(Cipher.open(theirs, salt, f"the snapshot {folder}") if salt else Cipher.new(passphrase))
+    return checkpoint.decode(deployment, opened), opened
+
+
+def _passphrase(folder: Path, default: str) -> str:
+    return own.read_text().strip() if (own := folder / PASSPHRASE).exists() else default
+
+
+def write(folder: Path, stack: str, loaded: Loaded, passphrase: str) -> None:
+    """Put a state and its passphrase into a snapshot."""
+    store = Store(folder / STATE, f"organization/{NAME}/{stack}")
+    store.write(Sealer(Cipher.new(passphrase)), loaded.resources, loaded.pending)
+    store.backup.unlink(missing_ok=True)
+    write_text(folder / PASSPHRASE, passphrase)
 
 
 def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
@@ -70,8 +86,10 @@ def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
     seed = workspace.paths.keys / "seed.json"
     write_text(seed, (folder / SEED).read_text())
     seed.parent.chmod(0o700)
-    if was.stack == now.stack and load_deployed(now.stack, folder / DESCRIPTION) != workspace.topology.stack:
-        write_text(workspace.description, (folder / DESCRIPTION).read_text())
+    saved = (folder / DESCRIPTION).read_text()
+    differs = load_deployed(now.stack, folder / DESCRIPTION) != workspace.topology.stack
+    if was.stack == now.stack and (differs or saved == workspace.text):
+        write_text(workspace.description, saved)
     else:
         workspace.describe()
     store = Store(workspace.checkpoint, f"organization/{NAME}/{workspace.stack}")
@@ -93,6 +111,12 @@ def rewritten(loaded: Loaded, was: Names, now: Names) -> Loaded:
         tuple(_resource(resource, was, now) for resource in loaded.resources),
         tuple((kind, _resource(resource, was, now)) for kind, resource in loaded.pending),
     )
+
+
+def with_texts(resource: Resource, change: Callable[[str], str]) -> Resource:
+    """The resource with `change` applied to every text in its properties and its replacement trigger."""
+    names = ("inputs", "outputs", "replacement_trigger")
+    return replace(resource, **{name: _value(getattr(resource, name), change, str) for name in names})
 
 
 def _resource(resource: Resource, was: Names, now: Names) -> Resource:

@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from halab.errors import RefusedError
+from halab.image import cache
 from halab.snapshot import manifest
 from halab.snapshot.manifest import DamagedError, Manifest, NewerSnapshotError
 
@@ -198,6 +199,16 @@ def writing(snapshot: Snapshot) -> Iterator[Path]:
 
     Its lock goes with this process: what a dead one left is known by that. While a stack needs it (`need`) it stays.
     """
+    with scratch(snapshot) as partial:
+        yield partial
+        for mark in (_LOCK, _NEEDED):
+            (partial / mark).unlink(missing_ok=True)
+        os.rename(partial, snapshot.folder)
+
+
+@contextmanager
+def scratch(snapshot: Snapshot) -> Iterator[Path]:
+    """A locked temporary folder beside the snapshot."""
     snapshot.folder.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     clear_partials(snapshot.folder.parent)
     partial = snapshot.folder.with_name(f".{snapshot.folder.name}.{os.getpid()}{_PARTIAL}")
@@ -206,14 +217,9 @@ def writing(snapshot: Snapshot) -> Iterator[Path]:
     try:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield partial
-        for mark in (_LOCK, _NEEDED):
-            (partial / mark).unlink(missing_ok=True)
-        os.rename(partial, snapshot.folder)
-    except BaseException:
+    finally:
         if not is_needed(partial):
             shutil.rmtree(partial, ignore_errors=True)
-        raise
-    finally:
         os.close(lock)
 
 
@@ -245,6 +251,7 @@ def _busy(partial: Path) -> bool:
 def clear_partials(folder: Path) -> None:
     for path in dead_partials(folder):
         shutil.rmtree(path, ignore_errors=True)
+        cache.release_imported()
 
 
 def _locked(lock: Path) -> bool:
@@ -321,4 +328,5 @@ def remove(snapshot: Snapshot) -> int:
     going = snapshot.folder.with_name(f".{snapshot.folder.name}.{os.getpid()}{_PARTIAL}")
     os.rename(snapshot.folder, going)
     shutil.rmtree(going)
+    cache.release_imported()
     return freed

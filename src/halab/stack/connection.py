@@ -22,6 +22,7 @@ from halab.stack import destroyed, nodes
 from halab.stack.claims import EMBEDDED
 from halab.stack.keys import Keys
 from halab.stack.power import Power
+from halab.stack.record import STOPPED
 from halab.stack.workspace import Record, Workspace
 
 _T = TypeVar("_T")
@@ -36,6 +37,7 @@ def running(workspace: Workspace) -> Hypervisor | None:
         raise RefusedError(f"{stack}: {destroyed.advice(stack)}")
     if record is None or not record.hypervisor:
         raise RefusedError(f"{stack}: not up (nothing recorded in {workspace.record_file}); run ./halab up")
+    refuse_stopped(workspace)
     if record.hypervisor != EMBEDDED:
         return None
     if os.geteuid() != 0:
@@ -44,6 +46,11 @@ def running(workspace: Workspace) -> Hypervisor | None:
     if not any(process.role == "holder" for process in hypervisor.processes()):
         raise RefusedError(f"{stack}: its hypervisor does not run (was this host rebooted?); ./halab up starts it")
     return hypervisor
+
+
+def refuse_stopped(workspace: Workspace) -> None:
+    if os.path.exists(workspace.paths.root / STOPPED):
+        raise RefusedError(f"{workspace.stack}: stopped, with its data; ./halab up --stack {workspace.stack} starts it")
 
 
 @contextmanager

@@ -22,6 +22,8 @@ IMAGES = "images.json"
 UNTOUCHED = f".{FILE}.untouched"
 #: Identifies the `halab.Cloud` that created the cloud and will take it down. `down` deletes it too.
 CREATOR = f".{FILE}.creator"
+#: Exists from `halab stop` until the nodes are started again. `down` deletes it too.
+STOPPED = f".{FILE}.stopped"
 #: The newest version of each file that halab keeps of a stack. A file without a number has version 1.
 VERSIONS: Mapping[str, int] = {FILE: 1, "keys/seed.json": 2, "snapshot.json": 1, IMAGES: 1}
 #: The last version of Pulumi's checkpoints that the embedded engine reads (its checkpoint.py, which costs an import).

@@ -40,7 +40,8 @@ def accept(
     found = Accepted(True)
     if options.verify:
         with parts.timed("verification"):
-            found = _verify(workspace, built, reporter, starting=source is not None or options.repair)
+            starting = source is not None or options.repair or "start" in parts.seconds
+            found = _verify(workspace, built, reporter, starting=starting)
     if found.ok and found.checks and options.golden:
         with parts.timed("saving"):
             anew = options.fresh or (bool(missing) and workspace.untouched)
@@ -93,7 +94,7 @@ def _unproven(workspace: Workspace) -> tuple[str, ...]:
 def _verify(workspace: Workspace, built: Built, reporter: Reporter, *, starting: bool) -> Accepted:
     """A cloud that is unchanged since its last verification only has to serve; any other has to pass every check.
 
-    `starting`: a restore or a repair may have started services.
+    `starting`: a restore, a repair or the end of a stop may have started services.
     """
     switched_on = any(op == "update" and "domain:Domain::" in urn for op, urn, _ in built.summary.steps)
     if switched_on:

@@ -6,6 +6,7 @@ import os
 import shutil
 import time
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -14,12 +15,13 @@ from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import locked
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.errors import HalabError
+from halab.image import cache
 from halab.labels import is_work, label
 from halab.screen import text
 from halab.screen.progress import Reporter
 from halab.snapshot import disks, store
 from halab.snapshot.store import Snapshot
-from halab.stack import claims, engines, hypervisors, intent, nodes, objects
+from halab.stack import claims, engines, hypervisors, intent, nodes, objects, undo
 from halab.stack.deployed import Deployed
 from halab.stack.destroyed import is_destroyed
 from halab.stack.objects import Owner
@@ -104,6 +106,8 @@ def _where(workspace: Workspace) -> str:
 
 def _take_down(workspace: Workspace, uri: str, owner: Owner, reporter: Reporter, verbose: bool) -> list[str]:
     """Remove everything in order, continuing after failures. Returns a line for each failure."""
+    with suppress(HalabError):  # A damaged journal must not stop a down.
+        undo.discard(workspace)
     record = workspace.record()
     embedded = Hypervisor(workspace.stack, workspace.state)
     own = embedded.paths.serve(uri)
@@ -135,6 +139,7 @@ def _take_down(workspace: Workspace, uri: str, owner: Owner, reporter: Reporter,
         _forget(workspace)
     problems += embedded.remove()
     problems += traces.remove(remains)
+    cache.release_imported()
     if unfinished and not problems:
         Path(unfinished).unlink(missing_ok=True)
     return problems

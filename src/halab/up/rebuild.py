@@ -10,14 +10,15 @@ import shutil
 from collections.abc import Callable
 
 from halab.embedded.engine.lock import locked
+from halab.embedded.hypervisor.egress import Egress
 from halab.errors import HalabError, RefusedError
 from halab.screen.progress import Reporter
 from halab.snapshot import store
 from halab.snapshot.command import SnapshotResult
 from halab.snapshot.site import Site
 from halab.stack import hypervisors, image, intent, nodes, objects, undo
-from halab.stack.connection import Connection
 from halab.stack.deployed import NETWORK, Deployed, properties
+from halab.stack.record import STOPPED
 from halab.stack.workspace import Workspace
 from halab.up import up
 from halab.up.options import UpOptions
@@ -60,12 +61,12 @@ def _remove_cloud(site: Site) -> None:
         found = set(objects.named(workspace.topology, site.uri, objects.Owner.of(workspace)))
         if foreign := sorted(str(item) for item in found if item.stranger):
             raise RefusedError(f"{workspace.stack}: {foreign[0]} is in the way of a rebuild; nothing was changed")
-        if undo.pending(workspace):
-            with Connection(workspace) as connection:
-                undo.replay(connection)
+        (workspace.paths.root / STOPPED).unlink(missing_ok=True)
+        undo.discard(workspace)
         workspace.note(built="", verified="")
         intent.discard(workspace)
         site.fence.remove()
+        Egress(workspace.paths).remove()
         # Only the state knows the extra networks of containers.
         networks = (item for item in Deployed.of(workspace).resources if item["type"] == NETWORK)
         found |= {objects.Object("network", properties(item)["name"], item["id"]) for item in networks}

@@ -20,9 +20,10 @@ from halab.stack.deployed import Deployed
 from halab.stack.engines import config
 from halab.stack.engines.embedded import Embedded
 from halab.stack.power import Power
-from halab.stack.record import outputs_in
+from halab.stack.record import STOPPED, outputs_in
 from halab.stack.timing import CpuTime, History, RunTimes, dependencies, spent
 from halab.stack.workspace import DERIVED, Record, Workspace, now, write_json
+from halab.status import resume
 from halab.status.drift import command as drift
 from halab.up import holdings, leave, repair, resets
 from halab.up.acceptance import accept
@@ -52,7 +53,7 @@ def run(
         for line in (*config.notes(workspace.file), *room):
             reporter.warn(line, "note: ")
         if workspace.text.startswith(DERIVED) and stack_file(workspace.project, workspace.stack).exists():
-            reporter.say(f"{workspace.stack} has settings from Python: its stack file is {workspace.description}")
+            reporter.say(f"{workspace.stack} came from Python or an import: its stack file is {workspace.description}")
         if options.doctor:
             doctor.require(workspace, hypervisor, options.install, reporter.console)
         # The doctor has found out whether KVM works, which may change the hypervisor.
@@ -111,6 +112,9 @@ class _Up:
         source = golden.settle(workspace, hypervisor, reporter)
         for line in networks.repair(workspace, hypervisor, Deployed.of(workspace)):
             reporter.warn(f"{line}: repaired")
+        if (workspace.paths.root / STOPPED).exists():
+            with parts.timed("start"):
+                resume.run(self.before, hypervisor.uri, reporter.say)
         if not (workspace.checkpoint.exists() or options.fresh or options.until):
             with parts.timed("golden cloud"):
                 source = golden.use(workspace, hypervisor, self.domain_type, reporter)

@@ -50,6 +50,17 @@ class Cloud:
     def status(self):
         raise HalabError("no node answers")
 
+    def snapshot(self, name, *, as_it_is):
+        note(f"save as_it_is={as_it_is}")
+
+    def export_snapshot(self, name, file, passphrase):
+        if passphrase == "fails":
+            raise HalabError("the disk is full")
+        file.write_text(passphrase)
+
+    def delete_snapshot(self, name):
+        note("delete")
+
     def logs(self, folder):
         Path(folder, "node.log").write_text("journal")
 
