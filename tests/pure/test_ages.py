@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
@@ -74,6 +75,11 @@ def test_a_stack_that_was_destroyed_goes_whatever_its_age_unless_a_command_chang
     busy = condition(None, busy=True, running=0, traces=True, destroyed=True)
     stacks = [row("unknown", None, Condition.DESTROYED), row("young", 5.0, Condition.DESTROYED), row("busy", 5.0, busy)]
     assert [one.name for one in prunable(stacks, 50, files=False)] == ["young", "unknown"]
+
+
+def test_the_age_of_a_stopped_stack_counts_from_its_stop() -> None:
+    stacks = [replace(row(name, 900.0, Condition.STOPPED), stopped=ago) for name, ago in (("lately", 5), ("long", 60))]
+    assert [stack.name for stack in prunable(stacks, 50, files=False)] == ["long"]
 
 
 WELL = Record("embedded", "embedded", {}, "2026-11-21T11:00:00Z", "me", "2026-11-20T11:00:00Z", "2026-11-21T10:00:00Z")

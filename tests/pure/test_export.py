@@ -186,7 +186,7 @@ def test_a_damaged_file_is_refused_before_any_folder_is_made(hosts: Hosts) -> No
         (f"<path>{POOL}<", f"<path>{POOL}/../other<", "its pool is elsewhere"),
         (f"dir='{POOL}/halab-collapsed-shared'", "dir='/nowhere'", "'/nowhere' is outside"),
         (f"dir='{POOL}/halab-collapsed-shared'", f"dir='{POOL}/halab-collapsed-shared/root'", "is outside"),
-        ("/etc/libvirt/hooks/container/start.sh", f"{POOL}/program", "is outside"),
+        ("/etc/libvirt/container/start.sh", f"{POOL}/program", "is outside"),
         ("target='1879048192'", "target='0'", "the host's user ids"),
         ("<interface type='network'>", "<interface type='ethernet'>", "has the device"),
         ("<devices>", "<x:namespace xmlns:x='urn:x'/><devices>", "has the extension"),

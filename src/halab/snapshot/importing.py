@@ -114,7 +114,9 @@ def run(offer: Offer, workspace: Workspace, snapshot: Snapshot, reporter: Report
     for place in (workspace.state, cache.cache_root()):
         if free(place) < needed:
             raise RefusedError(f"{place}: the import needs {text.size(needed)}, and {text.size(free(place))} are free")
-    reporter.say(f"unpacking the snapshot {snapshot.name} of {workspace.stack}: {text.counted(len(found.guests), 'node')}")
+    reporter.say(
+        f"unpacking the snapshot {snapshot.name} of {workspace.stack}: {text.counted(len(found.guests), 'node')}"
+    )
     try:
         with reporter.console.status("unpacking"), _refusing(offer.archive.path), store.writing(snapshot) as folder:
             images = cache.for_import(folders.images(found), folder)

@@ -24,7 +24,7 @@ _FILES = {state.STATE, state.PASSPHRASE, state.SEED, DESCRIPTION}
 _IMAGE = re.compile(r"/[^<>'\"&]*/[a-z-]+-root-[0-9a-f]{12}-[0-9]+/root")
 #: The host's paths in the definitions of halab's own nodes, by element.
 _HOST_PATHS = {
-    "emulator": r"/usr/bin/(qemu-system-x86_64|kvm)|/etc/libvirt/hooks/container/start\.sh",
+    "emulator": r"/usr/bin/(qemu-system-x86_64|kvm)|/etc/libvirt/(hooks/)?container/start\.sh",
     "char": "/dev/net/tun",
     "backend": "/dev/u?random",
     "partition": "/machine",

@@ -23,7 +23,7 @@ from halab.stack.power import Power
 from halab.stack.record import STOPPED, outputs_in
 from halab.stack.timing import CpuTime, History, RunTimes, dependencies, spent
 from halab.stack.workspace import DERIVED, Record, Workspace, now, write_json
-from halab.status import resume
+from halab.status import resume, waiting
 from halab.status.drift import command as drift
 from halab.up import holdings, leave, repair, resets
 from halab.up.acceptance import accept
@@ -83,7 +83,8 @@ def _targets(workspace: Workspace, until: tuple[str, ...]) -> tuple[str, ...]:
             raise RefusedError(f"--until: {shown(name)}: no such step; {near}see ./halab graph --kind steps")
     needed = {*until, *(before for name in until for before in plan.ancestors(name))}
     stages = {plan.by_name[name].stage for name in needed}
-    return (*sorted(needed | stages), "bootstrap", "fencing", workspace.stack, "urn:pulumi:**libvirt:**")
+    router = ["egress-router"] if workspace.topology.stack.networks.egress else []
+    return (*sorted(needed | stages), "bootstrap", "fencing", *router, workspace.stack, "urn:pulumi:**libvirt:**")
 
 
 @dataclass
@@ -118,11 +119,14 @@ class _Up:
         if not (workspace.checkpoint.exists() or options.fresh or options.until):
             with parts.timed("golden cloud"):
                 source = golden.use(workspace, hypervisor, self.domain_type, reporter)
+        faulted = undo.pending(workspace)
         self._undo_faults()
         with parts.timed("build"), network(embedded):
             built = self._build()
         self._undo_faults()  # Nodes that were off are running now.
         ok = built.summary.ok
+        if ok and faulted and options.verify:
+            waiting.health(workspace, wait=True)
         if ok and not options.until:
             workspace.note(built=now())
         tell(workspace, built, reporter)
