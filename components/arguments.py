@@ -99,6 +99,9 @@ class RoleArgs(TypedDict, total=False):
     services: Sequence[ServiceName]
     cluster: str
     membership: Literal["full", "remote", "none"]
+    packages: Sequence[str]
+    files: str
+    script: str
 
 
 class RolesArgs(TypedDict, total=False):
@@ -133,6 +136,7 @@ class NetworksArgs(TypedDict, total=False):
     cloud: str
     outer: str
     open: Sequence[OpenService]
+    egress: bool
 
 
 class ClusterArgs(TypedDict, total=False):
@@ -182,6 +186,8 @@ class CloudArgs(TypedDict, total=False):
     suite: Literal["trixie"]
     cache: Literal["shared", "local"]
     trial: bool
+    settings: Mapping[str, Mapping[str, Any]]
+    code: Sequence[str]
     roles: RolesArgs
     networks: NetworksArgs
     cluster: ClusterArgs

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import Protocol
 
 import pulumi
-from pulumi_command import remote
+from pulumi_command import local, remote
 
 from halab.components import invocation
 from halab.components.recipe import File
@@ -104,12 +104,15 @@ class Bootstrap(pulumi.ComponentResource):
         for step in plan.steps:
             held.setdefault(step.node, set()).update(step.secrets)
         stages: dict[str, Stage] = {}
-        self.commands: dict[str, remote.Command] = {}
+        self.commands: dict[str, local.Command | remote.Command] = {}
         for step in plan.topological():
             stage = stages.get(step.stage) or stages.setdefault(
                 step.stage, Stage(f"{self._prefix}{step.stage}", pulumi.ResourceOptions(parent=self))
             )
             before = [self.commands[name] for name in sorted(step.after)]
+            if step.uploads:
+                self.commands[step.name] = self._upload(step, stage, before)
+                continue
             self.commands[step.name] = self._command(
                 step, stage, before or [machines[step.node].domain, *after], self._stdin(step, held[step.node])
             )
@@ -122,6 +125,21 @@ class Bootstrap(pulumi.ComponentResource):
             return step.script()
         file = secrets_file(held, self._topology, self._secrets)
         return pulumi.Output.secret(replace(step, files=(*step.files, file)).script())
+
+    def _upload(self, step: Step, stage: Stage, after: Iterable[pulumi.Resource]) -> local.Command:
+        words = " ".join((self._topology.stack.name, step.node, *step.uploads))
+        return local.Command(
+            f"{self._prefix}{step.name}",
+            create=f"{invocation.project_halab()} upload {words}",
+            add_previous_output_in_env=False,
+            logging=local.Logging.STDERR,
+            opts=pulumi.ResourceOptions(
+                parent=stage,
+                depends_on=list(after),
+                delete_before_replace=True,
+                deleted_with=self._machines[step.node].domain,
+            ),
+        )
 
     def _command(
         self, step: Step, stage: Stage, after: Iterable[pulumi.Resource], stdin: pulumi.Input[str]

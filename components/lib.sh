@@ -7,6 +7,8 @@ SECRETS=/etc/halab/secrets.env
 # What `status --drift` compares the node with, in format 1: a copy of each placed file in files/, and in steps/ the
 # lines that each step wrote with `_record`.
 PLACED=$HALAB_DIR/placed-1
+# The user's own changes (own/node/disk.py).
+OWN=$HALAB_DIR/own-1
 IMAGE_PACKAGES=/usr/local/share/halab/packages
 # There while systemd has not read a unit's file that was placed.
 UNITS_CHANGED=/run/halab/units-changed
@@ -15,6 +17,9 @@ export SYSTEMD_BUS_TIMEOUT=300
 
 # One line for the operator (and for Pulumi's state); everything else an action prints goes to its log.
 say() { printf '%s\n' "$*" >&3; }
+
+# A warning that `up` shows although the step succeeds.
+note() { printf 'note: %s\n' "$*" >&4; }
 
 fail() {
     printf '%s: %s\n' "$HALAB_STEP" "$*" >&4
@@ -96,6 +101,18 @@ _settle() { # PATH OWNER GROUP MODE: a file whose content is right
     [ "$(stat -c %U:%G:%04a "$1")" = "$2:$3:$4" ] || { chown "$2:$3" "$1" && chmod "$4" "$1"; }
 }
 
+own() { env --chdir=/usr/local/lib/halab/python python3 -X utf8 -m own "$@"; }
+
+# generated FILE...: their content without the user's settings, for which `own.apply` restarts the services.
+generated() {
+    local path files=()
+    for path; do
+        if [ -e "$OWN/generated/${path//\//%}" ]; then path=$OWN/generated/${path//\//%}; fi
+        files+=("$path")
+    done
+    cat "${files[@]}" /dev/null
+}
+
 # put_file PATH OWNER GROUP MODE [CONTENT]: the file, with each @{NAME} replaced by the node's secret NAME. Text, from
 # stdin where it is no argument.
 put_file() {
@@ -110,6 +127,7 @@ put_file() {
         name=${BASH_REMATCH[1]}
         content=${content//"@{$name}"/"$(secret "$name")"}
     done
+    if [ -e "$OWN/settings/${path//\//%}" ]; then content=$(printf '%s' "$content" | own merge "$path")$'\n'; fi
     _record file "$path" "$2" "$3" "$4"
     if _holds "$path" "$content"; then
         _holds "$copy" "$content" || (umask 077 && printf '%s' "$content" >"$copy")
@@ -142,7 +160,7 @@ converge_unit() {
     _record unit "$unit"
     _record reader "$unit" restart "$@"
     stamp=$HALAB_DIR/applied/$unit
-    sum=$(cat "$@" /dev/null | sha256sum)
+    sum=$(generated "$@" | sha256sum)
     mkdir -p "$HALAB_DIR/applied"
     systemctl is-enabled --quiet "$unit" 2>/dev/null || systemctl --no-reload enable --quiet "$unit"
     if [ ! -e "$stamp" ] || [ "$(<"$stamp")" != "$sum" ] || ! systemctl is-active --quiet "$unit"; then
@@ -157,7 +175,7 @@ refresh_unit() {
     local unit=$1 how=$2 sum
     shift 2
     _record reader "$unit" "$how" "$@"
-    sum=$(cat "$@" | sha256sum)
+    sum=$(generated "$@" | sha256sum)
     if_changed "$unit" "$sum" _refresh_running "$unit" "$how"
 }
 
@@ -186,15 +204,19 @@ stopped_here() { # RESOURCE: fails also if Pacemaker does not answer
 # restart_instance CLONE: Pacemaker stops and starts this node's instance, if it runs. `crm_resource --restart` would wait
 # for a predicted state of the whole cluster, which never comes if another resource starts meanwhile. The ban expires in
 # case this node is lost before it can lift it.
-restart_instance() (
+restart_instance() {
+    if stopped_here "$1"; then return; fi
+    cycle_instance "$1"
+    retry_until 900 "Pacemaker to start $1 here" runs_here "$1"
+}
+
+cycle_instance() ( # CLONE: the same without waiting for the start
     local clone=$1 here=(--resource "$1" --node "$HOSTNAME")
-    if stopped_here "$clone"; then return; fi
     trap 'crm_resource --clear "${here[@]}"' EXIT
     crm_resource --quiet --ban "${here[@]}" --lifetime PT15M || fail "Pacemaker did not accept a ban of $clone"
     retry_until 900 "Pacemaker to stop $clone here" stopped_here "$clone"
     crm_resource --clear "${here[@]}" || fail "the ban of $clone was not lifted; run crm_resource --clear ${here[*]}"
     trap - EXIT
-    retry_until 900 "Pacemaker to start $clone here" runs_here "$clone"
 )
 
 has_started() { [ -e "$HALAB_DIR/applied/$1" ]; } # UNIT: whether a sum of its files is recorded

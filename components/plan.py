@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from halab.components.cluster import corosync, machine, pacemaker, remote, shutdown, survivors
+from halab.components.own import steps as own
 from halab.components.parts import Resource, ServicePart
 from halab.components.services import PARTS
 from halab.components.steps import StepGraph, merge
@@ -23,7 +24,7 @@ def managed(topology: Topology) -> tuple[Resource, ...]:
 
 def plan(topology: Topology) -> StepGraph:
     """Everything that has to be done on the nodes, in its order. Raises GraphError for a plan without one."""
-    return merge(
+    services = merge(
         (
             machine.steps(topology),
             corosync.steps(topology, managed(topology)),
@@ -34,3 +35,4 @@ def plan(topology: Topology) -> StepGraph:
             *(part.steps(topology) for part in parts(topology)),
         )
     )
+    return own.extend(topology, services)

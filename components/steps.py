@@ -21,7 +21,8 @@ class Step:
     `name` is `stage.action@node`, or `stage.ready` for a stage's gate: the only steps that other stages may be after,
     apart from `stage.configure@node` and what is about one node's part, like its entering the load balancer. `members`:
     other nodes whose rebuild invalidates this step (its `<action>_down` runs before they go). `secrets`: names the node
-    must hold before this step. `timeout` in seconds.
+    must hold before this step. `timeout` in seconds. A step with `uploads` runs no script: the host copies these
+    bundles to the node.
     """
 
     name: str
@@ -34,6 +35,7 @@ class Step:
     after: frozenset[str] = frozenset()
     members: frozenset[str] = frozenset()
     timeout: int = 600
+    uploads: tuple[str, ...] = ()
 
     @property
     def stage(self) -> str:

@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping
 from xml.etree import ElementTree as ET
 
 from halab.components.cluster import fencing, survivors
+from halab.components.own.node.merge import texts
 from halab.components.parts import Operation, Resource
 from halab.components.topology import Cluster, Node, Topology, Vip
 from halab.components.variant import Service
@@ -28,7 +29,7 @@ DRAINING = "halab-draining"
 def properties(topology: Topology, cluster: Cluster) -> dict[str, str]:
     """crm_config. One emulated CPU always has a load of five and more: the defaults would run one action at a time."""
     timers = topology.timing
-    return {
+    values = {
         "cluster-name": f"{topology.stack.cloud}-{cluster.name}",
         "stonith-enabled": "true",
         "stonith-timeout": f"{timers.stonith}s",
@@ -41,6 +42,10 @@ def properties(topology: Topology, cluster: Cluster) -> dict[str, str]:
         "node-action-limit": "16",
         "batch-limit": "100",
     }
+    given = {
+        setting.option: texts(setting.value) for setting in topology.stack.settings if setting.service == "pacemaker"
+    }
+    return {name: value for name in {**values, **given} for value in given.get(name, [values.get(name, "")])}
 
 
 def _set(parent: ET.Element, tag: str, id_: str, values: Mapping[str, str]) -> None:
@@ -237,7 +242,8 @@ def _document(configuration: ET.Element) -> str:
     root.append(configuration)
     ET.SubElement(root, "status")
     ET.indent(root)
-    return ET.tostring(root, encoding="unicode") + "\n"
+    # A node would replace @{NAME} in a user's value by a secret.
+    return ET.tostring(root, encoding="unicode").replace("@{", "&#64;{") + "\n"
 
 
 def document(topology: Topology, cluster: Cluster, managed: Iterable[Resource]) -> str:

@@ -68,7 +68,7 @@ start() {
     fi
     # A busy guest may not reach the others in the half minute that Galera gives it; its unit tries again. Whom it looks
     # for when it starts is no reason to restart it.
-    (converge_unit mariadb.service <(grep -v '^wsrep_cluster_address' "$CONFIG") "$CERTIFICATE" 4>&1) ||
+    (converge_unit mariadb.service <(generated "$CONFIG" | grep -v '^wsrep_cluster_address') "$CERTIFICATE" 4>&1) ||
         printf 'the unit goes on trying\n'
     retry_until 900 "this node to be Synced" joined
     say "galera: synced"

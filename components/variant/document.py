@@ -180,7 +180,7 @@ def _scalar(event: yaml.ScalarEvent) -> object:
         return _TRUTH[text]
     if _WHOLE.fullmatch(text):
         return int(text)
-    if _FLOAT.fullmatch(text):
+    if _FLOAT.fullmatch(text) and (float(text).is_integer() or str(float(text)) == text):
         return float(text)
     tag = str(_RESOLVER.resolve(yaml.ScalarNode, text, (True, False))).rpartition(":")[2]
     if tag == "bool":

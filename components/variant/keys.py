@@ -27,8 +27,9 @@ from halab.components.variant.model import (
     VipManager,
     Vips,
 )
+from halab.components.variant.own import Settings
 from halab.components.variant.timers import Profile
-from halab.components.variant.values import Choice, Choices, Cidr, Flag, Rule, Text, Whole
+from halab.components.variant.values import Choice, Choices, Cidr, Flag, Rule, Text, Texts, Whole
 
 STACK_NAME = re.compile(r"[a-z]([a-z0-9-]{0,28}[a-z0-9])?")
 STACK_NAME_RULE = "a name of a-z, 0-9 and -, at most 30, starting with a letter and not ending with -, is needed"
@@ -40,6 +41,11 @@ LEAST_DISK = 8
 #: Seconds that a fence agent itself may take (components/cluster/cib.py): Pacemaker must not give up before it.
 AGENT_LIMIT = 20
 _CLUSTER_NAME = re.compile(r"[a-z][a-z0-9-]{0,14}")
+_PATH = Text(re.compile(r"[^\x00-\x1f\x7f]{1,1000}"), "a path")
+_PACKAGE = Text(
+    re.compile(r"[a-z0-9][a-z0-9+.-]*[a-z0-9+](=[0-9][A-Za-z0-9.+:~-]*)?|[^\x00-\x1f\x7f]{1,1000}\.deb"),
+    "a Debian package's NAME or NAME=VERSION, or the path of a .deb file,",
+)
 _URI = re.compile(
     r"auto|embedded|system"
     r"|qemu(\+(unix|ssh|tls|libssh2?))?://([A-Za-z0-9_.-]+@)?(localhost|127\.0\.0\.1)?(:[0-9]{1,5})?/system"
@@ -92,6 +98,8 @@ TOP: tuple[Key, ...] = (
         Text(STACK_NAME, "the name of the stack that this one is a fork of"),
         "set by `fork`, to use its names and addresses",
     ),
+    Key("settings", Settings(), "[your options](own-change.md), by service", ()),
+    Key("code", Texts(_PATH, "a list of paths"), "checkouts or wheels that replace Debian's Python packages", ()),
 )
 
 #: Per role: default count, memory in MiB, disk in GiB, most nodes (the size of its address block).
@@ -125,6 +133,9 @@ def role_keys(role: Role) -> tuple[Key, ...]:
             "full: corosync members; remote: pacemaker_remote nodes",
             Membership.NONE,
         ),
+        Key("packages", Texts(_PACKAGE, "a list of names or .deb files"), "more Debian packages", ()),
+        Key("files", _PATH, "a folder that is laid over /"),
+        Key("script", _PATH, "a script that runs last on each node"),
     )
 
 

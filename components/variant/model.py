@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from ipaddress import IPv4Network
 
+from halab.components.variant.own import Contents, Setting
 from halab.components.variant.service import Service as Service
 from halab.components.variant.timers import Profile
 from halab.components.variant.timers import Timers as Timers
@@ -158,6 +159,9 @@ class RoleSpec:
     services: tuple[Service, ...]
     cluster: str | None
     membership: Membership
+    packages: tuple[str, ...] = ()
+    files: str | None = None
+    script: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,7 +217,10 @@ class Hypervisor:
 
 @dataclass(frozen=True, slots=True)
 class Stack:
-    """One cloud as asked for. `trial`: one controller is enough."""
+    """One cloud as asked for. `trial`: one controller is enough.
+
+    `contents` is None until the user's files are read. Only commands that plan a change read them.
+    """
 
     name: str
     variant: Variant
@@ -228,6 +235,9 @@ class Stack:
     trial: bool = False
     hypervisor: Hypervisor = field(default_factory=Hypervisor)
     fork_of: str | None = None
+    settings: tuple[Setting, ...] = ()
+    code: tuple[str, ...] = ()
+    contents: Contents | None = None
 
     @property
     def cloud(self) -> str:

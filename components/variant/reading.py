@@ -64,8 +64,9 @@ class _Reading:
             try:
                 found[key.name] = key.rule.read(raw[key.name])
             except Wrong as wrong:
-                for value, rule in wrong.faults:
-                    self._note(here, value, rule + (self._astray(here, value) if isinstance(value, Mapping) else ""))
+                for below, (value, rule) in zip(wrong.below, wrong.faults, strict=True):
+                    hint = self._astray(here, value) if isinstance(value, Mapping) and not below else ""
+                    self._note((*here, *below), value, rule + hint)
         return found
 
     def _astray(self, path: Path, value: object) -> str:

@@ -9,6 +9,7 @@ from pathlib import Path
 from halab.components.variant.keys import SECTIONS, TOP, Key, role_keys
 from halab.components.variant.model import Role
 from halab.components.variant.timers import PROFILES
+from halab.components.variant.values import Choices
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "stack-file.md"
 BEGIN, END = "<!-- keys -->", "<!-- keys end -->"
@@ -19,7 +20,7 @@ def _default(key: Key) -> str:
         return "required"
     if isinstance(key.default, bool):
         return str(key.default).lower()
-    if key.default is None:
+    if key.default is None or key.name == "settings":
         return "auto" if str(key.rule).startswith("auto") else "none"
     if isinstance(key.default, tuple | frozenset):
         return f"[{', '.join(key.default)}]"
@@ -29,7 +30,7 @@ def _default(key: Key) -> str:
 def _rule(key: Key) -> str:
     """The values, more briefly than in error messages."""
     rule = str(key.rule).rstrip(",").removeprefix("a whole number from ").removeprefix("one of ")
-    if rule.startswith("a list of "):
+    if isinstance(key.rule, Choices):
         return "a list of [services](services.md)"
     return re.sub(r" \(RFC 1918\)| without host bits| \(there is no other\)", "", rule)
 

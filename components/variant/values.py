@@ -10,7 +10,7 @@ from enum import StrEnum
 from ipaddress import IPv4Network
 from typing import Any, Protocol, TypeVar
 
-from halab.components.variant.problems import Odd, nearest
+from halab.components.variant.problems import Odd, Path, nearest
 
 #: RFC 1918.
 PRIVATE = tuple(IPv4Network(cidr) for cidr in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"))
@@ -19,10 +19,14 @@ _T = TypeVar("_T")
 
 
 class Wrong(Exception):
-    """The value breaks the rule. `faults`: each part of it that does, with the rule and what would be right."""
+    """The value breaks the rule. `faults`: each part of it that does, with the rule and what would be right.
 
-    def __init__(self, *faults: tuple[object, str]) -> None:
+    `below`: for each fault in a mapping, the keys that lead to it.
+    """
+
+    def __init__(self, *faults: tuple[object, str], below: Iterable[Path] = ()) -> None:
         super().__init__()
+        self.below = tuple(below) or ((),) * len(faults)
         self.faults = faults
 
 
@@ -169,6 +173,34 @@ class Text:
 
     def recall(self, value: object) -> str:
         return _of_kind(value, str)
+
+
+@dataclass(frozen=True, slots=True)
+class Texts:
+    """A list of different texts, in words `form`. Their order means nothing."""
+
+    each: Text
+    form: str
+
+    def __str__(self) -> str:
+        return self.form
+
+    def read(self, value: object) -> tuple[str, ...]:
+        if not isinstance(value, list):
+            raise _wrong(self, value, "put it in brackets" if isinstance(value, str) else "")
+        faults: list[tuple[object, str]] = []
+        for index, item in enumerate(value):
+            try:
+                if self.each.read(item) in value[:index]:
+                    faults.append((item, "is listed twice; once is enough"))
+            except Wrong as wrong:
+                faults += wrong.faults
+        if faults:
+            raise Wrong(*faults)
+        return self.recall(value)
+
+    def recall(self, value: object) -> tuple[str, ...]:
+        return tuple(sorted(map(self.each.recall, _of_kind(value, list))))
 
 
 @dataclass(frozen=True, slots=True)

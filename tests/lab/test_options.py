@@ -4,18 +4,24 @@ option, and has to find that one alone."""
 from __future__ import annotations
 
 import base64
+import json
 import os
 import re
+import shutil
 from pathlib import Path
 
 import pytest
 
 from halab import children
+from halab.components.own import FOLDER
+from halab.components.own.steps import wanted_in
+from halab.components.plan import plan
 from halab.components.services import galera, haproxy
 from halab.components.topology import derive
 from halab.components.variant import Service, load
 from halab.components.variant.timers import Profile
 from halab.image import build, spec
+from tests.pure.test_own_settings import having
 from tests.recipe.test_service_files import PLACED, PROJECT, SECRETS
 
 pytestmark = [pytest.mark.thorough, pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")]
@@ -28,6 +34,7 @@ OSLO = sorted(
 def in_image(folder: Path, script: str) -> list[str]:
     """The lines that a script prints."""
     (tree,) = build([spec.root("controller-full")])
+    shutil.copytree(PROJECT / "components/own/node", folder / ".python/own", dirs_exist_ok=True)
     apart = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child"]
     done = children.ask([*apart, "sh", INSIDE / "enter.sh", tree / "root", folder, "sh", "-ec", script], timeout=500)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -44,7 +51,7 @@ def put(folder: Path, pattern: str, wrong: str) -> None:
 @pytest.mark.parametrize("project", OSLO)
 def test_an_openstack_service_defines_each_of_its_options_in_that_section(project: str, tmp_path: Path) -> None:
     put(tmp_path, rf"/etc/{project}/.*(\.conf|_conf\.ini)", "[oslo_reports]\nmysql_wsrep_sync_wait = 1")
-    assert set(in_image(tmp_path, f"python3 /opt/oslo_options.py {project} *")) == {
+    assert set(in_image(tmp_path, f"PYTHONPATH=.python python3 /opt/oslo_options.py {project} *")) == {
         "[oslo_reports] mysql_wsrep_sync_wait"
     }
 
@@ -94,3 +101,25 @@ def test_haproxy_lets_go_of_who_waits_for_a_lost_writer_and_keeps_the_next_one_o
         tmp_path, f"python3 /opt/writers.py {topology.vip(Service.GALERA).ip} {' '.join(members)}"
     )
     assert reached == ["nobody", *3 * [members[1]], "nobody", "nobody"]
+
+
+@pytest.mark.parametrize(
+    ("settings", "meant"),
+    [
+        ("keystone: {DEFAULT: {debug: true, debgu: true}}", "DEFAULT.debug?"),
+        ("keystone: {DEFAULT: {memcache_dead_retry: 1}}", "cache.memcache_dead_retry?"),
+        ("galera: {mariadbd: {userstat: 1, max_conections: 7}}", "max_connections? MariaDB would not start"),
+        ("galera: {mariadbd: {max-connections: 7, loose_usertsat: 1}}", "userstat?"),
+        ("galera: {mariadbd: {binlog_format: COLUMN}}", "'COLUMN' to 'binlog_format'. MariaDB would not start"),
+        ("rabbitmq: {listeners.tcp.2: 5673, hartbeat: 7}", "heartbeat? RabbitMQ would not start"),
+        ("corosync: {totem: {consensus: 1, tokn: 7}}", "token?"),
+        ("pacemaker: {batch-limit: 1, no-qourum-policy: freeze}", "no-quorum-policy?"),
+        ("swift-proxy: {DEFAULT: {workers: 1, clint_timeout: 7}}", "client_timeout?"),
+        ("horizon: {TIME_ZONE: UTC, SESION_TIMEOUT: 7}", "SESSION_TIMEOUT?"),
+    ],
+)
+def test_a_users_unknown_option_gets_the_nearest_name(settings: str, meant: str, tmp_path: Path) -> None:
+    script = plan(having(f"{{{settings}}}", "full")).by_name["own.prepare@controller-1"].script()
+    (tmp_path / "wanted.json").write_text(json.dumps(wanted_in(script)))
+    lines = in_image(tmp_path, f"install -Dt {FOLDER} wanted.json; cd .python; python3 -m own check 2>&1 || :")
+    assert [meant in line for line in lines] == [True], lines

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Literal, get_type_hints
 
 import pytest
@@ -10,7 +10,8 @@ import pytest
 from halab.components import naming
 from halab.components.arguments import CloudArgs, RoleArgs, RolesArgs, describe
 from halab.components.variant import Role, Service, StackError, Variant, keys, load, parse
-from halab.components.variant.values import Choice, Choices, Flag, Whole
+from halab.components.variant.own import Settings
+from halab.components.variant.values import Choice, Choices, Flag, Texts, Whole
 from halab.project import ROOT
 
 
@@ -21,7 +22,12 @@ def types(of: Iterable[keys.Key]) -> dict[str, object]:
             words: Any = Literal[tuple(map(str, key.rule.words))]
             found[key.name] = words if isinstance(key.rule, Choice) else Sequence[words]
         else:
-            found[key.name] = {Whole: int, Flag: bool}.get(type(key.rule), str)
+            found[key.name] = {
+                Whole: int,
+                Flag: bool,
+                Texts: Sequence[str],
+                Settings: Mapping[str, Mapping[str, Any]],
+            }.get(type(key.rule), str)
     return found
 
 

@@ -78,6 +78,7 @@ def test_every_rule_takes_its_own_default() -> None:
         if key.default is None or key.required:
             continue
         raw = [str(one) for one in key.default] if isinstance(key.default, tuple | frozenset) else key.default
+        raw = {} if key.name == "settings" else raw
         assert key.rule.read(str(raw) if isinstance(raw, str) else raw) == key.default, key.name
 
 

@@ -62,17 +62,37 @@ start() {
     say "$(stage): running"
 }
 
-# as_user COMMAND...: as the service's own user, with its home.
-as_user() { runuser -u "$OWNER" -- env --chdir="/var/lib/$OWNER" "HOME=/var/lib/$OWNER" "$@"; }
+# as_user COMMAND...: as the service's own user, with its home, and with the user's code before that is in use.
+as_user() { runuser -u "$OWNER" -- env --chdir="/var/lib/$OWNER" "HOME=/var/lib/$OWNER" "PYTHONPATH=$(own_code)" "$@"; }
+
+own_code() { [ ! -e "$OWN/pythonpath" ] || cat "$OWN/pythonpath"; }
+
+# is_ahead NAME REVISIONS: other code has migrated the database. Alembic refuses a revision that it does not have.
+is_ahead() {
+    local folders folder revision
+    IFS=: read -ra folders <<<"$(own_code)"
+    for folder in "${folders[@]}" /usr/lib/python3/dist-packages; do
+        [ -d "$folder/$OWNER" ] || continue
+        for revision in $2; do
+            if ! grep -rqF --include='*.py' -e "$revision" "$folder/$OWNER"; then
+                note "the migration $revision stays in the database $1, although the code no longer has it;" \
+                    "until the stack is built anew, no other migration of $1 can run"
+                return 0
+            fi
+        done
+        break
+    done
+    return 1
+}
 
 # at_head NAME SECRET: the database NAME is at the versions that this image's packages make it (noted there when the
-# image was built).
+# image was built). With the user's code, MIGRATIONS is set and the image's versions do not count.
 at_head() {
     local seen
     retry_until 300 "the database $1 through its VIP" database "$1" "$2" -e 'SELECT 1'
-    [ -s "/usr/share/halab/schema/$1" ] || return 1
     seen=$(database "$1" "$2" -e 'SELECT version_num FROM alembic_version ORDER BY 1') || return 1
-    [ "$seen" = "$(<"/usr/share/halab/schema/$1")" ]
+    [[ -z ${MIGRATIONS:-} && -s /usr/share/halab/schema/$1 && $seen == "$(<"/usr/share/halab/schema/$1")" ]] ||
+        is_ahead "$1" "$seen"
 }
 
 # write_database COMMAND...: up to three tries, since a member that joins Galera may cost one its connection.

@@ -4,17 +4,31 @@ from __future__ import annotations
 
 import os
 import re
+import sys
 import tempfile
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from halab import children
+from halab.components.variant.problems import shown
+from halab.errors import RefusedError
 from halab.host import apt
 from halab.image.spec import SUITE
 
 SECURITY = f"{SUITE}-security"
 #: Of the host's apt.conf: its proxies, and whether a mirror may be an old copy.
 _ACQUIRE = re.compile(r"^Acquire::(?:https?::Proxy(?:::\S+)?|Check-Valid-Until) \".+\";$", re.MULTILINE | re.IGNORECASE)
+
+
+def way_out() -> dict[str, str]:
+    """The `environment` for $HALAB_MIRROR. Raises RefusedError if that is not a mirror."""
+    mirror = os.environ.get("HALAB_MIRROR", "")
+    found = sources(mirror) if mirror else {}
+    if mirror and not found:
+        raise RefusedError(f"HALAB_MIRROR: {shown(mirror, 200)}: a mirror with dists/{SUITE}/InRelease is needed")
+    if mirror and SECURITY not in found:
+        print(f"note: no {SECURITY} in or beside HALAB_MIRROR: images lack security updates", file=sys.stderr)
+    return environment(found)
 
 
 def sources(mirror: str) -> dict[str, str]:

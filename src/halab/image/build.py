@@ -7,7 +7,6 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -19,7 +18,6 @@ from threading import Event, Semaphore
 from typing import TextIO
 
 from halab import children
-from halab.components.variant.problems import shown
 from halab.errors import HalabError, RefusedError
 from halab.host import rootless
 from halab.image import archives, cache, spec
@@ -57,7 +55,7 @@ def build(
             raise ImageBuildError(f"image build: {', '.join(absent)} not found on PATH; run ./halab doctor")
         if lacking := rootless.lacking():
             raise RefusedError(f"image build: {'; ask the admin for: '.join(lacking)}")
-        way_out = _way_out()
+        way_out = archives.way_out()
         with _locked(root, lambda: on_progress(Progress(missing[0].name, 0.0, "waiting for another build"))):
             for killed in (root / "work").glob("*"):
                 _remove(killed)
@@ -69,17 +67,6 @@ def build(
             for old in cache.unused(root):
                 _remove(old.rename(root / "work" / old.name))
     return [_folder(layer, root) for layer in wanted]
-
-
-def _way_out() -> dict[str, str]:
-    """Raises RefusedError for a mirror that is none."""
-    mirror = os.environ.get("HALAB_MIRROR", "")
-    found = archives.sources(mirror) if mirror else {}
-    if mirror and not found:
-        raise RefusedError(f"HALAB_MIRROR: {shown(mirror, 200)}: a mirror with dists/{spec.SUITE}/InRelease is needed")
-    if mirror and archives.SECURITY not in found:
-        print(f"note: no {archives.SECURITY} in or beside HALAB_MIRROR: images lack security updates", file=sys.stderr)
-    return archives.environment(found)
 
 
 def _folder(layer: spec.Layer, root: Path) -> Path:

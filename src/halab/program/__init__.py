@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from pathlib import Path
 
 from halab.components import invocation, sdk
 from halab.components.cloud import REPORTED as REPORTED
@@ -24,6 +25,7 @@ from halab.stack.deployed import Deployed
 from halab.stack.hypervisors import DOMAIN_TYPE, URI
 from halab.stack.keys import Keys
 from halab.stack.nodes import CONTAINERS
+from halab.stack.own import packages
 from halab.stack.workspace import Workspace
 
 #: The errors that end the program without a traceback.
@@ -32,7 +34,7 @@ REFUSALS = (StackError, HalabError)
 
 def prepare(topology: Topology, description: object, preview: bool, *, add_plugins: bool = True) -> Host:
     """`description` is the topology's source, as under `halab:stack`. Raises one of REFUSALS."""
-    workspace = _workspace(topology)
+    workspace = _workspace(topology).with_contents(Path.cwd())
     stored = Stored(workspace.state, workspace.description, description)
     if os.environ.get(URI):  # ./halab has checked the stack and started its hypervisor
         if invocation.prefix(workspace.stack):
@@ -77,7 +79,7 @@ def _as_refusal(topology: Topology) -> Iterator[None]:
 def hypervisor(topology: Topology, preview: bool) -> tuple[str, str]:
     """The libvirt URI and the domain type that ./halab chose, else those for VMs. Raises RefusedError."""
     uri, domain_type = _hypervisor(topology, preview)
-    _retime(topology, _workspace(topology).timed(domain_type).topology)
+    _retime(topology, _workspace(topology).with_contents(Path.cwd()).timed(domain_type).topology)
     return uri, domain_type
 
 
@@ -115,6 +117,7 @@ def _images(workspace: Workspace, domain_type: str, preview: bool) -> Mapping[st
     with _as_refusal(workspace.topology):
         found = pinned.select(workspace, Deployed.of(workspace), containers=domain_type == CONTAINERS, preview=preview)
         if not preview:
+            packages.download(workspace.topology, found, invocation.info)
             pinned.record(workspace, found)
         return found
 

@@ -20,11 +20,13 @@ from halab.errors import HalabError, RefusedError
 from halab.host import pulumi_cli
 from halab.image import spec
 from halab.program import placement
-from halab.stack import account, consistency, hypervisors, intent, networks, nodes, pinned, startup
+from halab.stack import account, consistency, hypervisors, intent, networks, nodes, pinned, startup, undo
+from halab.stack.connection import Connection
 from halab.stack.deployed import Deployed
 from halab.stack.engines import config
 from halab.stack.hypervisors import Choice
 from halab.stack.keys import Keys
+from halab.stack.own import packages
 from halab.stack.power import Power
 from halab.stack.record import refuse_newer
 from halab.stack.workspace import Workspace, now
@@ -60,6 +62,8 @@ class Update:
         if not (preview or has_file):  # `halab image build` needs a stack file
             _build_images(workspace, deployed, containers)
         images = pinned.select(workspace, deployed, containers=containers, preview=preview)
+        if not preview:
+            packages.download(workspace.topology, images, invocation.info)
         return cls(workspace.timed(domain_type), choice, domain_type, deployed, images)
 
     def check(self) -> None:
@@ -130,6 +134,10 @@ class Update:
         if self.choice.embedded:
             workspace.note(nodes=self.choice.why)
         self._start_stopped()
+        if undo.pending(workspace):
+            with Connection(workspace) as connection:
+                for line in undo.replay(connection):
+                    invocation.warn(line)
         return built
 
     def _require_host(self) -> None:

@@ -23,6 +23,7 @@ from halab.components.seed import seed
 from halab.components.steps import Step
 from halab.components.topology import Topology, derive
 from halab.components.variant import Stack
+from halab.components.variant.own import Contents
 from halab.snapshot.manifest import FORMAT, Host
 
 _SECRETS = Secrets(bytes(32), datetime(2000, 1, 1, tzinfo=UTC))
@@ -44,6 +45,9 @@ _RESOURCES = (
 
 def key(stack: Stack, images: Mapping[str, Image | Tree], host: Host) -> str:
     """64 hex digits. `images` by name, for every image of the stack's nodes."""
+    # A new cloud has had no earlier changes.
+    bundles = stack.contents.bundles if stack.contents else ()
+    stack = replace(stack, contents=Contents(bundles))
     topology = derive(
         # a fork is the same cloud, and where it runs is in `host`
         replace(stack, name=stack.cloud, fork_of=None, hypervisor=replace(stack.hypervisor, uri="auto"))

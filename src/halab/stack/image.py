@@ -19,6 +19,7 @@ from halab.screen.model import table
 from halab.screen.progress import Reporter
 from halab.stack import hypervisors, nodes, pinned
 from halab.stack.deployed import Deployed
+from halab.stack.own import packages
 from halab.stack.workspace import Workspace
 
 
@@ -36,6 +37,9 @@ def ensure(workspace: Workspace, reporter: Reporter, *, containers: bool = False
     if missing:
         reporter.say(f"building {text.counted(len(missing), 'image')}, once for this host: {', '.join(missing)}")
     _build(list(layers.values()), reporter.console)
+    if workspace.topology.stack.contents:  # The program runs in the cloud's network, from which it cannot download.
+        selected = pinned.select(workspace, Deployed.of(workspace), containers=containers)
+        packages.download(workspace.topology, selected, reporter.say)
 
 
 def ensure_current(workspace: Workspace, reporter: Reporter, *, containers: bool) -> None:

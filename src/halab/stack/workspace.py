@@ -20,6 +20,7 @@ from halab.components.variant.loading import described, noting_profile
 from halab.components.variant.timers import Profile
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import RefusedError
+from halab.stack.own import note
 from halab.stack.record import FILE, UNTOUCHED, checkpoint, emptied, known_record
 from halab.stack.record import Record as Record
 from halab.stack.record import now as now
@@ -55,7 +56,7 @@ class Workspace:
         """
         folder = state or state_folder()
         if found := load_deployed(stack, file := Paths.of(stack, folder).root / DESCRIPTION):
-            return cls(project, derive(found), folder, _derived(file))
+            return cls(project, derive(replace(found, contents=note.noted(file))), folder, _derived(file))
         try:
             return cls(project, derive(load(project, stack)), folder).timed()
         except StackError:
@@ -70,14 +71,25 @@ class Workspace:
 
     def timed(self, domain_type: str = "") -> Workspace:
         """The same with the timer profile `auto` resolved: an existing cloud keeps its profile, and a new one gets the
-        profile that suits its kind of node."""
-        stack = self.topology.stack
+        profile that suits its kind of node. Only plans give `domain_type`, and they get `with_contents` too."""
+        stack = (self.with_contents() if domain_type else self).topology.stack
         if self.record() is None or emptied(self.checkpoint):
             profile = Profile.PATIENT if (domain_type or stack.hypervisor.domain_type) == "qemu" else Profile.FAST
         else:
             deployed = load_deployed(self.stack, self.description)
             profile = deployed.timers.timing.profile if deployed else Profile.PATIENT
         return replace(self, topology=replace(self.topology, stack=stack.with_auto(profile)))
+
+    def with_contents(self, project: Path | None = None) -> Workspace:
+        """The same with the files read that its stack file names. Raises RefusedError."""
+        stack, before = self.topology.stack, note.noted(self.description)
+        named = any(spec.packages or spec.files or spec.script for spec in stack.roles)
+        if stack.contents or not (before or named or stack.code or stack.settings):
+            return self
+        from halab.stack.own.reading import read
+
+        contents = read(self.topology, project or self.project, before.roles if before else ())
+        return replace(self, topology=replace(self.topology, stack=replace(stack, contents=contents)))
 
     @property
     def stack(self) -> str:
@@ -96,7 +108,10 @@ class Workspace:
 
     def describe(self, text: str = "") -> None:
         """Keep the stack file's content, or `text`, as the description."""
-        write_text(self.description, noting_profile(text or self.text or self.file.read_text(), self.topology.stack))
+        stack, text = self.topology.stack, text or self.text or self.file.read_text()
+        write_text(
+            self.description, noting_profile(note.noting(text, stack.contents) if stack.contents else text, stack)
+        )
 
     @property
     def up_lock(self) -> Path:

@@ -11,7 +11,7 @@ from typing import Any
 from rich.text import Text
 
 from halab.embedded.engine.events import Change
-from halab.labels import is_work, label
+from halab.labels import is_work, label, stage
 from halab.provider import UNKNOWN
 
 Steps = Iterable[tuple[str, str, Mapping[str, Change]]]
@@ -40,7 +40,7 @@ def changed(steps: Steps) -> Iterator[Text]:
         own = _own(diff) if op in ("update", "replace") else {}
         reason = f", with {_some(others[urn])}" if op == "replace" and not own and others[urn] else ""
         yield Text.assemble((f"{sign} {op:<8}", style), label(urn), reason)
-        for path, change in own.items():
+        for path, change in () if stage(urn) == "own" else own.items():  # own_diff.py shows those
             yield from _property(path, change)
 
 
@@ -87,8 +87,12 @@ def _property(path: str, change: Change) -> Iterator[Text]:
     for line in difflib.unified_diff(old.splitlines(), new.splitlines(), lineterm="", n=2):
         if line.startswith(("---", "+++")):
             continue
-        style = {"+": "green", "-": "red", "@": "cyan"}.get(line[:1], "dim")
-        yield Text(f"      {line}", style=style)
+        yield coloured(line)
+
+
+def coloured(line: str) -> Text:
+    """A line of a unified diff."""
+    return Text(f"      {line}", style={"+": "green", "-": "red", "@": "cyan"}.get(line[:1], "dim"))
 
 
 def _text(value: Any) -> str:

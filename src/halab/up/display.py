@@ -25,6 +25,8 @@ from halab.stack.engines import Runner
 from halab.up.progress import Progress
 
 _SHOWN = 12
+#: Begins a line that a step has written with `note` of lib.sh.
+_NOTE = "note: "
 
 
 class RunDisplay(AbstractContextManager["RunDisplay"]):
@@ -43,6 +45,7 @@ class RunDisplay(AbstractContextManager["RunDisplay"]):
         self.title, self.progress, self.reporter, self.verbose = title, progress, reporter, verbose
         self.interrupts, console = 0, reporter.console
         self._log_path, self._clock, self._lock = log, clock, threading.RLock()
+        self._notes: set[str] = set()
         self._log: TextIO | None = None
         self._live = Live(self, console=console, refresh_per_second=2, transient=True) if console.is_terminal else None
 
@@ -68,6 +71,10 @@ class RunDisplay(AbstractContextManager["RunDisplay"]):
                 self.reporter.say(f"{label(event.urn)}: {readable(first[0])}", "error", "failed ")
             elif done is not None and self._live is None:
                 self.reporter.say(self._line(done.label, done.seconds))
+            elif isinstance(event, ResourceLog) and event.line.startswith(_NOTE):
+                if event.line not in self._notes:
+                    self._notes.add(event.line)
+                    self.reporter.warn(event.line.removeprefix(_NOTE), "warning: ")
             elif isinstance(event, ResourceLog) and (self.verbose or event.severity in ("warning", "error")):
                 self.reporter.say(f"{label(event.urn)}: {readable(event.line)}")
             elif isinstance(event, Diagnostic) and event.severity in ("warning", "error"):

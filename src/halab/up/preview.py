@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
+from dataclasses import asdict
 from typing import Any
 
 from rich.console import Console
@@ -23,7 +24,7 @@ from halab.stack.engines import config
 from halab.stack.engines.embedded import Embedded
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
-from halab.up import diff, resets
+from halab.up import diff, own_diff, resets
 from halab.up.resets import Resets
 
 
@@ -93,6 +94,8 @@ def show_changes(workspace: Workspace, summary: Summary, console: Console) -> No
     else:
         for line in lines:
             console.print(line)
+    for found in own_diff.differences(workspace.plan, summary.steps):
+        console.print(Text(f"{found.subject} on {', '.join(found.nodes)}:"), *map(diff.coloured, found.lines), sep="\n")
     for failure in summary.failures:
         head = label(failure.urn) if failure.urn else "the program"
         console.print(Text.assemble((f"failed: {head}", "bold red"), f": {failure.error.strip()}"))
@@ -152,6 +155,7 @@ def document(workspace: Workspace, summary: Summary | None) -> dict[str, Any]:
             if op != "same"
         ]
         change = impact.change(summary.steps)
+        document["own_changes"] = [asdict(found) for found in own_diff.differences(plan, summary.steps)]
         document["touches"] = impact.words(topology, change)
         document["too_many_at_once"] = _losses(workspace, change)
         document["failures"] = [{"urn": f.urn, "error": f.error} for f in summary.failures]

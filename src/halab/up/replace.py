@@ -35,6 +35,7 @@ def run(
     workspace: Workspace, name: str, options: UpOptions, reporter: Reporter, discard: bool, confirm: Callable[[], bool]
 ) -> UpResult:
     """Raises RefusedError before anything is done if a quorum would be lost, or data without `discard`."""
+    workspace = workspace.with_contents()
     node, report = ssh.node(workspace, name), waiting.health(workspace)
     problems = refusals(workspace.topology, node, report)
     lost = [] if problems else _losses(workspace, node, reporter)

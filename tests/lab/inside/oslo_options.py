@@ -6,44 +6,12 @@ or whose value is not of its type."""
 
 import configparser
 import sys
-from collections import defaultdict
-from importlib.metadata import entry_points
 
 from keystoneauth1 import loading
+from own.oslo import by_name, defined
 
-LIBRARIES = ("oslo", "keystonemiddleware", "castellan.config", "os_brick", "os_vif", "cotyledon")
 project, *files = sys.argv[1:]
-known = defaultdict(dict)
-
-
-def by_name(options):
-    return {option.dest: option for option in options}
-
-
-for point in entry_points(group="oslo.config.opts"):
-    if (
-        point.name.startswith(LIBRARIES)
-        or point.module.partition(".")[0] == project
-        or point.name.startswith(f"{project}.")
-    ):
-        try:
-            listed = point.load()()
-        except ImportError:  # a plugin whose library the image lacks
-            continue
-        for group, options in listed.items() if isinstance(listed, dict) else listed:
-            known[getattr(group, "name", group) or "DEFAULT"].update(by_name(options))
-
-# What projects register when they start, and leave out of their lists.
-login = by_name([*loading.get_auth_common_conf_options(), *loading.get_session_conf_options()])
-if project in ("aodh", "ceilometer"):
-    known["service_credentials"].update(login)
-elif project == "cinder":
-    known["service_user"].update(login)
-    known["backend_defaults"]["backend_host"] = known["DEFAULT"]["host"]
-elif project == "octavia":
-    known["neutron"].update(login, **by_name(loading.get_adapter_conf_options()))
-elif project == "glance":
-    known["os_glance_staging_store"] = known["os_glance_tasks_store"] = known["file"]
+known = defined(project)
 
 for file in files:
     read = configparser.RawConfigParser(default_section="")

@@ -71,7 +71,7 @@ class Facts:
 
 def steps(plan: StepGraph, node: Node) -> tuple[str, ...]:
     """The node's steps in their order: of two that place one file, the later counts."""
-    return tuple(step.name for step in plan.topological() if step.node == node.name)
+    return tuple(step.name for step in plan.topological() if step.node == node.name and not step.uploads)
 
 
 def resources(topology: Topology, node: Node) -> dict[str, Resource]:

@@ -57,7 +57,7 @@ fi
 section stale
 for path in /run/halab/stale/*; do printf '%s %s\n' "${path##*/}" "$(<"$path")"; done
 
-for list in /usr/local/share/halab/packages "$PLACED/packages"; do
+for list in "$PLACED/packages" /usr/local/share/halab/packages; do
     [ -s "$list" ] || continue
     section image
     cat "$list"

@@ -6,11 +6,13 @@ TLS at the VIPs is checked in `apis`, and the firewall in `gateway`.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
 from pathlib import Path
 
 from halab.components.services.openstack import BODY_LIMIT, apis
 from halab.components.topology import Node
 from halab.components.variant import Service
+from halab.components.variant.own import OPENSTACK, Setting
 from halab.verify.context import Context, script
 from halab.verify.report import Finding, all_of
 
@@ -37,8 +39,8 @@ _READ = {
 }
 
 
-def objection(line: str) -> str:
-    """How a line of guide.sh's output violates the guide, or ""."""
+def objection(line: str, settings: Iterable[Setting] = ()) -> str:
+    """How a line of guide.sh's output violates the guide, or "". The stack file's own `settings` are accepted."""
     kind, path, *rest = line.split(maxsplit=4)
     if kind == "owned":
         user, group, mode = rest
@@ -47,7 +49,10 @@ def objection(line: str) -> str:
         closed = bool(inside) or mode[-1] == "0"
         mine = {user, group} <= {"root", service}
         return "" if closed and mine else f"{path} has owner {user}:{group} and mode {mode}"
-    section, key, value = rest
+    section, key, value = (*rest, "")[:3]
+    projects = (OPENSTACK, path.split("/")[2])
+    if any(s.service.partition("-")[0] in projects and (s.section, s.option) == (section, key) for s in settings):
+        return ""
     clear = value.startswith("http:") and not value.startswith("http://localhost:") and key != _BACKEND
     wrong = clear or value != _ALLOWED.get(key, value)
     return f"{path}: {key} of [{section}] is {value}" if wrong else ""
@@ -64,7 +69,10 @@ async def checklists(context: Context) -> list[Finding]:
     nodes = context.topology.nodes
     looks = (context.run(node.name, script(LOOK, ETC="/etc", USERS=" ".join(users(node)))) for node in nodes)
     lines = {node.name: text.splitlines() for node, text in zip(nodes, await asyncio.gather(*looks), strict=True)}
-    problems = [f"{name}: {found}" for name, mine in lines.items() for line in mine if (found := objection(line))]
+    given = context.topology.stack.settings
+    problems = [
+        f"{name}: {found}" for name, mine in lines.items() for line in mine if (found := objection(line, given))
+    ]
     evidence = f"{sum(map(len, lines.values()))} owners, modes and settings on {sum(map(bool, lines.values()))} nodes"
     return [all_of("services: configured as the OpenStack Security Guide recommends", problems, evidence)]
 

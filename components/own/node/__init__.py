@@ -1,0 +1,1 @@
+"""Runs on the nodes, as the package `own`, with only the standard library and relative imports."""

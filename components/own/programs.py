@@ -1,0 +1,123 @@
+"""For each service of a node: the files that take settings, the units that read them, and how to check them.
+
+All of it is taken from the service's own steps.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+from halab.components.recipe import File
+from halab.components.services import galera, haproxy, openstack, rabbitmq
+from halab.components.steps import Step
+from halab.components.topology import Node, Topology
+from halab.components.variant import Service
+from halab.components.variant.own import FLAT, OPENSTACK, SECTIONED, Setting
+
+#: In the order of their restarts: syntax, unit, and a pattern for the paths that the service reads.
+_PLATFORM: Mapping[str, tuple[str, str, str]] = {
+    "corosync": ("corosync", "corosync", "^/etc/corosync/."),
+    "galera": ("mariadb", "mariadb", "^/etc/mysql/.|/mariadbd$|^/usr/lib/galera/."),
+    "rabbitmq": ("rabbitmq", "rabbitmq-server", "^/etc/rabbitmq/.|^/usr/lib/(rabbitmq|erlang)/."),
+    "haproxy": ("haproxy", "haproxy", "^/etc/haproxy/.|^/usr/sbin/haproxy$"),
+}
+_OPENSTACK = tuple(name for name in (*SECTIONED, *FLAT) if name not in (*_PLATFORM, OPENSTACK, "pacemaker"))
+#: The names of the Python distributions that are services. Any other is a library, which every service may use.
+PROJECTS = frozenset(name.partition("-")[0] for name in _OPENSTACK)
+_HORIZON = "horizon|openstack[-_]dashboard|openstack_auth"
+_CONFIGURATION = re.compile(
+    r"/etc/(?!systemd/|sysctl|libvirt/|modules)(?!.*/(rabbitmq-env|swift|rsyncd|internal-client|trove-guestagent)\.conf)"
+    r".*(\.conf|\.cfg|99-halab\.cnf|_conf\.ini|local_settings\.py)"
+)
+_UNIT = re.compile(r"/etc/systemd/system/([^/]+\.service)")
+
+
+@dataclass(frozen=True, slots=True)
+class Program:
+    """`checks`: URLs on this node that answer while it is healthy; `peers`: the same for the other members.
+
+    `api`: set if an authenticated request can check it. `overrides`: a file whose variables outrank its files.
+    """
+
+    name: str
+    files: tuple[File, ...]
+    units: tuple[str, ...]
+    managed: bool = False
+    checks: tuple[str, ...] = ()
+    peers: tuple[str, ...] = ()
+    api: openstack.Api | None = None
+    overrides: str = ""
+
+    @property
+    def project(self) -> str:
+        return self.name.partition("-")[0]
+
+    @property
+    def syntax(self) -> str:
+        if self.name in _PLATFORM:
+            return _PLATFORM[self.name][0]
+        return {"swift": "swift", "horizon": "python"}.get(self.project, "oslo")
+
+    @property
+    def reads(self) -> str:
+        """A pattern for the changed paths after which it restarts."""
+        own = rf"^settings\.{self.name}$|^/etc/systemd/system/({'|'.join(self.units)})"
+        if self.name in _PLATFORM:
+            return f"{own}|{_PLATFORM[self.name][2]}"
+        names = {project: _HORIZON if project == "horizon" else project for project in sorted(PROJECTS)}
+        mine = names.pop(self.project)
+        return rf"{own}|^/etc/({mine})/.|/dist-packages/(?!({'|'.join(names.values())})\b)."
+
+    @property
+    def line(self) -> str:
+        """The fields that restart.sh reads."""
+        lists = map(" ".join, (self.units, self.checks, self.peers))
+        login = (self.api.user, self.api.listing) if self.api else ("", "")
+        return "|".join((self.name, "yes" if self.managed else "", *lists, *login))
+
+    def settings(self, given: tuple[Setting, ...]) -> Iterator[tuple[File, Setting]]:
+        """The most general first. An option goes into each file that has its section, or else into the first file."""
+        names = dict.fromkeys((OPENSTACK if self.syntax == "oslo" else "", self.project, self.name))
+        for setting in (setting for name in names for setting in given if setting.service == name):
+            headings = {setting.section, f"[{setting.section}]"}
+            having = [file for file in self.files if headings & set(file.content.splitlines())]
+            yield from ((file, setting) for file in having or self.files[:1])
+
+
+def programs(topology: Topology, steps: Mapping[str, Step], node: Node) -> Iterator[Program]:
+    for name in (*_PLATFORM, *_OPENSTACK):
+        if (configure := steps.get(f"{name}.configure@{node.name}")) is None:
+            continue
+        entered = (steps.get(f"{name}.{action}@{node.name}") for action in ("enter", "enter-later"))
+        placed = [file for step in (configure, *entered) if step for file in step.files]
+        files = tuple(file for file in placed if _CONFIGURATION.fullmatch(file.path))
+        units = tuple(found[1] for file in placed if (found := _UNIT.fullmatch(file.path)))
+        if name == Service.COMPUTE:  # its step also configures neutron's agent
+            yield Program("neutron-metadata", files[1:], units[1:])
+            files, units = files[:1], units[:1]
+        yield Program(
+            name,
+            files,
+            (f"{_PLATFORM[name][1]}.service",) if name in _PLATFORM else units,
+            name in node.services and topology.managed(Service(name)),
+            *_checks(topology, steps, node, name),
+            api=next((api for api in openstack.apis() if api.service == name and api.listing), None),
+            overrides=configure.env.get("OVERRIDES", ""),
+        )
+
+
+def _checks(
+    topology: Topology, steps: Mapping[str, Step], node: Node, name: str
+) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    if name == Service.RABBITMQ:
+        return (), tuple(f"{peer.ip}/{rabbitmq.PORT}" for peer in topology.voters(Service.RABBITMQ) if peer != node)
+    if name == Service.HAPROXY:
+        return (f"http://{haproxy.HEALTH_ADDRESS}:{haproxy.HEALTH_PORT}/",), ()
+    if name == Service.GALERA:
+        urls = [f"http://{member.ip}:{galera.CHECK_PORT}/" for member in topology.running(Service.GALERA)]
+    else:
+        urls = gate.env.get("BACKENDS", "").split() if (gate := steps.get(f"{name}.ready")) else []
+    own = tuple(url for url in urls if f"//{node.ip}:" in url)
+    return own, tuple(url for url in urls if url not in own)

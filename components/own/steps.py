@@ -1,0 +1,137 @@
+"""Three steps for each node of a role with changes. The services' own steps do not run again for such a change.
+
+`own.upload` copies the bundles. `own.prepare` precedes every service's steps, and changes only a new node. `own.apply`
+follows all gates, one node after the other: it changes the node, restarts what is affected, and checks it.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from halab.components.own import FOLDER
+from halab.components.own.programs import PROJECTS, Program, programs
+from halab.components.recipe import File, Recipe
+from halab.components.services import haproxy, keystone, openstack
+from halab.components.steps import Step, StepGraph, contents, on
+from halab.components.topology import Node, Topology
+from halab.components.variant import SINGLETONS, Membership, Service
+from halab.components.variant.own import Contents, Setting
+
+_HERE = Path(__file__).parent
+RECIPE = Recipe(_HERE / "own.sh", (*openstack.SHARED, _HERE / "restart.sh"))
+_WANTED = f"{FOLDER}/wanted.json"
+#: Stands for a path among a node's settings: Pacemaker's properties are only checked there.
+_CIB = "CIB"
+
+
+def wanted(topology: Topology, node: Node, running: Iterable[Program]) -> dict[str, Any]:
+    """The node's changes, as the programs in node/ read them."""
+    stack, running = topology.stack, tuple(running)
+    settings: dict[str, Any] = {}
+
+    def add(path: str, program: Program, syntax: str, setting: Setting) -> None:
+        entry = {"service": program.name, "project": program.project, "syntax": syntax, "options": []}
+        settings.setdefault(path, entry)["options"].append(
+            (setting.key, setting.section, setting.option, setting.value)
+        )
+
+    for program in running:
+        for file, setting in program.settings(stack.settings):
+            add(file.path, program, program.syntax, setting)
+            if program.overrides and program.syntax == "oslo":
+                add(program.overrides, program, "overrides", setting)
+    for setting in stack.settings:
+        if setting.service == "pacemaker" and node.membership is Membership.FULL:
+            add(_CIB, Program("pacemaker", (), ()), "pacemaker", setting)
+    projects = {program.project for program in running} & PROJECTS
+
+    def needed(key: str) -> bool:
+        kind, name, *_ = key.split(".")
+        return name == node.role if kind == "roles" else name in projects if name in PROJECTS else bool(projects)
+
+    return {
+        "settings": settings,
+        "bundles": {bundle.key: bundle.digest for bundle in _contents(topology).bundles if needed(bundle.key)},
+        "services": [{"reads": program.reads, "line": program.line} for program in running],
+    }
+
+
+def wanted_in(script: str) -> dict[str, Any]:
+    """The changes in the script of an `own.prepare` step."""
+    found = re.search(rf"^put_file {_WANTED} .*? '(.*)$", script, re.MULTILINE)
+    return dict(json.loads(found[1])) if found else {"settings": {}, "bundles": {}}
+
+
+def _contents(topology: Topology) -> Contents:
+    return topology.stack.contents or Contents()
+
+
+def extend(topology: Topology, plan: StepGraph) -> StepGraph:
+    """The plan with the user's changes; the same plan for a stack that never had any."""
+    if not topology.stack.settings and _contents(topology) == Contents():
+        return plan
+    after = plan.by_name.keys() - {name for step in plan.steps for name in step.after}
+    own: list[Step] = []
+    for node in topology.nodes:
+        running = tuple(programs(topology, plan.by_name, node))
+        changes = wanted(topology, node, running)
+        if changes["settings"] or changes["bundles"] or node.role in _contents(topology).roles:
+            own += _prepare(node, changes)
+            own.append(_apply(topology, own[-1], running, after))
+            after = {own[-1].name}
+    nodes = {step.node for step in own}
+    return StepGraph((*(_prepared(topology, step) if step.node in nodes else step for step in plan.steps), *own))
+
+
+def _prepared(topology: Topology, step: Step) -> Step:
+    """A service's step waits for the node's changes. A schema step runs again when the code's migrations change."""
+    if f"machine.secrets@{step.node}" in step.after:
+        step = replace(step, after=step.after | {on(RECIPE, "prepare", step.node)})
+    for bundle in _contents(topology).bundles:
+        if bundle.key == f"code.{step.stage}" and step.action in ("schema", "bootstrap"):
+            step = replace(step, env={**step.env, "MIGRATIONS": bundle.migrations})
+    return step
+
+
+def _prepare(node: Node, changes: dict[str, Any]) -> Iterator[Step]:
+    after = frozenset({f"machine.secrets@{node.name}"})
+    if digests := tuple(sorted(changes["bundles"].values())):
+        yield Step(name := on(RECIPE, "upload", node.name), node.name, RECIPE, "upload", after=after, uploads=digests)
+        after = frozenset({name})
+    # `put_file` would replace @{NAME} by a secret.
+    text = json.dumps(changes).replace("@", r"\u0040").replace("'", r"\u0027")
+    sources = sorted((_HERE / "node").glob("*.py"))
+    modules = (File(f"/usr/local/lib/halab/python/own/{source.name}", source.read_text()) for source in sources)
+    env, files = {"CHECK": "yes" if node.ordinal == 1 else ""}, (*modules, File(_WANTED, text, mode=0o600))
+    yield Step(on(RECIPE, "prepare", node.name), node.name, RECIPE, "prepare", env, files, after=after, timeout=3600)
+
+
+def _apply(topology: Topology, prepare: Step, running: Iterable[Program], after: Iterable[str]) -> Step:
+    node, account = topology.node(prepare.node), keystone.HALAB
+    env = {
+        **contents(prepare.files),
+        "UNITS": " ".join(unit for program in running if program.name not in SINGLETONS for unit in program.units),
+        "SCRIPT": "yes" if any(spec.script for spec in topology.stack.roles if spec.role is node.role) else "",
+        "CA_FILE": openstack.CA_FILE,
+        "KEYSTONE": openstack.endpoint(topology, openstack.KEYSTONE),
+        "LOGIN": f"{account.name} {keystone.PROJECT} {account.secret}",
+        "DRAINING": openstack.DRAINING,
+        "ENTERED": haproxy.ENTERED,
+        "EXCLUSION": f"{haproxy.exclusion(topology.timing):g}",
+        "ADMISSION": str(2 * topology.timing.haproxy_check),
+    }
+    return Step(
+        name=on(RECIPE, "apply", node.name),
+        node=node.name,
+        recipe=RECIPE,
+        action="apply",
+        env=env,
+        secrets=frozenset({account.secret} if Service.KEYSTONE in node.services else ()),
+        after=frozenset({prepare.name, *after}),
+        timeout=14_400,
+    )

@@ -1,0 +1,18 @@
+"""Settings need their service."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from halab.components.variant.checks.finding import SERVICES, Finding, running
+from halab.components.variant.model import Service, Stack
+from halab.components.variant.own import OPENSTACK
+
+
+def settings(stack: Stack) -> Iterator[Finding]:
+    for name in sorted({setting.service for setting in stack.settings} - {OPENSTACK}):
+        if name in ("corosync", "pacemaker"):
+            if not any(spec.cluster for spec in stack.roles):
+                yield Finding(f"settings.{name}", {}, "no role belongs to a cluster", ("roles.*.cluster",))
+        elif not running(stack, Service(name)):
+            yield Finding(f"settings.{name}", {}, f"no role runs {name}", (SERVICES,))

@@ -1,0 +1,166 @@
+"""The user's own changes to a cloud: settings, and the contents of the files that the stack file names."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from halab.components.variant.problems import Odd, Path, did_you_mean
+from halab.components.variant.values import Wrong
+
+#: The name in `settings` for every service that uses oslo.config.
+OPENSTACK = "openstack"
+#: The services whose options are in sections, and those whose options are not.
+SECTIONED = (
+    *(OPENSTACK, "keystone", "glance", "placement", "nova", "nova-compute", "neutron", "cinder", "cinder-volume"),
+    *("heat", "swift-proxy", "swift-storage", "gnocchi", "ceilometer", "ceilometer-compute", "aodh", "octavia"),
+    *("trove", "barbican", "galera", "haproxy", "corosync"),
+)
+FLAT = ("horizon", "rabbitmq", "pacemaker")
+
+_WORD = (r"[A-Za-z_][A-Za-z0-9_.-]*", "a name of letters, digits, _, . and -")
+#: By service: the pattern of a section's name, and the same in words.
+SECTION_NAMES: Mapping[str, tuple[str, str]] = {
+    **dict.fromkeys(SECTIONED, (r"[A-Za-z_][A-Za-z0-9_.:-]*", "a section's name without brackets")),
+    "galera": (r"mariadbd?|mysqld|galera|server|sst|client", "mariadbd, sst or client"),
+    "haproxy": (
+        r"global|defaults|(listen|frontend|backend|peers|resolvers|userlist|cache) [A-Za-z0-9_.-]+",
+        "global, defaults or a section's heading like 'listen keystone'",
+    ),
+    "corosync": (r"totem|totem\.interface|quorum|system|logging", "totem, totem.interface, quorum, system or logging"),
+}
+#: The same for an option's name.
+OPTION_NAMES: Mapping[str, tuple[str, str]] = {
+    **dict.fromkeys((*SECTIONED, *FLAT), _WORD),
+    "haproxy": (r"[a-z][A-Za-z0-9_.-]*( [A-Za-z0-9_.-]+)*", "the first words of a line, like 'timeout server',"),
+    "horizon": (r"[A-Z][A-Z0-9_]*", "a name in capitals"),
+}
+#: The cluster properties that halab's own steps rely on.
+RESERVED = ("cluster-name", "maintenance-mode", "stonith-enabled")
+_Fault = tuple[Path, object, str]
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Setting:
+    """One option. `section` is empty for a service without sections; `encoded` is the value as JSON."""
+
+    service: str
+    section: str
+    option: str
+    encoded: str
+
+    @property
+    def value(self) -> Any:
+        return json.loads(self.encoded)
+
+    @property
+    def key(self) -> str:
+        return ".".join(part for part in ("settings", self.service, self.section, self.option) if part)
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Bundle:
+    """The content of the user's files for one key, like `code.keystone` or `roles.controller.files`.
+
+    `migrations`: for code, a digest of its database migrations alone.
+    """
+
+    key: str
+    digest: str
+    migrations: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Contents:
+    """`roles`: those that have had changes in this cloud. They keep their steps, which also undo a removed key."""
+
+    bundles: tuple[Bundle, ...] = ()
+    roles: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Settings:
+    """The rule of `settings`."""
+
+    def __str__(self) -> str:
+        return "a mapping like {keystone: {DEFAULT: {debug: true}}}"
+
+    def read(self, value: object) -> tuple[Setting, ...]:
+        if faults := list(self._faults(value)):
+            raise Wrong(*((seen, rule) for _, seen, rule in faults), below=[path for path, _, _ in faults])
+        return self.recall(value)
+
+    def recall(self, value: Any) -> tuple[Setting, ...]:
+        try:
+            found = [
+                Setting(service, section, option, json.dumps(item, sort_keys=True))
+                for service, given in (value or {}).items()
+                for section, options in ({"": given} if service in FLAT else given).items()
+                for option, item in options.items()
+            ]
+            return tuple(sorted(found))
+        except (AttributeError, TypeError):
+            raise ValueError(value) from None
+
+    def _faults(self, value: object) -> Iterator[_Fault]:
+        if not isinstance(value, Mapping | None):
+            yield (), value, f"{self} is needed"
+            return
+        known = (*SECTIONED, *FLAT)
+        for service, given in (value or {}).items():
+            if service not in known:
+                yield (service,), given, f"unknown key; {did_you_mean(service, known)}known here: {', '.join(known)}"
+            elif service in FLAT:
+                yield from _option_faults((service,), given)
+            else:
+                yield from _section_faults(service, given)
+
+
+def _section_faults(service: str, sections: object) -> Iterator[_Fault]:
+    if not isinstance(sections, Mapping):
+        yield (service,), sections, "a mapping of sections, each with its options, is needed"
+        return
+    pattern, form = SECTION_NAMES[service]
+    usual = {"galera": "mariadbd", "haproxy": "global", "corosync": "totem"}.get(service, "DEFAULT")
+    for section, options in sections.items():
+        if not isinstance(options, Mapping):
+            yield (service, section), options, f"a mapping is needed; an option goes below its section, like {usual}"
+        elif not re.fullmatch(pattern, section):
+            yield (service, section), section, f"{form} is needed"
+        else:
+            yield from _option_faults((service, section), options)
+
+
+def _option_faults(path: Path, options: object) -> Iterator[_Fault]:
+    if not isinstance(options, Mapping):
+        yield path, options, "a mapping of options is needed"
+        return
+    service = path[0]
+    pattern, form = OPTION_NAMES[service]
+    for option, value in options.items():
+        here = (*path, option)
+        if not re.fullmatch(pattern, option):
+            yield here, option, f"{form} is needed"
+        elif service == "pacemaker" and option in RESERVED:
+            yield here, value, "halab's steps rely on this property; leave it out"
+        elif isinstance(value, list) and (service not in ("corosync", "pacemaker", "rabbitmq") or not value):
+            yield from (fault for item in value for fault in _value_faults(here, item))
+        else:
+            yield from _value_faults(here, value)
+
+
+def _value_faults(path: Path, value: object) -> Iterator[_Fault]:
+    if isinstance(value, Mapping) and "secure" in value:
+        yield path, "***", "settings are not encrypted; put a secret into a file of roles.ROLE.files"
+    elif path[0] == "horizon" and isinstance(value, Mapping | list):
+        for item in value.values() if isinstance(value, Mapping) else value:
+            yield from _value_faults(path, item)
+    elif isinstance(value, Odd) or (isinstance(value, float) and value.is_integer()):
+        yield path, value, "write it in quotes: YAML parsers do not all keep this value as it is written"
+    elif not isinstance(value, str | int | float):
+        yield path, value, "a text, a number, true or false is needed; [] removes the option"
+    elif isinstance(value, str) and not value.isprintable():
+        yield path, value, "one line of printable characters is needed"

@@ -1,0 +1,20 @@
+"""The host's side of the user's own changes: it reads their files, packs them into bundles, and uploads these."""
+
+from __future__ import annotations
+
+import hashlib
+from itertools import groupby
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from halab.stack.workspace import Workspace
+
+
+def digests(workspace: Workspace) -> dict[str, str]:
+    """The changes of the deployed cloud: a digest for each key, and for each service's settings."""
+    stack = workspace.as_deployed().topology.stack
+    found = {bundle.key: bundle.digest[:12] for bundle in stack.contents.bundles} if stack.contents else {}
+    for service, settings in groupby(stack.settings, lambda setting: setting.service):
+        text = "".join(f"{setting.key}={setting.encoded}\n" for setting in settings)
+        found[f"settings.{service}"] = hashlib.sha256(text.encode()).hexdigest()[:12]
+    return dict(sorted(found.items()))
