@@ -2,6 +2,8 @@
 # Restarts one service of this node and checks it. CA_FILE, KEYSTONE, LOGIN (keystone's check), DRAINING (a file), ENTERED
 # (HAProxy's folder), EXCLUSION and ADMISSION (seconds until every HAProxy has noticed that a backend has left or is back).
 
+# After `systemctl --no-reload enable`, each start and stop would warn that unit files have changed.
+export SYSTEMD_LOG_LEVEL=err
 START_TIMEOUT=180 HEALTH_TIMEOUT=45
 if [ -e /etc/halab/emulated ]; then START_TIMEOUT=2400 HEALTH_TIMEOUT=900; fi
 
@@ -61,7 +63,7 @@ _rabbitmq_can_spare() {
 
 _last_error() { # SINCE UNIT
     { [ "$name" != galera ] || tail -n 40 /var/log/mysql/error.log; journalctl -q -o cat --since "@$1" -u "$2"; } |
-        grep -iE 'error|exception|critical' | grep -v Aborting | tail -n 1 | cut -c -300 || :
+        grep -E 'ERROR|CRITICAL|\[error\]|^[A-Za-z_]+(\.[A-Za-z_.]+|Error): ' | grep -v Aborting | tail -n 1 | cut -c -300 || :
 }
 
 # Units restart after a failure, so a blocking start might never return.
@@ -74,7 +76,7 @@ _await_units() { # SINCE
                 fail "$unit did not start: $(_last_error "$1" "$unit"); see journalctl -u $unit"
             fi
             ((EPOCHSECONDS - $1 < START_TIMEOUT)) || fail "waited $START_TIMEOUT s for $unit to start; see journalctl -u $unit"
-            sleep 0.2
+            sleep 0.1
         done
     done
 }
@@ -153,7 +155,11 @@ restart_service() {
         corosync) _reload_corosync ;;
         haproxy) systemctl reload-or-restart haproxy || fail "HAProxy did not reload; see journalctl -u haproxy" ;;
         galera | rabbitmq) _restart_member ;;
-        *) if [ -n "$managed" ]; then _restart_unmonitored; else _restart_units; fi ;;
+        *)
+            # uwsgi ignores SIGTERM while it loads its application, which a failing unit does again and again.
+            [ -z "${1:-}" ] || _all_active "${units[@]}" || systemctl kill --signal=KILL "${units[@]}" || :
+            if [ -n "$managed" ]; then _restart_unmonitored; else _restart_units; fi
+            ;;
     esac
     [ -z "${1:-}" ] || _forget_failures
     retry_until "$HEALTH_TIMEOUT" "$name to be healthy" _healthy

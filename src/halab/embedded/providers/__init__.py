@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from halab.embedded.providers.command import CommandProvider
 from halab.embedded.providers.libvirt import LibvirtProvider
 from halab.provider import Provider
 
@@ -18,6 +17,8 @@ def providers(
     `folder`: where local commands run, the project's as under Pulumi; None: this process's.
     `environment` is added to theirs.
     """
+    from halab.embedded.providers.command import CommandProvider  # asyncssh is slow to import
+
     return {
         "libvirt": lambda: LibvirtProvider(libvirt_uri_default),
         "command": lambda: CommandProvider(folder, environment),
