@@ -18,7 +18,7 @@ from halab.components.variant.reading import CONFIG_KEY, read, recall, refusal
 from halab.components.variant.timers import PROFILES, Profile
 
 #: The top level of Pulumi's own stack files, and what its environment may have below it.
-_PULUMI = ("config", "secretsprovider", "encryptedkey", "encryptionsalt", "environment")
+PULUMI_KEYS = ("config", "secretsprovider", "encryptedkey", "encryptionsalt", "environment")
 _ENVIRONMENT = ("imports", "values")
 #: The keys of `config` that halab reads. Pulumi gives a key without a namespace the project's, which is halab.
 _OWN_KEYS = (CONFIG_KEY, "halab:overcommit", "halab:at-once")
@@ -70,7 +70,7 @@ def described(name: str, data: bytes, source: str) -> Stack:
     config = root.get("config")
     if not isinstance(config, Mapping) or CONFIG_KEY not in config:
         raise refusal(source, found.problems or [_absent(found, config)])
-    strays = {key: _places(key, value) for key, value in root.items() if key not in _PULUMI}
+    strays = {key: _places(key, value) for key, value in root.items() if key not in PULUMI_KEYS}
     before = [*found.problems, *(_stray(key, there, found.lines.get((key,), 0)) for key, there in strays.items())]
     astray = [path for there in strays.values() for path in there]
     try:
@@ -148,7 +148,7 @@ def _instead(path: Path, name: str) -> str:
 
 def _lookalikes(found: document.Document) -> Iterator[Problem]:
     root = found.root if isinstance(found.root, Mapping) else {}
-    for section in _PULUMI:
+    for section in PULUMI_KEYS:
         keys = root.get(section)
         for key, value in keys.items() if isinstance(keys, Mapping) else ():
             if hint := (_config_hint if section == "config" else _environment_hint)(key, value):
@@ -163,7 +163,7 @@ def _config_hint(key: str, value: object) -> str:
         return ""
     if colon and not nearest(namespace, (_NAMESPACE,), _ALIKE):
         return ""
-    if key in _PULUMI and key not in ("config", "environment"):
+    if key in PULUMI_KEYS and key not in ("config", "environment"):
         return "it belongs at the top level, next to config"
     # The stack is a mapping, so a text such as `slack: "#lab"` has to be closer to count as a misspelling.
     alike = _ALIKE if isinstance(value, Mapping) else 0.85
@@ -192,8 +192,8 @@ def _belongs(there: tuple[Keys, ...]) -> str:
 
 def _stray(key: str, there: tuple[Keys, ...], line: int) -> Problem:
     """The problem of an unknown key at the top level of the file."""
-    hint = did_you_mean(key, _PULUMI) or (f"{_belongs(there)}; " if there else "")
-    return Problem((key,), "", f"unknown key; {hint}known here: {', '.join(_PULUMI)}", line)
+    hint = did_you_mean(key, PULUMI_KEYS) or (f"{_belongs(there)}; " if there else "")
+    return Problem((key,), "", f"unknown key; {hint}known here: {', '.join(PULUMI_KEYS)}", line)
 
 
 def _absent(found: document.Document, config: object) -> Problem:

@@ -14,12 +14,12 @@ from typing import Any
 
 import pytest
 import yaml
-from halab.components.topology import derive
-from halab.components.variant import Variant, load
 
 from halab.admission import admission, doctor, routes, survey
 from halab.admission.machines import Running
 from halab.cli.app import run
+from halab.components.topology import derive
+from halab.components.variant import Variant, load, schema
 from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import Lock
 from halab.errors import RefusedError
@@ -86,7 +86,8 @@ def test_a_new_stack_is_its_variant_s_file_with_every_comment(
     project: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run(["new", "mine", "--variant", "keepalived"]) == 0
-    assert written(project, "mine").read_text() == written(project, "keepalived").read_text()
+    assert written(project, "mine").read_text() == schema.MODELINE + written(project, "keepalived").read_text()
+    assert (project / "stacks" / schema.FILE).read_text() == schema.text()
     assert "halab preview --stack mine" in capsys.readouterr().out
 
 

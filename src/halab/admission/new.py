@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -12,7 +13,7 @@ from halab.admission import admission, edit, routes
 from halab.admission.known import known
 from halab.admission.machines import running
 from halab.components.topology import Topology, derive
-from halab.components.variant import CONFIG_KEY, Variant, document, layout, load, parse, stack_file
+from halab.components.variant import CONFIG_KEY, Variant, document, layout, load, parse, schema, stack_file
 from halab.components.variant.loading import described, example_files
 from halab.components.variant.problems import Odd, did_you_mean, shown
 from halab.embedded.hypervisor.paths import state_folder
@@ -81,7 +82,9 @@ def run(project: Path, name: str, variant: Variant, settings: Sequence[str], exa
         written = edit.put(written, (*_TOP, "networks", key), str(network))
     topology = _topology(name, written, source)
     left = claims.clashes(Claim.of(topology, hypervisors.SYSTEM), (), taken)
-    owner.write(path, pulumis + written, "w" if pulumis else "x")
+    owner.write(path, schema.MODELINE + pulumis + written.replace(schema.MODELINE, ""), "w" if pulumis else "x")
+    with suppress(PermissionError):  # In a shared folder, another user has written it.
+        owner.write(path.with_name(schema.FILE), schema.text())
     _tell(topology, source, topology.stack.variant, [line for line in reasons if line not in left])
     for line in left:
         way = "this is fine on the embedded hypervisor; a system libvirtd needs up --overcommit"

@@ -16,7 +16,8 @@ HELP = options.prose(
     """Create stacks/Pulumi.NAME.yaml as a copy of one of the five architectures, or of an example.
 
 The name determines the stack's addresses, bridges and VRIDs. If its networks would overlap those of another stack, the
-host's routes or libvirt, free ones are written into the file. An existing stack is never overwritten."""
+host's routes or libvirt, free ones are written into the file. An existing stack is never overwritten.
+The file's first line points editors to stacks/halab.schema.json (see ./halab schema)."""
 )
 
 EPILOG = """Examples:

@@ -1,0 +1,99 @@
+"""The JSON Schema of a stack file, for editors.
+
+It accepts every file that halab accepts. Only halab checks the rules between keys, a network's host bits, and how YAML
+spells a value.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from halab.components.variant import own
+from halab.components.variant.keys import SECTIONS, TOP, Key, role_keys
+from halab.components.variant.loading import PULUMI_KEYS
+from halab.components.variant.model import Role
+from halab.components.variant.reading import CONFIG_KEY
+from halab.components.variant.values import Choice, Choices, Cidr, Flag, Rule, Text, Texts, Whole
+
+Schema = dict[str, Any]
+#: The schema's file among the stack files, and the comment by which an editor finds it.
+FILE = "halab.schema.json"
+MODELINE = f"# yaml-language-server: $schema=./{FILE}\n"
+_OCTET = r"\.(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])"
+_PRIVATE = rf"(10{_OCTET}|172\.(1[6-9]|2[0-9]|3[01])|192\.168)({_OCTET}){{2}}"
+_SCALAR: Schema = {"type": ["string", "number", "boolean"], "pattern": r"^[^\x00-\x1f\x7f]*$"}
+_NESTED: Schema = {"$ref": "#/definitions/nested"}
+
+
+def text() -> str:
+    return json.dumps(schema(), indent=1) + "\n"
+
+
+def schema() -> Schema:
+    roles = _mapping({str(role): _mapping(_keys(role_keys(role))) for role in Role})
+    sections = {name: _mapping(_keys(keys)) for name, keys in SECTIONS.items()}
+    stack = _mapping({**_keys(TOP), "roles": roles, **sections}, [key.name for key in TOP if key.required])
+    config = _mapping({CONFIG_KEY: stack}, [CONFIG_KEY]) | {"additionalProperties": True}
+    nested = {"type": ["array", "object"], "items": _NESTED, "additionalProperties": _NESTED}
+    return {
+        "$schema": "http://json-schema.org/draft-07/schema#",
+        "title": "halab stack file",
+        **_mapping({**{key: {} for key in PULUMI_KEYS}, "config": config}, ["config"]),
+        "definitions": {"nested": {"anyOf": [_SCALAR, nested | {"properties": {"secure": False}}]}},
+    }
+
+
+def _mapping(properties: Mapping[str, Schema], required: list[str] | None = None) -> Schema:
+    """YAML reads a key with nothing below it as null."""
+    kind: Schema = {"type": "object", "required": required} if required else {"type": ["object", "null"]}
+    return {**kind, "properties": properties, "additionalProperties": False}
+
+
+def _keys(keys: Iterable[Key]) -> dict[str, Schema]:
+    found = {}
+    for key in keys:
+        meaning = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", key.meaning)
+        form = "" if isinstance(key.rule, Choice | Choices | Flag) else f" ({str(key.rule).rstrip(',')})"
+        default = {"default": key.default} if isinstance(key.default, str | int) else {}
+        found[key.name] = {"description": meaning + form, **_rule(key.rule), **default}
+    return found
+
+
+def _rule(rule: Rule) -> Schema:
+    match rule:
+        case Whole():
+            return {"type": "integer", "minimum": rule.low, "maximum": rule.high}
+        case Flag():
+            return {"type": "boolean"}
+        case Choice():
+            return {"enum": list(rule.words)}
+        case Choices():
+            return {"type": "array", "items": {"enum": list(rule.words)}, "uniqueItems": True}
+        case Text():
+            return _matching(rule.pattern.pattern)
+        case Texts():
+            return {"type": "array", "items": _rule(rule.each), "uniqueItems": True}
+        case Cidr():
+            return _matching(f"auto|{_PRIVATE}/({'|'.join(map(str, range(rule.shortest, rule.longest + 1)))})")
+        case own.Settings():
+            sectioned = {name: _named(own.SECTION_NAMES[name][0], _options(name)) for name in own.SECTIONED}
+            return _mapping(sectioned | {name: _options(name) for name in own.FLAT})
+    raise TypeError(f"{type(rule).__name__} has no schema")
+
+
+def _matching(pattern: str) -> Schema:
+    return {"type": "string", "pattern": f"^(?:{pattern})$"}
+
+
+def _named(pattern: str, value: Schema) -> Schema:
+    return {"type": "object", "propertyNames": _matching(pattern), "additionalProperties": value}
+
+
+def _options(service: str) -> Schema:
+    items: Schema = {"maxItems": 0} if service in ("corosync", "pacemaker", "rabbitmq") else {"items": _SCALAR}
+    value = _NESTED if service == "horizon" else {"anyOf": [_SCALAR, {"type": "array", **items}]}
+    reserved = {"properties": dict.fromkeys(own.RESERVED, False)} if service == "pacemaker" else {}
+    return _named(own.OPTION_NAMES[service][0], value) | reserved
