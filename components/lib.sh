@@ -261,6 +261,7 @@ run_action() {
     )
     status=$?
     if ((status)); then
+        [[ ! -e $OWN/new || $HALAB_STEP == own.* ]] || printf 'This node has your changes: %s\n' "$(own keys)" >&4
         printf '%s failed with %s; the end of %s:\n' "$HALAB_STEP" "$status" "$log" >&4
         tail -n 15 "$log" >&4
     else

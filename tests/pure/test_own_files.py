@@ -9,15 +9,19 @@ from pathlib import Path
 
 import pytest
 import yaml
+from rich.console import Console
 
 from halab.components.variant.own import Bundle, Contents
 from halab.errors import RefusedError
 from halab.project import ROOT
+from halab.screen.progress import Reporter
 from halab.snapshot import host
 from halab.snapshot.key import key
 from halab.stack import own
 from halab.stack.own import bundles, note, wheels
 from halab.stack.workspace import Workspace
+from halab.up import replace
+from halab.up.options import UpOptions
 
 #: A build backend that needs no download, and counts its builds.
 BACKEND = """
@@ -128,6 +132,24 @@ def test_a_deployed_stack_outlives_its_files_and_keeps_the_steps_that_undo_them(
     (without := loaded(tmp_path).with_contents()).describe()
     assert {step.action for step in without.plan.steps if step.stage == "own"} == {"prepare", "apply"}
     assert own.digests(without) == {}
+
+
+def test_replace_refuses_a_change_that_the_other_nodes_lack(tmp_path: Path) -> None:
+    put(tmp_path, {"s": "ls"})
+    loaded(tmp_path, script="s").with_contents().describe()
+    assert own.unapplied(loaded(tmp_path, script="s")) == []
+    put(tmp_path, {"s": "id"})
+    with pytest.raises(RefusedError, match=r"roles\.controller\.script changed since the last up"):
+        replace.run(loaded(tmp_path, script="s"), "controller-1", UpOptions(), Reporter(Console()), False, lambda: True)
+
+
+def test_results_after_a_failed_up_do_not_pass_for_those_of_the_change(tmp_path: Path) -> None:
+    put(tmp_path, {"s": "ls"})
+    (workspace := loaded(tmp_path, script="s").with_contents()).describe()
+    workspace.note(built="today")
+    finished = own.digests(workspace)
+    workspace.note(built="")
+    assert own.digests(workspace) != finished
 
 
 def test_a_stored_note_of_format_1_is_read(tmp_path: Path) -> None:

@@ -16,7 +16,7 @@ from halab.embedded.hypervisor import Fence
 from halab.errors import HalabError, RefusedError
 from halab.labels import label
 from halab.screen.progress import Reporter
-from halab.stack import pinned, ssh
+from halab.stack import own, pinned, ssh
 from halab.stack.connection import Connection, connected
 from halab.stack.remote import RemoteError
 from halab.stack.workspace import Record, Workspace
@@ -36,6 +36,9 @@ def run(
 ) -> UpResult:
     """Raises RefusedError before anything is done if a quorum would be lost, or data without `discard`."""
     workspace = workspace.with_contents()
+    if workspace.description.exists() and (keys := own.unapplied(workspace)):
+        first = f"only the new node would get that; run ./halab up --stack {workspace.stack} first"
+        raise RefusedError(f"replace: {', '.join(keys)} changed since the last up, and {first}")
     node, report = ssh.node(workspace, name), waiting.health(workspace)
     problems = refusals(workspace.topology, node, report)
     lost = [] if problems else _losses(workspace, node, reporter)
