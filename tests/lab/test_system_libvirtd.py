@@ -263,6 +263,23 @@ def test_a_vm_that_was_removed_by_hand_is_made_again_and_no_other(stack: SystemT
     assert {name for name, id_ in stack.ids().items() if before[name] != id_} == {"controller-3"}
 
 
+def filters(stack: SystemTrial) -> str:
+    return subprocess.run([*stack.inside, "ebtables-nft", "-L"], capture_output=True, text=True, check=True).stdout
+
+
+@pytest.mark.long
+def test_vms_are_cut_and_frozen_and_some_stay_so_until_down(stack: SystemTrial) -> None:
+    ip = derive(load(stack.project, "bare")).node("controller-2").ip
+    connect = f"timeout 5 bash -c '</dev/tcp/{ip}/22'"
+    for do, opposite in (("cut", "join"), ("cut --from controller-1", "join"), ("freeze", "thaw")):
+        for verb in (do, opposite):
+            stack.halab("node", *verb.split(), "controller-2", "--stack", "bare")
+            assert (stack.ssh("controller-1", connect).returncode == 0) == (verb == opposite), verb
+    for line in ("cut controller-1 --from controller-2", "freeze controller-2"):
+        stack.halab("node", *line.split(), "--stack", "bare")
+    assert "halab-" in filters(stack)
+
+
 def test_after_down_what_others_have_is_there_and_nothing_else(stack: SystemTrial) -> None:
     began = time.monotonic()
     (stack.host / "var/log/libvirt/qemu/halab-bare-compute-7-console.log.0").write_text("of a node that left earlier")
@@ -275,3 +292,4 @@ def test_after_down_what_others_have_is_there_and_nothing_else(stack: SystemTria
     assert left == set()
     assert not stack.root.exists()
     assert not stack.checkpoint.exists()
+    assert "halab-" not in filters(stack)

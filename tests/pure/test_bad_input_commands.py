@@ -90,7 +90,9 @@ COMMANDS = (
         ["fault", "run", "api-kill"],
     ),
     *(["fault", "watch", "true"], ["snapshot", "save", "x"], ["snapshot", "restore", "x"], ["snapshot", "show", "x"]),
-    *(["snapshot", "rm", "x"], ["dashboard"], ["dashboard-feed"], ["env"]),
+    *(["snapshot", "rm", "x"], ["dashboard"], ["dashboard-feed"], ["env"], ["open"], ["stop"]),
+    ["snapshot", "export", "x", "x.halab"],
+    *(["node", verb, "controller-1"] for verb in ("off", "on", "reboot", "freeze", "thaw", "cut", "join")),
 )
 
 
@@ -109,9 +111,9 @@ def test_no_command_that_is_about_a_stack_is_left_out_of_these() -> None:
     known = get_command(app).commands  # type: ignore[attr-defined]
     groups = {name: getattr(one, "commands", {"": one}) for name, one in known.items()}
     found = {f"{name} {inner}".strip() for name, group in groups.items() for inner, one in group.items() if about(one)}
-    tried = {" ".join(command[: 1 + (command[0] in ("fault", "image", "snapshot"))]) for command in COMMANDS}
-    # a doctor has rows in place of lines, and the hidden command is for halab's program
-    assert found - {"doctor", "fence-daemon start", "fence-daemon stop"} == tried
+    tried = {" ".join(command[: 1 + (command[0] in ("fault", "image", "node", "snapshot"))]) for command in COMMANDS}
+    # A doctor has rows in place of lines, hidden commands are for halab's program, and an import has its own file.
+    assert found - {"doctor", "fence-daemon start", "fence-daemon stop", "upload", "snapshot import"} == tried
 
 
 def about(command: Any) -> bool:

@@ -128,6 +128,31 @@ def test_runs_with_a_patch_or_of_an_edited_file_are_never_published(project: Pat
     assert halab(["compare", "--write"]) == 0
     published = json.loads((project / "docs/comparison.json").read_text())["faults"]["collapsed"]
     assert {name: series["seconds"]["ping"] for name, series in published.items()} == {"node-lost": 3.4}
+    assert halab(["new", "own", "--set", "settings.keystone.DEFAULT.debug=true"]) == 0
+    assert halab(["compare", "--write", "-s", "collapsed", "-s", "own"]) == 2
+
+
+def test_a_campaign_resumes_only_while_the_user_s_files_are_the_same(
+    project: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ran = []
+
+    def on_one_cloud(workspace: Workspace, runs: Any, console: object) -> list[str]:
+        workspace.describe()
+        result.write(workspace, run(workspace.stack, "api-kill", 1.0, seed=runs[0].seed, **result.deployed(workspace)))
+        workspace.description.unlink()
+        ran.append(workspace.stack)
+        return []
+
+    monkeypatch.setenv("HALAB_CACHE", str(project / "cache"))
+    monkeypatch.setattr("halab.compare.command._on_one_cloud", on_one_cloud)
+    monkeypatch.setattr("halab.stack.nodes.expected", lambda workspace: "lxc")
+    monkeypatch.setattr("halab.stack.provenance.versions", lambda workspace: {"halab": "abc"})
+    assert halab(["new", "own", "--set", "roles.controller.script=setup.sh"]) == 0
+    for line in ("true", "true", "sync"):
+        (project / "setup.sh").write_text(f"#!/bin/sh\n{line}\n")
+        assert halab(["compare", "mine", "own", "--run", "--fault", "api-kill", "--seed", "1"]) == 0
+    assert sorted(ran) == ["mine", "own", "own"]
 
 
 @pytest.mark.parametrize(

@@ -57,6 +57,9 @@ def run(
     before = _kept(against) if against else None
     if written:
         owner.require_writable(docs / "comparison.json")
+        for stack in (workspace.topology.stack for workspace in workspaces):
+            if stack.settings or stack.code or any(role.packages or role.files or role.script for role in stack.roles):
+                raise RefusedError(f"--write: {stack.name} has your own changes; only stock clouds are published")
     problems = _all(workspaces, campaign, console) if carry_out else []
     if before:
         problems += baseline.regressions(_found(workspaces, Figures()).faults, before)
@@ -168,15 +171,22 @@ def _all(workspaces: Sequence[Workspace], campaign: Campaign, console: Console) 
     for workspace in workspaces:
         if workspace.record() is not None:
             raise RefusedError(f"{workspace.stack} is up: run ./halab down --stack {workspace.stack} first")
-    by_name = {workspace.stack: _under(workspace, campaign.profile) for workspace in workspaces}
+    by_name = {workspace.stack: _under(workspace, campaign.profile).with_contents() for workspace in workspaces}
     console.print(f"seed {campaign.seed}: after an interruption, the same command with --seed {campaign.seed} resumes")
     problems = []
     for workspace in map(by_name.__getitem__, campaigns.order(by_name, campaign)):
         planned = campaigns.runs(workspace.topology, _comparable(workspace, campaign.faults, console), campaign)
-        pending = campaigns.pending(planned, _current(workspace), provenance.versions(workspace))
+        stored = [run for run in _current(workspace) if _has_contents(run, workspace)]
+        pending = campaigns.pending(planned, stored, provenance.versions(workspace))
         console.print(f"{workspace.stack}: {len(pending)} of {text.counted(len(planned), 'run')} to do")
         problems += _on_one_cloud(workspace, pending, console) if pending else []
     return problems
+
+
+def _has_contents(run: Result, workspace: Workspace) -> bool:
+    """Whether it ran with the user's code and files as they are now."""
+    bundles = contents.bundles if (contents := workspace.topology.stack.contents) else ()
+    return all(bundle.key in run.changes and bundle.digest.startswith(run.changes[bundle.key]) for bundle in bundles)
 
 
 def _under(workspace: Workspace, profile: str) -> Workspace:

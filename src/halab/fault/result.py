@@ -10,7 +10,7 @@ from typing import Any
 
 from halab.fault.history import History, Kind
 from halab.fault.outage import summary
-from halab.stack import values
+from halab.stack import own, values
 from halab.stack.workspace import Workspace, write_json
 
 #: Raised when the meaning of a key changes.
@@ -81,7 +81,7 @@ class Result:
 
 def deployed(workspace: Workspace) -> dict[str, Any]:
     """The fields of a result that tell which configuration was measured."""
-    return {"stack_digest": values.digest(workspace.description)}
+    return {"changes": own.digests(workspace), "stack_digest": values.digest(workspace.description)}
 
 
 def timeline(history: History) -> dict[str, Any]:
