@@ -19,6 +19,7 @@ from halab.components.images import Image, Tree
 from halab.components.machine import Fabric, Machine
 from halab.components.secrets import Secrets
 from halab.components.seed import seed
+from halab.components.services import egress
 from halab.components.steps import StepGraph
 from halab.components.topology import Topology
 from halab.components.variant import CONFIG_KEY, Fencing
@@ -91,6 +92,7 @@ class Lab(pulumi.ComponentResource):
         }
         fenced = topology.stack.cluster.fencing is Fencing.XVM and topology.clusters
         after = [self._fence_daemon()] if fenced else []
+        after += [self._egress_router()] if topology.stack.networks.egress else []
         with_provider = pulumi.ResourceOptions(parent=self, providers=[self._commands])
         self.bootstrap = Bootstrap(plan, topology, secrets, self.machines, after, with_provider)
         self._ready = self._readiness(plan)
@@ -194,6 +196,25 @@ class Lab(pulumi.ComponentResource):
                 provider=self._commands,
                 depends_on=[network, *(machine.domain for machine in self.machines.values())],
                 delete_before_replace=True,
+                replace_with=[network],
+            ),
+        )
+
+    def _egress_router(self) -> local.Command:
+        network, halab = self.fabric.networks[self._topology.outer.key], invocation.project_halab()
+        return local.Command(
+            f"{self._prefix}egress-router",
+            create=f"{halab} egress start --stack {self.name}",
+            delete=f"{halab} egress stop --stack {self.name}",
+            stdin=json.dumps({"uri": self._uri, "router": egress.router(self._topology)}),
+            add_previous_output_in_env=False,
+            logging=local.Logging.STDERR,
+            opts=pulumi.ResourceOptions(
+                parent=self,
+                provider=self._commands,
+                depends_on=[network],
+                delete_before_replace=True,
+                replace_on_changes=["stdin"],
                 replace_with=[network],
             ),
         )

@@ -121,7 +121,7 @@ def test_egress_is_switched_on_for_running_nodes_and_instances(stack: Isolated, 
     def typed(line: str) -> str:
         """What the shell on the instance's serial console prints."""
         console = f"exec 3<>$(virsh ttyconsole {instance['OS-EXT-SRV-ATTR:instance_name']}); stty raw -echo <&3"
-        script = f"{console}; sleep 2; echo {shlex.quote(line)} >&3; timeout 5 cat <&3 || :"
+        script = f"{console}; sleep 2; echo {shlex.quote(line)} >&3; timeout --foreground 5 cat <&3 || :"
         print(said := stack.ssh(instance["OS-EXT-SRV-ATTR:host"], script))
         return said
 

@@ -11,9 +11,12 @@ from halab.components.plan import plan
 from halab.components.secrets import Secrets
 from halab.components.seed import seed
 from halab.components.topology import derive
+from halab.components.variant import StackError
+from halab.components.variant.loading import described
 from halab.errors import RefusedError
 from halab.stack import egress
 from halab.stack.workspace import Workspace
+from tests.lab.trial import STACK
 from tests.pure.test_scale import example
 
 OFF = example("full")
@@ -36,3 +39,8 @@ def test_it_needs_root_and_a_local_hypervisor(
     egress.require(Workspace(tmp_path, OFF, tmp_path), uri)
     with pytest.raises(RefusedError, match=f"networks.egress: true: .*{rule}"):
         egress.require(Workspace(tmp_path, ON, tmp_path), uri)
+
+
+def test_a_stack_without_a_gateway_is_refused() -> None:
+    with pytest.raises(StackError, match=r"networks\.egress.*true.*gateway"):
+        described("bare", f"{STACK}    networks: {{egress: true}}\n".encode(), "Pulumi.bare.yaml")

@@ -189,6 +189,7 @@ CASES = (
     case(gateway.ports, "*: exactly the declared ports are open", "3306 is open, but should be closed", leaks=3306),
     case(gateway.names, "*: names of the VIPs resolve", "NXDOMAIN",
          Prints("nslookup", ALL, "** server can't find it: NXDOMAIN")),
+    case(gateway.uplink, "*: egress is connected", "router does not answer", Prints("busybox ping", ALL, "")),
     case(backups.backup, "cinder: a volume is restored from its backup", "read nothing", Prints("tail -c", ALL, "")),
     case(backups.backup, "cinder: the test volumes and backup are removed", "/backups/id2 was not deleted",
          Answers("DELETE /v3/backups/.*", 400)),
@@ -248,7 +249,9 @@ CASES = (
 
 @pytest.mark.parametrize("one", CASES, ids=lambda one: one.check)
 def test_a_check_fails_on_a_wrong_answer_and_shows_it(one: Case, connect: Connect) -> None:
-    report = check(connect(Cloud(stack("full"), **one.cloud)), one.question)
+    full = stack("full").stack
+    topology = derive(replace(full, networks=replace(full.networks, egress=True)))
+    report = check(connect(Cloud(topology, **one.cloud)), one.question)
     found = [finding for finding in report.failed if one.covers(finding.check)]
     assert found, report
     assert one.evidence in found[0].evidence

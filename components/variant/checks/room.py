@@ -18,6 +18,8 @@ def networks(stack: Stack) -> Iterator[Finding]:
     cloud, outer = stack.networks.cloud, stack.networks.outer
     if cloud and outer and cloud.overlaps(outer):
         yield Finding("networks.outer", str(outer), f"overlaps networks.cloud {cloud}", ("networks.cloud",))
+    if stack.networks.egress and not running(stack, Service.GATEWAY):
+        yield Finding("networks.egress", True, "its traffic leaves through a gateway: add that role", ("roles",))
     length = outer.prefixlen if outer else OUTER_LENGTH
     room, beside = (1 << (32 - length)) - 1 - OUTER_FIRST, ""
     if running(stack, Service.OVN):

@@ -32,7 +32,7 @@ app = typer.Typer(
 _COMMANDS = (
     *("up", "stop", "down", "recover", "replace", "fork", "new", "schema", "list", "prune", "preview", "status"),
     *("dashboard", "verify", "compare", "env", "open", "ssh", "console", "logs", "node", "doctor", "graph", "bench"),
-    *("test", "plugin", "upload"),
+    *("test", "plugin", "upload", "egress"),
 )
 for name in (name for name in _COMMANDS if util.find_spec(f"halab.cli.{name}")):
     if hasattr(module := import_module(f"halab.cli.{name}"), "register"):

@@ -114,6 +114,7 @@ class Nodes:
             "/etc/keystone/$folder": lambda: keys(variable(script, "folder"), 0, 1),
             "ss -Hltn": "".join(f"0.0.0.0:{port}\n" for port in (3306, *gateway.ports(topology))),
             "nslookup": lambda: f"Address: {names[variable(script, 'name')]}\n",
+            "busybox ping": "64 bytes from 192.0.0.2: seq=0 ttl=254\n",
             "sweep <<": "",
             "for user in $USERS": "owned /etc/keystone root keystone 750\n"
             "set /etc/keystone/keystone.conf DEFAULT insecure_debug false\n",

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from ipaddress import IPv4Address
 
-from halab.components.services import gateway
+from halab.components.services import egress, gateway
 from halab.components.topology import Node
 from halab.components.variant import Service
 from halab.verify.context import Context, script
@@ -71,4 +71,15 @@ async def names(context: Context) -> list[Finding]:
     return found
 
 
-CHECKS = (ports, names)
+async def uplink(context: Context) -> list[Finding]:
+    """With `networks.egress`, each gateway reaches the router on the host. Nothing is sent beyond the host."""
+    found: list[Finding] = []
+    for node in context.topology.running(Service.GATEWAY) if context.topology.stack.networks.egress else ():
+        answer = await context.run(node.name, f"busybox ping -c 2 -W 3 {egress.UPLINK} || true\n")
+        problems = [] if "bytes from" in answer else ["the egress router does not answer; ./halab up restarts it"]
+        evidence = f"{egress.UPLINK} answers through {egress.address(context.topology)}"
+        found.append(all_of(f"{node.name}: egress is connected", problems, evidence))
+    return found
+
+
+CHECKS = (ports, names, uplink)
