@@ -28,8 +28,9 @@ from halab.stack.hypervisors import Choice
 from halab.stack.keys import Keys
 from halab.stack.own import packages
 from halab.stack.power import Power
-from halab.stack.record import refuse_newer
+from halab.stack.record import STOPPED, refuse_newer
 from halab.stack.workspace import Workspace, now
+from halab.status import resume
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,6 +114,7 @@ class Update:
     def begin(self, description: object) -> Callable[[], None]:
         """Check, lock and record the cloud, and start its stopped parts. Returns what to call after the last step."""
         workspace, lock = self.workspace, ExitStack()
+        stopped = workspace.as_deployed() if (workspace.paths.root / STOPPED).exists() else None
 
         def check() -> None:
             self.check()
@@ -133,6 +135,9 @@ class Update:
         startup.hypervisor(workspace, self.choice, self.domain_type)
         if self.choice.embedded:
             workspace.note(nodes=self.choice.why)
+        if stopped:
+            networks.repair(workspace, self.choice, self.deployed)
+            resume.run(stopped, self.choice.uri, invocation.info)
         self._start_stopped()
         if undo.pending(workspace):
             with Connection(workspace) as connection:

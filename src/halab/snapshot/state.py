@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from halab.components.variant import load_deployed
+from halab.components.variant.own import Contents
 from halab.embedded.engine import checkpoint, values
 from halab.embedded.engine.checkpoint import Loaded, Sealer, Store
 from halab.embedded.engine.cipher import Cipher
@@ -19,6 +20,7 @@ from halab.embedded.engine.state import STACK_TYPE, Resource, parse_ref, qualifi
 from halab.errors import HalabError, again
 from halab.project import NAME
 from halab.provider import Secret, unwrap
+from halab.stack.own import note
 from halab.stack.workspace import DESCRIPTION, Workspace, write_text
 
 STATE, PASSPHRASE, SEED = "state.json", "passphrase", "keys/seed.json"
@@ -92,6 +94,8 @@ def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
         write_text(workspace.description, saved)
     else:
         workspace.describe()
+        changes = note.noted(folder / DESCRIPTION) or Contents()
+        write_text(workspace.description, note.noting(workspace.description.read_text(), changes))
     store = Store(workspace.checkpoint, f"organization/{NAME}/{workspace.stack}")
     store.write(sealer, loaded.resources, loaded.pending)
     return loaded

@@ -33,8 +33,8 @@ def run(
         raise RefusedError(f"{stack}: {store.QUOTA}=0 disables golden snapshots; unset it, or use a named snapshot")
     if (record := workspace.record()) and record.engine == "cli" and not workspace.checkpoint.exists():
         raise RefusedError(f"{stack}: its state is in another Pulumi backend, so halab cannot build its golden cloud")
-    steps = len(workspace.plan.steps)  # Planning reads the user's files, and refuses missing ones.
-    reporter.say(f"no golden snapshot matches the stack file, recipes and images: building one in {steps} steps")
+    workspace = workspace.with_contents()
+    reporter.say("no golden snapshot matches the stack file, recipes and images: building one")
     if record:
         reporter.say("as in a restore, the present cloud's data is lost; the new cloud gets the current images")
         image.ensure_current(workspace, reporter, containers=nodes.contained(workspace))

@@ -57,6 +57,15 @@ def run(workspace: Workspace, reporter: Reporter) -> StopResult:
     return StopResult(stack, ran, time.monotonic() - began)
 
 
+def start(workspace: Workspace, reporter: Reporter, *, overcommit: bool) -> None:
+    """Start a stopped cloud without running its program."""
+    choice = hypervisors.choose(workspace)
+    admission.refuse(workspace, choice.name, admission.emulates(workspace), overcommit=overcommit)
+    with admission.locked(workspace):
+        startup.hypervisor(workspace, choice, nodes.expected(workspace))
+        resume.run(workspace, choice.uri, reporter.say)
+
+
 def _power_off(workspace: Workspace, choice: hypervisors.Choice, reporter: Reporter) -> tuple[str, ...]:
     embedded = startup.hypervisor(workspace, choice, nodes.expected(workspace))
     power, mark = Power(workspace.topology, choice.uri), workspace.paths.root / STOPPED

@@ -25,7 +25,7 @@ from halab.stack.timing import CpuTime, History, RunTimes, dependencies, spent
 from halab.stack.workspace import DERIVED, Record, Workspace, now, write_json
 from halab.status import resume, waiting
 from halab.status.drift import command as drift
-from halab.up import holdings, leave, repair, resets
+from halab.up import holdings, leave, repair, resets, stop
 from halab.up.acceptance import accept
 from halab.up.boots import Boots, boot_order
 from halab.up.display import RunDisplay
@@ -39,6 +39,14 @@ def run(
 ) -> UpResult:
     """`admitted` is called when the stack is locked, before anything of it is created."""
     parts = Parts()
+    try:
+        workspace = workspace.with_contents()
+    except RefusedError as error:
+        if not (workspace.text.startswith(DERIVED) and (workspace.paths.root / STOPPED).exists()):
+            raise
+        # An imported cloud names files that this host lacks, and nothing else would start it again.
+        stop.start(workspace.as_deployed(), reporter, overcommit=options.overcommit)
+        raise HalabError(f"{error}\n{workspace.stack} was started as it was; no change was applied") from None
     targets = options.only or _targets(workspace, options.until)
     containers = options.engine != "cli" or engines.has_plugins(workspace.project)
     if not containers and workspace.topology.stack.hypervisor.domain_type == nodes.CONTAINERS:
@@ -141,10 +149,13 @@ class _Up:
         ok = found.ok and self.repaired.ok
         if built.times and not options.only:
             note_times(workspace, built.times, self.domain_type, parts, ok=ok)
+        failure = (
+            "is not fully repaired" if found.ok else "is not healthy" if built.summary.ok else "is not fully built"
+        )
         return UpResult(
             stack=workspace.stack,
             ok=ok,
-            verdict=found.verdict if ok else "is not fully repaired" if found.ok else "is not healthy",
+            verdict=found.verdict if ok else failure,
             seconds=parts.total,
             parts=parts.seconds,
             engine=self.engine.name,
