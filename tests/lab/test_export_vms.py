@@ -18,6 +18,7 @@ from halab.snapshot import manifest
 from halab.snapshot.passphrase import VARIABLE
 from tests.lab.cli import require_host
 from tests.lab.system_libvirtd import system_libvirtd
+from tests.lab.test_system_libvirtd import FILE, SystemTrial
 from tests.lab.trial import LIMIT, STACK, Trial, hand_on
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
@@ -33,7 +34,9 @@ def stack() -> Iterator[Trial]:
             shutil.copytree(learned, folder / "host/var/cache/libvirt")
         hand_on(state_folder(), folder / "s")
         with system_libvirtd(folder / "host", kvm=virt_type(folder / "s").kvm) as inside:
-            (made := Trial(folder, ONE, inside)).up()
+            made = SystemTrial(folder, inside)
+            (made.project / FILE).write_text(ONE)
+            made.up()
             yield made
 
 
@@ -62,6 +65,22 @@ def test_an_imported_vm_resumes_with_its_memory_and_boots_from_its_disk_under_an
         assert ssh(other, "cat /run/note /root/note") == "disk"
     finally:
         other.run("down")
+
+
+def test_the_build_of_a_missing_golden_cloud_replaces_the_vm_but_no_foreign_volume(stack: SystemTrial) -> None:
+    restore, identity = ("snapshot", "restore", "golden", "--overcommit"), ("domuuid", "halab-bare-controller-1")
+    before = stack.virsh(*identity)
+    stack.virsh("vol-create-as", "halab-bare", "mine.raw", "1M")
+    assert "mine.raw" in stack.run(*restore, code=2)
+    assert stack.virsh(*identity) == before
+    stack.virsh("vol-delete", "mine.raw", "halab-bare")
+    # A VM without services would fail its verification only after minutes.
+    (stack.project / "__main__.py").write_text("raise SystemExit(1)")
+    assert "present cloud removed" in stack.run(*restore, code=1)
+    assert stack.kept() == ([], [], [])
+    stack.program()
+    stack.up()
+    assert stack.virsh(*identity) != before
 
 
 def test_stop_keeps_what_a_vm_had_not_yet_written_and_down_removes_a_stopped_stack(stack: Trial) -> None:

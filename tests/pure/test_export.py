@@ -159,6 +159,11 @@ def test_an_import_replaces_no_snapshot_or_stack_and_never_becomes_golden(hosts:
     hosts.refuses("this host has a stack of that name")
 
 
+def test_a_full_disk_is_reported_as_that_and_not_as_a_failed_encryption(hosts: Hosts) -> None:
+    with pytest.raises(OSError, match="No space left"), open("/dev/full", "wb") as full:
+        archive.write(full, io.BytesIO(os.urandom(1 << 20)), "ours")
+
+
 DAMAGES: dict[str, tuple[Callable[[bytes], bytes], str]] = {
     "empty": (lambda data: b"", "this is not one"),
     "a plain archive": (lambda data: tar_of(member("a")).read(), "this is not one"),

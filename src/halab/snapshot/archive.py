@@ -14,51 +14,50 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import IO, Any
 
 import pyrage  # type: ignore[import-untyped]
 import zstandard
 
-from halab.errors import NewerError, RefusedError
+from halab.errors import HalabError, NewerError, RefusedError
 
 FORMAT = 1
 _FIRST_LINE = re.compile(rb"halab snapshot ([1-9][0-9]{0,5})\n")
 _LINE_LIMIT = 4096
 #: A window of 128 MiB finds most of what the nodes of one role have in common.
 _COMPRESSION = zstandard.ZstdCompressionParameters.from_level(3, window_log=27, enable_ldm=True, threads=-1)
-_UNDECRYPTABLE = (pyrage.DecryptError, pyrage.IdentityError, ValueError, OSError)
 
 
-class _Watched:
-    """A file that keeps its exception. pyrage would report Ctrl-C or a full disk as an error of its own."""
+class _Copy:
+    """Both ends of a stream through pyrage, which would report Ctrl-C or a full disk as an error of its own."""
 
-    def __init__(self, file: Any) -> None:
-        self._file = file
+    def __init__(self, source: IO[bytes], target: IO[bytes]) -> None:
+        self.read, self.write, self.flush = (
+            partial(self._call, do) for do in (source.read, target.write, target.flush)
+        )
         self._error: BaseException | None = None
 
-    def read(self, size: int) -> Any:
-        return self._call(self._file.read, size)
-
-    def write(self, data: bytes) -> Any:
-        return self._call(self._file.write, data)
-
-    def flush(self) -> None:
-        self._call(self._file.flush)
+    def through(self, cipher: Any, key: object) -> bool:
+        """Whether pyrage accepted the stream. It runs in a thread, where no signal is raised."""
+        with ThreadPoolExecutor(1) as beside:
+            try:
+                refusal = beside.submit(cipher, self, self, [key]).exception()
+            except KeyboardInterrupt as interrupt:
+                self._error = interrupt
+        if self._error:
+            raise self._error
+        return refusal is None
 
     def _call(self, method: Any, *arguments: object) -> Any:
+        if self._error:
+            raise OSError("cancelled")
         try:
             return method(*arguments)
-        except BaseException as error:
+        except Exception as error:
             self._error = error
             raise
-
-    def __enter__(self) -> _Watched:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        if self._error:
-            raise self._error from None
 
 
 def write(out: IO[bytes], tar: IO[bytes], passphrase: str) -> None:
@@ -66,8 +65,8 @@ def write(out: IO[bytes], tar: IO[bytes], passphrase: str) -> None:
     key = base64.b64encode(pyrage.passphrase.encrypt(f"{identity}\n".encode(), passphrase))
     out.write(b"halab snapshot %d\n%s\n" % (FORMAT, key))
     compressed = zstandard.ZstdCompressor(compression_params=_COMPRESSION).stream_reader(tar)
-    with _Watched(compressed) as source, _Watched(out) as target:
-        pyrage.encrypt_io(source, target, [identity.to_public()])
+    if not _Copy(compressed, out).through(pyrage.encrypt_io, identity.to_public()):
+        raise HalabError("the encryption failed; no file was written")
 
 
 def header(path: Path) -> tuple[bytes, int]:
@@ -96,7 +95,7 @@ class Archive:
         try:
             key = pyrage.passphrase.decrypt(base64.b64decode(line.removesuffix(b"\n"), validate=True), passphrase)
             return cls(path, start, pyrage.x25519.Identity.from_str(key.decode().strip()))
-        except _UNDECRYPTABLE:
+        except (pyrage.DecryptError, pyrage.IdentityError, ValueError, OSError):
             raise RefusedError(f"{path}: wrong passphrase, or a damaged header; nothing was written") from None
 
     def verify(self) -> None:
@@ -116,12 +115,10 @@ class Archive:
                 raise self._damaged() from None
 
     def _decrypt(self, to: str | int) -> None:
-        with open(to, "wb") as out, self.path.open("rb") as file, _Watched(file) as source, _Watched(out) as target:
+        with open(to, "wb") as out, self.path.open("rb") as file:
             file.seek(self._start)
-            try:
-                pyrage.decrypt_io(source, target, [self._identity])
-            except _UNDECRYPTABLE:
-                raise self._damaged() from None
+            if not _Copy(file, out).through(pyrage.decrypt_io, self._identity):
+                raise self._damaged()
 
     def _damaged(self) -> RefusedError:
         return RefusedError(f"{self.path}: damaged or truncated; nothing was written; copy or export it again")
