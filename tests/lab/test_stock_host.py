@@ -95,6 +95,15 @@ def test_the_egress_router_leads_out_and_leaves_nothing(host: StockHost) -> None
     assert observe(host, "egress")["egress"] == egress_router.EXPECTED
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("user", ["root", "nobody"])
+def test_the_names_of_env_resolve_for_its_command_alone(host: StockHost, user: str) -> None:
+    use = 'add("192.0.2.9 a.halab" + os.linesep, Path("/srv")); os.system("getent hosts a.halab")'
+    said = host.run(f"{{ cat src/halab/host/names.py; echo '{use}'; }} | runuser -u {user} -- python3 -I -")
+    assert said.split() == ["192.0.2.9", "a.halab"]
+    assert "a.halab" not in host.run("cat /etc/hosts")
+
+
 def test_apparmor_has_denied_nothing_and_a_denial_would_be_noticed(host: StockHost) -> None:
     assert host.denials() == []
     host.run("echo 'profile nothing {}' | apparmor_parser -a; aa-exec -p nothing -- true", 1, 126, 127, 139)
