@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -67,7 +68,8 @@ def test_a_new_installation_gets_a_token_from_the_imported_cloud_and_has_nothing
     down(cloud)
     began = time.monotonic()
     print(colleague("snapshot", "import", file, "--overcommit"))
-    assert colleague("env", "--", "openstack", "token", "issue", "-f", "value", "-c", "id").startswith("gAAAA")
+    client = Path(sys.executable).with_name("openstack")  # The installation borrows its dependencies.
+    assert colleague("env", "--", client, "token", "issue", "-f", "value", "-c", "id").startswith("gAAAA")
     took, size = time.monotonic() - began, file.stat().st_size
     print(f"[lab] a token {took:.0f} s after the import began, from {size} bytes")
     assert took < 150
