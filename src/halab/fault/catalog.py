@@ -166,7 +166,7 @@ FAULTS = (
     ),
     Entry(
         "vip-owner-off",
-        "hard power-off of the node that holds the database's VIP",
+        "hard power-off of the database VIP's owner",
         "the VIPs move and the database answers from another node; Pacemaker, where it runs, fences the node",
         lambda targets, _: faults.PowerOff(targets.vip_owner()),
         _node_lost,
@@ -175,7 +175,7 @@ FAULTS = (
     ),
     Entry(
         "vip-owner-lost",
-        f"the node that holds the database's VIP loses power and stays off for {_LONG:.0f} s",
+        f"the database VIP's owner loses power and stays off for {_LONG:.0f} s",
         "as vip-owner-off, but no restarted node resets old connections, so clients must time out by themselves",
         lambda targets, _: faults.PowerOff(targets.vip_owner(), stay_off=True),
         _node_lost,
@@ -194,7 +194,7 @@ FAULTS = (
     ),
     Entry(
         "proxy-kill",
-        "kill -9 of HAProxy on the node that holds the database's VIP",
+        "kill -9 of HAProxy on the database VIP's owner",
         "HAProxy is restarted or the VIPs move, whichever is sooner",
         lambda targets, _: faults.Kill(targets.vip_owner(), "haproxy"),
         _goals(**_FIVE),
@@ -232,7 +232,7 @@ FAULTS = (
     ),
     Entry(
         "network-cut",
-        "all links of the node that holds the database's VIP go down",
+        "all links of the database VIP's owner go down",
         "the VIPs move; Pacemaker, where it runs, fences the node first, so that no VIP has two owners",
         lambda targets, _: faults.LinkDown(targets.vip_owner()),
         _node_lost,
@@ -240,7 +240,7 @@ FAULTS = (
     ),
     Entry(
         "partition",
-        "the node that holds the database's VIP loses all other nodes, while clients still reach both sides",
+        "the database VIP's owner loses all other nodes, while clients still reach both sides",
         "Pacemaker fences the node before the VIPs move; under keepalived, VIPs get two owners and the run fails",
         lambda targets, _: faults.Partition(targets.vip_owner()),
         _node_lost,
@@ -249,7 +249,7 @@ FAULTS = (
     ),
     Entry(
         "freeze",
-        "the node that holds the database's VIP is paused for longer than corosync's token timeout",
+        "the database VIP's owner is paused for longer than corosync's token timeout",
         "the cloud treats the node as if it had lost power",
         lambda targets, _: faults.Pause(targets.vip_owner()),
         _node_lost,
@@ -274,7 +274,7 @@ FAULTS = (
     ),
     Entry(
         "reboot",
-        "systemctl reboot on the node that holds the database's VIP",
+        "systemctl reboot on the database VIP's owner",
         "the node hands over its VIPs, leaves its clusters and rejoins them; no node is fenced",
         lambda targets, _: faults.Reboot(targets.vip_owner()),
         _UNNOTICED,
@@ -302,7 +302,7 @@ FAULTS = (
     ),
     Entry(
         "network-lossy",
-        f"for {BRIEF:.0f} s the node that holds the database's VIP loses 10% of its packets and delays the rest 100 ms",
+        f"for {BRIEF:.0f} s the database VIP's owner loses 10% of its packets and delays the rest 100 ms",
         "requests are slow and some time out; the clusters hold together; nothing acknowledged is lost",
         lambda targets, _: faults.Netem(targets.vip_owner(), loss=0.1, delay=0.1),
         _goals(well=120),
@@ -336,7 +336,7 @@ FAULTS = (
     ),
     Entry(
         "proxy-hang",
-        f"SIGSTOP to HAProxy on the node that holds the database's VIP, for {BRIEF:.0f} s",
+        f"SIGSTOP to HAProxy on the database VIP's owner, for {BRIEF:.0f} s",
         "its health check times out: Pacemaker restarts it, or keepalived moves the VIPs",
         lambda targets, _: faults.Hang(targets.vip_owner(), "haproxy"),
         _goals(api=30, token=30, login=30, database=30, well=120),
@@ -372,7 +372,7 @@ FAULTS = (
     ),
     Entry(
         "compute-and-owner-off",
-        "hard power-off of the busiest compute and of the node that holds the database's VIP",
+        "hard power-off of the busiest compute and of the database VIP's owner",
         "the VIPs move, then the instances do",
         lambda targets, _: faults.PowerOff([targets.busiest_compute, targets.vip_owner()]),
         _goals(well=900),
