@@ -91,7 +91,7 @@ def test_a_vm_starts_on_a_newly_installed_system_libvirtd_and_down_leaves_nothin
 
 @pytest.mark.long
 def test_the_egress_router_leads_out_and_leaves_nothing(host: StockHost) -> None:
-    host.run("command -v dnsmasq || apt-get -qy install dnsmasq-base")
+    host.run("touch /run/stub-resolv.conf; ln -s /run/stub-resolv.conf /etc/resolv.conf")  # as with systemd-resolved
     assert observe(host, "egress")["egress"] == egress_router.EXPECTED
 
 
