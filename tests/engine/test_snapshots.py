@@ -272,11 +272,23 @@ def test_a_save_that_cannot_be_written_leaves_the_cloud_running_and_nothing_else
     folder = store.named(tiny.state, "tiny", "x").folder.parent
     names = sorted(path.name for path in folder.iterdir())
     tiny.virsh("suspend", "halab-tiny-controller-3")
-    done = tiny.halab("snapshot", "save", "x", "--as-it-is", "--stack", "tiny")
+    done = tiny.halab("snapshot", "save", "x", "--stack", "tiny")
     assert done.returncode == 2
     assert "controller-3 is paused" in done.stderr
     tiny.virsh("resume", "halab-tiny-controller-3")
     assert sorted(path.name for path in folder.iterdir()) == names
+    assert counting_on(tiny, tiny.counts())
+
+
+def test_vms_that_were_off_or_paused_are_so_after_a_save_and_a_restore(tiny: Counting) -> None:
+    tiny.virsh("destroy", "halab-tiny-controller-2")
+    tiny.virsh("suspend", "halab-tiny-controller-3")
+    for action in (save, restore):
+        action(tiny, "broken")
+        states = [tiny.virsh("domstate", f"halab-tiny-{node}").strip() for node in NODES]
+        assert states == ["running", "shut off", "paused"]
+        tiny.virsh("start", "halab-tiny-controller-2")
+        tiny.virsh("resume", "halab-tiny-controller-3")
     assert counting_on(tiny, tiny.counts())
 
 
