@@ -63,7 +63,7 @@ _rabbitmq_can_spare() {
 
 _last_error() { # SINCE UNIT
     { [ "$name" != galera ] || tail -n 40 /var/log/mysql/error.log; journalctl -q -o cat --since "@$1" -u "$2"; } |
-        grep -E 'ERROR|CRITICAL|\[error\]|^[A-Za-z_]+(\.[A-Za-z_.]+|Error): ' | grep -v Aborting | tail -n 1 | cut -c -300 || :
+        grep -E 'ERROR|CRITICAL|\[error\].* - |^[a-z_.]*[A-Z][a-z]+[A-Z][A-Za-z]*: ' | grep -v Aborting | tail -n 1 | cut -c -300 || :
 }
 
 # Units restart after a failure, so a blocking start might never return.
@@ -101,6 +101,9 @@ _forget_failures() {
 _restart_units() {
     local since=$EPOCHSECONDS
     systemctl stop "${units[@]}"
+    # uwsgi accepts connections while it loads, so HAProxy should see the closed port first. An edit of code skips this
+    # pause: there the user waits for the result.
+    if [[ $name != galera && -n $checks && -n $peers ]] && grep -qv /dist-packages/ "$OWN/stale"; then sleep "$EXCLUSION"; fi
     systemctl reset-failed "${units[@]}" || :
     systemctl start --no-block "${units[@]}"
     _await_units "$since"

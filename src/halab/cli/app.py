@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from importlib import import_module, util
+from importlib import import_module
 from typing import Annotated, Any
 
 import typer
@@ -34,7 +34,7 @@ _COMMANDS = (
     *("dashboard", "verify", "compare", "env", "open", "ssh", "console", "logs", "node", "doctor", "graph", "bench"),
     *("test", "plugin", "upload", "egress"),
 )
-for name in (name for name in _COMMANDS if util.find_spec(f"halab.cli.{name}")):
+for name in _COMMANDS:
     if hasattr(module := import_module(f"halab.cli.{name}"), "register"):
         module.register(app)
     else:
