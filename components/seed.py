@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+
 from halab.components.secrets import Secrets
 from halab.components.topology import Network, Node, Topology, digest
 from halab.components.variant import Service
