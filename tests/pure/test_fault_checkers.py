@@ -8,9 +8,9 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from halab.components.topology import Topology
 
 from halab import Cloud
+from halab.components.topology import Topology
 from halab.errors import HalabError, NewerError, RefusedError
 from halab.fault import Event, History, Operation, Outcome, Report, Track, Verdict, checkers, experiment, result, store
 from halab.fault.catalog import find

@@ -76,7 +76,7 @@ def _unzipped(wheel: bytes) -> dict[str, Entry]:
 
 def _built(folder: Path, source: Entries) -> Entries:
     """The last build is reused if only files have changed that it copied as they were."""
-    last = "build-" + bundles.digest({name: Entry(b"") for name in (str(folder), *source)})
+    last = "build-" + bundles.digest({name: Entry(b"") for name in source})
 
     def rest(copied: dict[str, str]) -> str:
         return "wheel-" + bundles.digest({name: Entry(b"") if name in copied else source[name] for name in source})
