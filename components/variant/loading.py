@@ -37,7 +37,8 @@ def stack_file(project: Path, name: str, *, examples: bool = True) -> Path:
 
     A new stack may take an example's name, so its file is looked up without `examples`.
     """
-    files = [project / folder / f"Pulumi.{name}.yaml" for folder in (*_STACKS, *(_EXAMPLES if examples else ()))]
+    folders = _STACKS + _EXAMPLES if examples else _STACKS
+    files = [project / folder / f"Pulumi.{name}.yaml" for folder in folders]
     return next((file for file in files if os.path.lexists(file)), files[0])
 
 

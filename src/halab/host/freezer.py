@@ -36,3 +36,10 @@ def is_frozen(container: int | str) -> bool:
         if group := _group(container):
             return (group / "cgroup.freeze").read_text().strip() == "1"
     return False
+
+
+def release(container: int | str) -> None:
+    """Thaw a container that is about to be killed: in cgroup1, not even SIGKILL ends a frozen process."""
+    for state in _GROUPS.glob(f"freezer/machine/lxc-{container}-halab-*.libvirt-lxc/freezer.state"):
+        with suppress(OSError):
+            state.write_text("THAWED")

@@ -22,10 +22,9 @@ from enum import StrEnum, auto
 from pathlib import Path
 
 from halab import children
-from halab.errors import HalabError, NewerError
+from halab.errors import HalabError, NewerError, RefusedError
 from halab.stack.connection import Connection, network, running
 from halab.stack.nodes import EMULATED
-from halab.stack.power import Power
 from halab.stack.remote import RemoteError
 from halab.stack.workspace import Workspace, write_json
 
@@ -135,15 +134,11 @@ def held(workspace: Workspace) -> list[tuple[str, ...]]:
 
 def discard(workspace: Workspace) -> None:
     """Before the nodes are deleted or restored: remove what faults left on the host, and forget the held faults."""
-    for undo in (undo for file in _folder(workspace).rglob("*.json") for undo in _load(file)):
-        # The node may be gone, and an embedded hypervisor that has ended took its filters with it.
-        with suppress(HalabError), network(hypervisor := running(workspace)):
-            if undo.action is Action.HOST:
-                children.ask(["/bin/sh", "-c", undo.script])
-            elif undo.action is Action.RESUME and hypervisor:  # In cgroup1, SIGKILL does not end a frozen container.
-                power = Power(workspace.topology, hypervisor.uri)
-                if power.states().get(undo.node) == "paused":
-                    power.resume(undo.node)
+    steps = [undo for file in _folder(workspace).rglob("*.json") for undo in _load(file) if undo.action is Action.HOST]
+    for undo in steps:
+        # An embedded hypervisor that has ended took its bridges and their filters with it.
+        with suppress(RefusedError), network(running(workspace)):
+            children.ask(["/bin/sh", "-c", undo.script])
     shutil.rmtree(_folder(workspace) / _HELD, ignore_errors=True)
 
 

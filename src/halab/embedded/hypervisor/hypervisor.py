@@ -25,7 +25,7 @@ from halab.embedded.hypervisor.namespaces import (
     tail,
 )
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
-from halab.host import apparmor
+from halab.host import apparmor, freezer
 from halab.host.probe import virt_type
 from halab.host.processes import Process, end, namespace_processes, stack_processes
 from halab.host.waiting import wait_for
@@ -175,6 +175,8 @@ class Hypervisor:
         Egress(self.paths).stop()
         # libvirtd first, lest it note as a crash what is an end; then its VMs, the logs they write, the namespaces
         self.fence.stop()
+        for process in _with_role(processes, ("lxc",)):
+            freezer.release(process.pid)
         for roles, grace in ((("libvirtd",), 5.0), (("container",), 0.0), (("qemu",), 5.0), ((), 2.0)):
             left = end(lambda roles=roles: _with_role(self.processes(), roles), grace)  # type: ignore[misc]
             if left:
