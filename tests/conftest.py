@@ -1,5 +1,7 @@
 """The levels of `./halab test`. A test without a marker runs at every level that has its tier."""
 
+import os
+
 import pytest
 
 from halab import pytest_plugin
@@ -15,6 +17,7 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    os.environ.pop("HALAB_STACK", None)
     config.addinivalue_line("markers", "thorough: slow, or needs the Pulumi CLI; runs under --all and --long")
     config.addinivalue_line("markers", "long: runs under --long only")
 

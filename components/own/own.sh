@@ -34,10 +34,12 @@ _place_changes() {
 }
 
 _all_active() {
-    local unit
-    for unit; do
-        systemctl is-active --quiet "$unit" || { printf '%s is not active\n' "$unit" && return 1; }
+    local state
+    for state in $(systemctl is-active "$@"); do
+        [ "$state" = active ] || { printf '%s is %s\n' "$1" "$state" && return 1; }
+        shift
     done
+    (($# == 0))
 }
 
 _run_script() {

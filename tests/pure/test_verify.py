@@ -201,7 +201,7 @@ def test_what_has_the_cloud_make_things_is_asked_alone_when_all_else_is_answered
 
 
 def test_a_subject_alone_can_be_asked_about_and_an_unknown_one_is_refused_by_name() -> None:
-    assert [question.__name__ for question in checks.about(["gateway"])] == ["ports", "names"]
+    assert [question.__name__ for question in checks.about(["gateway"])] == ["ports", "names", "uplink"]
     assert checks.about([]) == checks.CHECKS
     with pytest.raises(RefusedError, match="--only: 'gatway': did you mean gateway"):
         checks.about(["gatway"])

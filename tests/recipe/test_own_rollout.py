@@ -22,7 +22,8 @@ OWN=$PWD PLACED=$PWD DRAINING=$PWD/draining START_TIMEOUT=0 HEALTH_TIMEOUT=0 UNI
 own() { case $1 in place) echo "$2" >placed; : >stale ;; services) echo "$LINE" ;; keys) echo the.key ;; esac; }
 changed() { [ "$(<placed)" = wanted ]; }
 state() { echo ActiveState=active; }
-systemctl() { if [ "$1" = show ]; then state; elif [ "$1" = stop ]; then say "stop with $(<placed)"; fi; }
+active() { echo active; }
+systemctl() { case $1 in show) state ;; stop) say "stop with $(<placed)" ;; is-active) (($# > 1)) && active ;; esac; }
 curl() { :; }; token() { :; }; listing() { :; }; sleep() { :; }; journalctl() { echo 'ValueError: why'; }
 """
 BROKEN = "state() { changed && echo %s || echo ActiveState=active; }"
@@ -46,6 +47,7 @@ def test_a_healthy_service_restarts_once(tmp_path: Path) -> None:
         ("keystone", BROKEN % "Job=7", "waited 0 s for keystone.service to start", True),
         ("keystone", "token() { ! changed; }", "waited 0 s for keystone to be healthy", True),
         ("glance", "listing() { ! changed; }", "waited 0 s for glance to be healthy", True),
+        ("glance", "active() { changed && echo failed || echo active; }", "waited 0 s for glance to be", True),
         ("galera", "curl() { false; }", "waited 0 s for the other Galera members", False),
         ("rabbitmq", "_rabbitmq_can_spare() { false; }", "waited 0 s for a quorum of RabbitMQ", False),
         ("haproxy", "haproxy() { echo ALERT why; false; }", "ALERT why", False),

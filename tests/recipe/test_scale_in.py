@@ -177,7 +177,7 @@ def test_a_queue_with_data_or_without_peers_asks_nobody(witness: Witness, silent
 
 
 def test_a_queues_members_do_not_restart_for_who_joins_or_leaves() -> None:
-    filtered = rabbitmq.RECIPE.path.read_text().partition("lasting() { grep -Ev '")[2].partition("'")[0]
+    filtered = rabbitmq.RECIPE.path.read_text().partition("rabbitmq.conf | grep -Ev '")[2].partition("'")[0]
     topology = derive(load(PROJECT, "keepalived"))
     texts = set()
     for count in (3, 5):

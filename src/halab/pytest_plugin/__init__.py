@@ -11,7 +11,6 @@ import pytest
 
 from halab.errors import HalabError
 from halab.pytest_plugin.marker import Wanted, leases_folder, wanted
-from halab.snapshot.passphrase import VARIABLE
 
 if TYPE_CHECKING:
     from halab import Cloud
@@ -23,6 +22,10 @@ _NEXT = pytest.StashKey[pytest.Item | None]()
 #: The error of each stack that did not start. It is not tried again.
 _FAILED = pytest.StashKey[dict[str, str]]()
 _SUMMARY = pytest.StashKey[list[str]]()
+
+
+#: As in halab.snapshot.passphrase, which a run without clouds should not import.
+VARIABLE = "HALAB_EXPORT_PASSPHRASE"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
