@@ -49,11 +49,15 @@ _run_script() {
     for line in "${lines[@]}"; do with_service "$line" await_healthy; done
 }
 
+# Pacemaker stops the services that depend on a restarted service.
+_await_others() {
+    if _all_active "${active[@]}"; then return; fi
+    retry_until "$START_TIMEOUT" "the node's other services" _all_active "${active[@]}"
+    sleep "$ADMISSION"
+}
+
 _change() {
-    local said lines line script unit active=()
-    for unit in $UNITS; do
-        if [ -d "/sys/fs/cgroup/system.slice/$unit" ]; then active+=("$unit"); fi
-    done
+    local said lines line script
     said=$(_place_changes wanted 2>&1) || fail "$said"
     mapfile -t lines < <(own services stale)
     for line in "${lines[@]}"; do
@@ -61,7 +65,7 @@ _change() {
         printf '%s\n' "$line" >>"$OWN/restarted"
         with_service "$line" restart_service
     done
-    retry_until "$START_TIMEOUT" "the node's other services" _all_active "${active[@]}"
+    _await_others
     if [ -n "$SCRIPT" ] && script=$(own script) && [ -n "$script" ]; then _run_script "$script"; fi
 }
 
@@ -70,6 +74,7 @@ _roll_back() {
     _place_changes healthy
     mapfile -t lines <"$OWN/restarted"
     for line in "${lines[@]}"; do with_service "$line" restart_service after-failure; done
+    _await_others
     : >"$OWN/stale"
 }
 
@@ -86,7 +91,10 @@ _attempt() {
 
 # UNITS (those that have to stay active), SCRIPT (whether the role has one).
 apply() {
-    local problem seen paths path
+    local problem seen paths path unit active=()
+    for unit in $UNITS; do
+        if [ -d "/sys/fs/cgroup/system.slice/$unit" ]; then active+=("$unit"); fi
+    done
     : >"$OWN/restarted"
     trap end_maintenance EXIT
     _attempt _change
