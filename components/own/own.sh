@@ -70,10 +70,11 @@ _change() {
 }
 
 _roll_back() {
-    local lines line
+    local lines line status=0
     _place_changes healthy
     mapfile -t lines <"$OWN/restarted"
-    for line in "${lines[@]}"; do with_service "$line" restart_service after-failure; done
+    for line in "${lines[@]}"; do (with_service "$line" restart_service after-failure) || status=1; done
+    ((status == 0))
     _await_others
     : >"$OWN/stale"
 }

@@ -38,7 +38,8 @@ _UNIT = re.compile(r"/etc/systemd/system/([^/]+\.service)")
 class Program:
     """`checks`: URLs on this node that answer while it is healthy; `peers`: the same for the other members.
 
-    `api`: set if an authenticated request can check it. `overrides`: a file whose variables outrank its files.
+    `request`: for an API, the user and the path of its gate's request. `overrides`: a file whose variables outrank its
+    files.
     """
 
     name: str
@@ -47,7 +48,7 @@ class Program:
     managed: bool = False
     checks: tuple[str, ...] = ()
     peers: tuple[str, ...] = ()
-    api: openstack.Api | None = None
+    request: tuple[str, str] = ("", "")
     overrides: str = ""
 
     @property
@@ -74,8 +75,7 @@ class Program:
     def line(self) -> str:
         """The fields that restart.sh reads."""
         lists = map(" ".join, (self.units, self.checks, self.peers))
-        login = (self.api.user, self.api.listing) if self.api else ("", "")
-        return "|".join((self.name, "yes" if self.managed else "", *lists, *login))
+        return "|".join((self.name, "yes" if self.managed else "", *lists, *self.request))
 
     def settings(self, given: tuple[Setting, ...]) -> Iterator[tuple[File, Setting]]:
         """The most general first. An option goes into each file that has its section, or else into the first file."""
@@ -87,6 +87,7 @@ class Program:
 
 
 def programs(topology: Topology, steps: Mapping[str, Step], node: Node) -> Iterator[Program]:
+    users = {str(api.service): api.user for api in openstack.apis()}
     for name in (*_PLATFORM, *_OPENSTACK):
         if (configure := steps.get(f"{name}.configure@{node.name}")) is None:
             continue
@@ -103,7 +104,7 @@ def programs(topology: Topology, steps: Mapping[str, Step], node: Node) -> Itera
             (f"{_PLATFORM[name][1]}.service",) if name in _PLATFORM else units,
             name in node.services and topology.managed(Service(name)),
             *_checks(topology, steps, node, name),
-            api=next((api for api in openstack.apis() if api.service == name and api.listing), None),
+            request=(users[name], steps[f"{name}.ready"].env["PROBE"]) if name in users else ("", ""),
             overrides=configure.env.get("OVERRIDES", ""),
         )
 

@@ -17,10 +17,9 @@ with_service() {
 }
 
 _respond() { # URLS
-    local url
+    local url seen
     for url in $1; do
-        printf '%s: ' "$url"
-        curl -sS -f -o /dev/null --max-time 30 "$url" || return 1
+        seen=$(curl -sS -f -o /dev/null --max-time 30 "$url" 2>&1) || { printf '%s: %s\n' "$url" "$seen" && return 1; }
     done
 }
 

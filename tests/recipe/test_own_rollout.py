@@ -73,3 +73,10 @@ def test_a_database_is_migrated_unless_it_has_a_foreign_revision(tmp_path: Path,
     put(tmp_path, {"code/keystone/a.py": "revision = 'abc123'", "pythonpath": str(tmp_path / "code")})
     done = run(tmp_path, f"OWNER=keystone MIGRATIONS=x; database() {{ echo {revision}; }}; at_head keystone SECRET")
     assert (done.returncode == 0, f"note: the migration {revision} stays" in done.stderr) == (ahead, ahead)
+
+
+def test_an_api_is_checked_with_a_request_that_its_own_user_may_make() -> None:
+    steps = plan(topology := having("{}", "full")).by_name
+    requests = {program.name: program.request for program in programs(topology, steps, topology.node("controller-1"))}
+    assert requests["barbican"] == ("barbican", steps["barbican.ready"].env["PROBE"])
+    assert "secrets" not in requests["barbican"][1]
