@@ -74,7 +74,7 @@ class Cloud:
         self.create("pool:Pool", name=prefix, type="dir", target={"path": f"{POOLS}/{prefix}"}, xml={"xslt": xslt})
         xslt = stylesheet("network", stack=name, uuid=object_uuid(cloud_id, network.name))
         self._network = self.create(
-            "network:Network", name=network.name, mode="none", bridge=network.bridge, xml={"xslt": xslt}
+            "network:Network", name=network.name, mode="none", bridge=network.bridge, autostart=True, xml={"xslt": xslt}
         )
 
     def create(self, kind: str, **inputs: Any) -> str:
