@@ -97,8 +97,20 @@ _forget_failures() {
     [ -z "$managed" ] || [ "$(_failures)" = 0 ] || crm_resource --cleanup --resource "$name" --node "$HOSTNAME"
 }
 
+# _dependents UNIT...: the units that were active before the change and require these, also indirectly. systemd stops them
+# along with these, but does not start them again.
+_dependents() {
+    local unit
+    for unit in $(systemctl show -P RequiredBy "$@"); do
+        # shellcheck disable=SC2154
+        if [[ " ${active[*]} " == *" $unit "* ]]; then printf '%s ' "$unit" && _dependents "$unit"; fi
+    done
+}
+
 _restart_units() {
     local since=$EPOCHSECONDS
+    # shellcheck disable=SC2207
+    local units=("${units[@]}" $(_dependents "${units[@]}"))
     systemctl stop "${units[@]}"
     # uwsgi accepts connections while it loads, so HAProxy should see the closed port first. An edit of code skips this
     # pause: there the user waits for the result.

@@ -63,6 +63,17 @@ def test_a_failure_names_the_key_and_is_rolled_back(
     assert done.stdout == ("stop with wanted\nstop with healthy\n" if restarts else "")
 
 
+def test_the_active_units_that_require_a_restarted_unit_start_again(tmp_path: Path) -> None:
+    fakes = """
+    active=(agent meter compute) units=(agent) name=agent checks= peers=
+    declare -A needed_by=([agent]='meter idle' [meter]=compute [compute]=)
+    systemctl() {
+        case $1${3:-} in showRequiredBy) echo "${needed_by[$4]}" ;; show*) state ;; start*) say "${@:3}" ;; esac
+    }
+    """
+    assert run(tmp_path, f"{fakes}_restart_units").stdout == "agent meter compute\n"
+
+
 def test_a_rollback_that_does_not_help_is_reported_as_failed(tmp_path: Path) -> None:
     done = run(tmp_path, f"LINE='{LINES['keystone']}'; token() {{ false; }}; apply")
     assert (done.returncode, "failed too" in done.stderr, "was rolled back" in done.stderr) == (1, True, False)
