@@ -1,17 +1,12 @@
 #!/bin/sh
 # A tree of packages to a node's root. Runs on the host, in mount and pid namespaces of its own.
-# In: BELOW (a tree), GUEST (the tiny guest's folder, unset for an image without), NAME, CATALOG (user:type ... of
-# keystone's services), OUT (an empty folder). Out: OUT/root.
+# In: BELOW (a tree), NAME, CATALOG (user:type ... of keystone's services), OUT (an empty folder). Out: OUT/root.
 set -eu
 umask 022
 here=$(dirname "$0")
 . "$here/tree.sh"
 root=$OUT/root
 clone_tree "$BELOW" "$root"
-if [ -n "${GUEST:-}" ]; then
-	mkdir -p "$root/usr/share/halab"
-	cp -al "$GUEST" "$root/usr/share/halab/guest"
-fi
 enter_tree "$root"
 # Whose the checkout is, and who may read it there, is no matter of the guest's.
 cp -R --remove-destination "$here/files/." "$root/"

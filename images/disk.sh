@@ -1,12 +1,14 @@
 #!/bin/sh
 # A node's root to what a VM boots. Runs on the host, in mount and pid namespaces of its own.
-# In: BELOW (the root), KERNEL (that layer's folder), SIZE (bytes of the root disk), WORK and OUT (empty folders).
+# In: BELOW (the root), KERNEL (that layer's folder), GUEST_KERNEL (that layer's folder, or unset), SIZE (bytes of the
+# root disk), WORK and OUT (empty folders).
 # Out: OUT/root.qcow2, OUT/vmlinuz, OUT/initrd, OUT/packages (name, tab, version per line).
 set -eu
 umask 022
 root=$WORK/root
 cp -al "$BELOW" "$root"
 cp -al "$KERNEL/modules" "$root/usr/lib/"
+[ -z "${GUEST_KERNEL:-}" ] || ln -f "$GUEST_KERNEL/vmlinux" "$root/usr/share/halab/guest/"
 cp "$KERNEL/vmlinuz" "$KERNEL/initrd" "$KERNEL/packages" "$OUT/"
 chroot "$root" dpkg-query -W -f '${Package}\t${Version}\n' >>"$OUT/packages"
 

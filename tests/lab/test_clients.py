@@ -125,9 +125,7 @@ def test_egress_is_switched_on_for_running_nodes_and_instances(stack: Isolated, 
         print(said := stack.ssh(instance["OS-EXT-SRV-ATTR:host"], script))
         return said
 
-    # Unlike a cloud image, the tiny guest ignores the name server of its lease.
-    lease = "mkdir -p /etc; printf '#!/bin/sh\\necho nameserver $dns >/etc/resolv.conf' >/dns; chmod +x /dns"
-    assert wait_for(lambda: "nameserver 10." in typed(f"{lease}; udhcpc -nqs /dns; cat /etc/resolv.conf"), 60)
+    assert wait_for(lambda: "nameserver 10." in typed("cat /etc/resolv.conf"), 60)
     assert "outside" not in typed(f"timeout 3 wget -qO- http://{ADDRESS}/").split()
     assert not stack.reaches("controller-1", ADDRESS)
     before = stack.containers()

@@ -5,13 +5,20 @@ from __future__ import annotations
 import json
 import os
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from halab.components.services import keystone
+from halab.components.topology import derive
+from halab.components.variant import load
+from halab.components.variant.model import Hypervisor
 from halab.image import cache, spec
 from halab.image.kernel import KernelError, zstd_payload
+from halab.project import ROOT
+from halab.stack import pinned
+from halab.stack.workspace import Workspace
 
 
 @pytest.fixture
@@ -84,14 +91,30 @@ def test_the_controllers_own_script_concerns_the_controllers_only(sources: Path)
 
 def test_the_guest_for_instances_concerns_the_images_that_have_one(sources: Path) -> None:
     before = keys(sources)
-    with (sources / "guest" / "kernel.config").open("a") as file:
+    with (sources / "guest" / "init").open("a") as file:
         file.write("# changed\n")
     assert changed(before, keys(sources)) == spec.WITH_GUEST
 
 
+def test_only_the_disks_of_emulated_vms_need_a_compiled_kernel(tmp_path: Path) -> None:
+    def compiles(layer: spec.Layer) -> bool:
+        return spec.guest_kernel() in cache.to_build([layer], tmp_path)
+
+    assert not any(compiles(spec.root(name)) for name in spec.NAMES)
+    assert {name for name in spec.DISKS if compiles(spec.disk(name))} == set(spec.EMULATED.values())
+
+
+@pytest.mark.parametrize(("kind", "suffix"), [("kvm", ""), ("lxc", "-root"), ("qemu", "-emulated")])
+def test_a_stack_gets_the_image_for_its_kind_of_node(kind: str, suffix: str, tmp_path: Path) -> None:
+    stack = replace(load(ROOT, "instances"), hypervisor=Hypervisor(domain_type=kind))
+    layer = pinned.layer(Workspace(ROOT, derive(stack), tmp_path), "controller-full", containers=kind == "lxc")
+    assert layer.name == f"controller-full{suffix}"
+
+
 def test_every_file_under_images_is_in_some_key(sources: Path) -> None:
     def every() -> dict[str, str]:
-        return {**keys(sources), "tempest": spec.installed("tempest", sources).key(sources)}
+        others = (spec.installed("tempest", sources), spec.guest_kernel(sources))
+        return keys(sources) | {layer.name: layer.key(sources) for layer in others}
 
     files = [path for path in sources.rglob("*") if path.is_file() and path.name != "apt.sh"]  # only the way there
     for path in files:

@@ -27,7 +27,7 @@ def rows(workspace: Workspace) -> list[Check]:
     """Nothing is changed."""
     topology, domain_type = workspace.topology, nodes.expected(workspace)
     emulated, containers = domain_type == nodes.EMULATED, domain_type == nodes.CONTAINERS
-    of_images = list(images(topology, cache.cache_root(), containers=containers))
+    of_images = list(images(topology, cache.cache_root(), containers=containers, emulated=emulated))
     return [
         _described(workspace),
         Check("engine", Verdict.OK, str(engines.choose("auto", domain_type)).removeprefix("engine: ")),
@@ -114,11 +114,12 @@ def processors(topology: Topology, cores: int, emulated: bool) -> Check:
     return Check("processors", Verdict.OK, seen)
 
 
-def images(topology: Topology, root: Path, *, containers: bool = False) -> Iterator[Check]:
+def images(topology: Topology, root: Path, *, containers: bool = False, emulated: bool = False) -> Iterator[Check]:
     """Each image with its place in the cache, or what building it takes."""
     took = cache.seconds(root)
     for name in sorted({node.image for node in topology.nodes}):
-        folder, layer = cache.image_directory(name, root), spec.top(name, containers=containers)
+        source = spec.EMULATED.get(name, name) if emulated else name
+        folder, layer = cache.image_directory(source, root), spec.top(source, containers=containers)
         if built := cache.built(layer, root):
             yield Check(f"image {name}", Verdict.OK, f"built, in {built}")
             continue

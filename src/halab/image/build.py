@@ -50,7 +50,7 @@ def build(
     """
     wanted, root = list(layers), cache.cache_root()
     if missing := cache.to_build(wanted, root, fresh=fresh):
-        tools = (*TOOLS, *(_DISK_TOOLS if any(layer.name in spec.NAMES for layer in missing) else ()))
+        tools = (*TOOLS, *(_DISK_TOOLS if any(layer.name in spec.DISKS for layer in missing) else ()))
         if absent := [tool for tool in tools if shutil.which(tool) is None]:
             raise ImageBuildError(f"image build: {', '.join(absent)} not found on PATH; run ./halab doctor")
         if lacking := rootless.lacking():
@@ -129,7 +129,7 @@ class _Builder:
             self._run(layer.name, layer.script, work, environment, lambda line: self._tell(layer.name, line))
             if layer.key() != key:
                 raise ImageBuildError(f"image {layer.name}: {spec.SOURCES} was edited while it was built; build again")
-            if layer.name in spec.NAMES:
+            if layer.name in spec.DISKS:
                 _describe_disk(out, layer.name, key)
                 target = cache.image_directory(layer.name, self.root)
                 shutil.rmtree(target, ignore_errors=True)

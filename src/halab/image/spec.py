@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import Path
 
@@ -17,7 +17,11 @@ from halab import project
 from halab.components.variant import Service
 
 SOURCES = project.ROOT / "images"
-NAMES = ("controller", "compute", "storage", "gateway", "controller-full", "compute-full", "compute-apis")
+NAMES = ("controller", "compute", "storage", "gateway", "controller-full", "compute-full", "compute-apis", "ceph")
+#: The disks that emulated VMs boot in the place of an image that puts the guest into glance. Their guest has a compiled
+#: kernel, because it is emulated twice.
+EMULATED: Mapping[str, str] = {name: f"{name}-emulated" for name in ("controller-full", "compute-apis")}
+DISKS = (*NAMES, *EMULATED.values())
 #: Images with all packages of another one, and more.
 EXTENDS: Mapping[str, str] = {
     "controller-full": "controller",
@@ -100,26 +104,44 @@ def installed(name: str, sources: Path = SOURCES) -> Layer:
     return Layer(f"{name}-packages", "layer-install.sh", ("tree.sh",), {"PACKAGES": listed}, {"BELOW": below})
 
 
+def _kernel(sources: Path) -> Layer:
+    base = installed("base", sources)
+    return Layer("kernel", "layer-kernel.sh", ("tree.sh", "kernel.sh", "initrd"), below={"BELOW": base})
+
+
+def guest(sources: Path = SOURCES) -> Layer:
+    """The guest for instances, with Debian's kernel."""
+    below = {"BELOW": installed("guest", sources), "KERNEL": _kernel(sources)}
+    return Layer("guest", "layer-guest.sh", ("tree.sh", "guest"), below=below)
+
+
+def guest_kernel(sources: Path = SOURCES) -> Layer:
+    """The guest's kernel for emulated VMs."""
+    below = {"BELOW": installed("toolchain", sources)}
+    return Layer("guest-kernel", "layer-guest-kernel.sh", ("tree.sh", "guest-kernel"), below=below)
+
+
 def root(name: str, sources: Path = SOURCES) -> Layer:
     """The root file system of an image of NAMES."""
     own = [own for own in (f"{name}.sh", name, *_CALLED.get(name, ())) if (sources / own).exists()]
-    below = {"BELOW": installed(name, sources)}
-    if name in WITH_GUEST:
-        toolchain = installed("toolchain", sources)
-        below["GUEST"] = Layer("guest", "layer-guest.sh", ("tree.sh", "guest"), below={"BELOW": toolchain})
     settings = {"NAME": name}
     if "controller" in layers(name):
         from halab.components.services.openstack import apis
 
         settings["CATALOG"] = " ".join(f"{api.user}:{kind}" for api in apis() for kind in api.paths)
-    return Layer(f"{name}-root", "assemble.sh", (*_ROOT_SOURCES, *own), settings, below)
+    made = Layer(f"{name}-root", "assemble.sh", (*_ROOT_SOURCES, *own), settings, {"BELOW": installed(name, sources)})
+    if name not in WITH_GUEST:
+        return made
+    below = {"BELOW": replace(made, name=f"{name}-assembled"), "GUEST": guest(sources)}
+    return Layer(made.name, "add-guest.sh", ("tree.sh",), below=below)
 
 
 def disk(name: str, sources: Path = SOURCES) -> Layer:
-    """What a VM of an image of NAMES boots."""
-    base = installed("base", sources)
-    kernel = Layer("kernel", "layer-kernel.sh", ("tree.sh", "kernel.sh", "initrd"), below={"BELOW": base})
-    return Layer(name, "disk.sh", (), {"SIZE": str(ROOT_SIZE)}, {"BELOW": root(name, sources), "KERNEL": kernel})
+    """What a VM boots. `name` is one of DISKS."""
+    below = {"BELOW": root(name.removesuffix("-emulated"), sources), "KERNEL": _kernel(sources)}
+    if name in EMULATED.values():
+        below["GUEST_KERNEL"] = guest_kernel(sources)
+    return Layer(name, "disk.sh", (), {"SIZE": str(ROOT_SIZE)}, below)
 
 
 def top(name: str, *, containers: bool) -> Layer:

@@ -18,7 +18,7 @@ from halab.embedded.engine.lock import ancestors
 from halab.embedded.hypervisor import Hypervisor
 from halab.errors import HalabError, RefusedError
 from halab.host import pulumi_cli
-from halab.image import spec
+from halab.image import cache
 from halab.program import placement
 from halab.stack import account, consistency, hypervisors, intent, networks, nodes, pinned, startup, undo
 from halab.stack.connection import Connection
@@ -179,10 +179,11 @@ class Update:
 def _build_images(workspace: Workspace, deployed: Deployed, containers: bool) -> None:
     kept = pinned.kept(workspace, deployed, containers=containers)
     for name in pinned.names(workspace.topology):
-        if name not in kept and pinned.newest(name, containers=containers) is None:
+        layer = pinned.layer(workspace, name, containers=containers)
+        if name not in kept and cache.built(layer) is None:
             invocation.info(f"building the image {name}, once for this host; this takes minutes")
             try:
-                image.build([spec.top(name, containers=containers)])
+                image.build([layer])
             except image.ImageBuildError as error:
                 raise RefusedError(f"{workspace.stack}: {error}") from None
 

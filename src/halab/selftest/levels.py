@@ -34,7 +34,7 @@ class Level:
 
 
 _QUICK = "not thorough and not long"
-_EVERYTHING = "the Pulumi CLI with Go, eight images, a kernel for instances, a Debian 13 host"
+_EVERYTHING = "the Pulumi CLI with Go, eight images, a Debian 13 host"
 _BUILDS = (("engine", ("tests.engine.cli.build",)), ("lab", ("tests.lab.images", "all")))
 FAST = Level("test --fast", "the linters, and the quick tests that need no cloud", _QUICK, (5, 6), TIERS[:-1])
 DEFAULT = Level(

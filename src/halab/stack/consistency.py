@@ -12,7 +12,7 @@ from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers.libvirt.host import api, find
 from halab.errors import HalabError, RefusedError
 from halab.image import cache
-from halab.stack import intent
+from halab.stack import intent, pinned
 from halab.stack.deployed import DOMAIN, VOLUME
 from halab.stack.hypervisors import opened
 from halab.stack.keys import Keys
@@ -138,7 +138,7 @@ def _images(workspace: Workspace) -> Iterator[tuple[str, int]]:
     """The volumes that are copies of files in the image cache, and the bytes they must have."""
     prefix = workspace.topology.prefix
     for image in sorted({node.image for node in workspace.topology.nodes}):
-        manifest = cache.read_manifest(cache.image_directory(image))
+        manifest = cache.read_manifest(cache.image_directory(pinned.source(workspace, image, containers=False)))
         for file, recorded in manifest.files.items() if manifest else ():
             what, suffix = {"vmlinux": ("kernel", "raw"), "initrd": ("initrd", "raw")}.get(file, (image, "qcow2"))
             yield f"{prefix}-{what}-{recorded.sha256[:12]}.{suffix}", recorded.size

@@ -29,10 +29,10 @@ def ensure(workspace: Workspace, reporter: Reporter, *, containers: bool = False
     for line in pinned.outdated(workspace, kept):
         reporter.warn(line, "note: ")
     names = [name for name in pinned.names(workspace.topology) if name not in kept]
-    layers = {name: spec.top(name, containers=containers) for name in names}
+    layers = {name: pinned.layer(workspace, name, containers=containers) for name in names}
     missing = [name for name, layer in layers.items() if cache.built(layer) is None]
     for name in missing:
-        if not containers and (folder := cache.image_directory(name)).exists():
+        if not containers and (folder := cache.image_directory(layers[name].name)).exists():
             reporter.say(f"image {name} is damaged: {cache.damage(folder)}")
     if missing:
         reporter.say(f"building {text.counted(len(missing), 'image')}, once for this host: {', '.join(missing)}")
@@ -44,7 +44,10 @@ def ensure(workspace: Workspace, reporter: Reporter, *, containers: bool = False
 
 def ensure_current(workspace: Workspace, reporter: Reporter, *, containers: bool) -> None:
     """Build the images that a new cloud of the stack gets, whichever the present one has pinned."""
-    _build([spec.top(name, containers=containers) for name in pinned.names(workspace.topology)], reporter.console)
+    _build(
+        [pinned.layer(workspace, name, containers=containers) for name in pinned.names(workspace.topology)],
+        reporter.console,
+    )
 
 
 def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
@@ -63,8 +66,9 @@ def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
             print(f"{stack} keeps the images that its nodes run on")
             return DONE
         containers, names = nodes.contained(workspace), names or tuple(used)
-        _build([spec.top(name, containers=containers) for name in names], text.console())
-        newest = {name: image for name in names if (image := pinned.newest(name, containers=containers))}
+        _build([pinned.layer(workspace, name, containers=containers) for name in names], text.console())
+        sources = {name: pinned.source(workspace, name, containers=containers) for name in names}
+        newest = {name: image for name in names if (image := pinned.newest(sources[name], containers=containers))}
         pinned.record(workspace, pinned.recorded(workspace) | newest)
     print(f"{stack} uses the current images {', '.join(names)} from its next up; no node was changed")
     print(f"  see which nodes that rebuilds: ./halab preview --stack {stack}")
@@ -82,7 +86,9 @@ def build(workspace: Workspace, names: tuple[str, ...], *, rebuild: bool, disks:
     disks = disks or any(Path(socket).exists() for socket in hypervisors.SOCKETS)
     containers = not disks and nodes.choose(workspace).domain_type == nodes.CONTAINERS
     names = names or tuple(pinned.names(workspace.topology))
-    built = _build([spec.top(name, containers=containers) for name in names], text.console(), fresh=rebuild)
+    built = _build(
+        [pinned.layer(workspace, name, containers=containers) for name in names], text.console(), fresh=rebuild
+    )
     for name, path in zip(names, built, strict=True):
         print(f"{name}: {path}")
     return DONE
@@ -103,7 +109,7 @@ def show(workspace: Workspace, *, as_json: bool) -> int:
     containers = nodes.expected(workspace) == nodes.CONTAINERS
     kept = pinned.recorded(workspace)
     for name in pinned.names(workspace.topology):
-        layer = spec.top(name, containers=containers)
+        layer = pinned.layer(workspace, name, containers=containers)
         found = cache.built(layer)
         rows.append(
             {
@@ -111,7 +117,9 @@ def show(workspace: Workspace, *, as_json: bool) -> int:
                 "key": layer.key()[:12],
                 "built": found is not None,
                 "bytes": occupied(found) if found else 0,
-                "path": str(found or (cache.layer_directory(layer) if containers else cache.image_directory(name))),
+                "path": str(
+                    found or (cache.layer_directory(layer) if containers else cache.image_directory(layer.name))
+                ),
                 "kept": pinned.label(name, kept[name])
                 if name in kept and not pinned.is_newest(name, kept[name])
                 else "",

@@ -18,6 +18,7 @@ from halab.components.topology import Topology
 from halab.embedded.hypervisor.paths import INSIDE_POOL
 from halab.errors import RefusedError
 from halab.image import cache, spec
+from halab.stack import nodes
 from halab.stack.deployed import Deployed, properties
 from halab.stack.record import IMAGES
 from halab.stack.workspace import Workspace, write_json
@@ -29,6 +30,17 @@ _VOLUME = re.compile(r"(.+)-([0-9a-f]{12})\.(?:qcow2|raw)")
 
 def names(topology: Topology) -> list[str]:
     return sorted({node.image for node in topology.nodes})
+
+
+def source(workspace: Workspace, name: str, *, containers: bool) -> str:
+    """The name under which the cache has an image for the stack's kind of node."""
+    emulated = name in spec.EMULATED and not containers and nodes.expected(workspace) != nodes.KVM
+    return spec.EMULATED[name] if emulated else name
+
+
+def layer(workspace: Workspace, name: str, *, containers: bool) -> spec.Layer:
+    """The layer that the stack's nodes of that image would get today."""
+    return spec.top(source(workspace, name, containers=containers), containers=containers)
 
 
 def newest(name: str, *, containers: bool) -> Image | Tree | None:
@@ -55,11 +67,12 @@ def select(workspace: Workspace, deployed: Deployed, *, containers: bool, previe
     """
     found = kept(workspace, deployed, containers=containers)
     for name in names(workspace.topology):
-        image = found.get(name) or newest(name, containers=containers)
+        cached = source(workspace, name, containers=containers)
+        image = found.get(name) or newest(cached, containers=containers)
         if image is None and not preview:
             build = f"./halab image build --stack {workspace.stack}{'' if containers else ' --disks'}"
             raise RefusedError(f"image {name}: not built for these package lists: run {build}")
-        found[name] = image or _placeholder(name, containers=containers)
+        found[name] = image or _placeholder(cached, containers=containers)
     return found
 
 
@@ -98,8 +111,12 @@ def _identity(image: Image | Tree) -> tuple[str, ...]:
 
 
 def is_newest(name: str, image: Image | Tree) -> bool:
-    last = newest(name, containers=isinstance(image, Tree))
-    return last is not None and _identity(last) == _identity(image)
+    containers = isinstance(image, Tree)
+    builds = (
+        newest(cached, containers=containers)
+        for cached in {name, name if containers else spec.EMULATED.get(name, name)}
+    )
+    return any(last is not None and _identity(last) == _identity(image) for last in builds)
 
 
 def label(name: str, image: Image | Tree | None) -> str:
