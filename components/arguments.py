@@ -46,6 +46,7 @@ ServiceName = Literal[
     "octavia",
     "trove",
     "barbican",
+    "ceph",
 ]
 ManagedService = Literal[
     "galera",

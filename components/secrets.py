@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import hmac
+import struct
 import uuid
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -98,6 +99,9 @@ class Secrets:
             return base64.b64encode(self.bytes(name, KEYS[name])).decode()
         if name in FERNET:
             return base64.urlsafe_b64encode(self.bytes(name, 32)).decode()
+        if name.startswith("CEPH_"):
+            # A cephx key: its type (AES), the time of its creation, and its length.
+            return base64.b64encode(struct.pack("<HIIH", 1, 1, 0, 16) + self.bytes(name, 16)).decode()
         if name == CA_PEM:
             return base64.b64encode(self.ca_pem.encode()).decode()
         if name == OVN_PEM:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from halab.components.parts import Resource, ServicePart
 from halab.components.recipe import File, Recipe
-from halab.components.services import cinder_backup, messaging, nfs, openstack, redis
+from halab.components.services import cinder_backup, messaging, nfs, openstack, rbd, redis
 from halab.components.services.openstack import CINDER, Api
 from halab.components.steps import Step
 from halab.components.topology import Node, Topology
@@ -79,7 +79,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     return (
         File(CONFIG, config(topology, node), "root", group, 0o640),
         # The NFS driver makes snapshots only as root on the export: each would end in `error`.
-        File(_POLICY, '"volume:create_snapshot": "!"\n', "root", group, 0o640),
+        File(_POLICY, "{}" if rbd.used(topology) else '"volume:create_snapshot": "!"\n', "root", group, 0o640),
         openstack.program(CINDER),
         File(openstack.uwsgi_path(CINDER), uwsgi, "root", group, 0o640),
         *wait.files,
@@ -93,7 +93,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     chosen = nodes[1 % len(nodes)]
     schema = openstack.schema(topology, CINDER, RECIPE, chosen)
     backups = topology.running(Service.BACKUP)
-    shares = (nfs.share(topology, RECIPE.name, cinder_backup.EXPORT, nfs.CINDER_ID, backups),) if backups else ()
+    shares = nfs.shares(topology, RECIPE.name, cinder_backup.EXPORT, nfs.CINDER_ID, backups)
     common = openstack.steps(
         topology,
         _api(topology),
@@ -110,7 +110,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         ready_node=chosen,
         more_secrets=frozenset({messaging.CINDER.secret}) | secrets(topology),
     )
-    return (*shares, *common, schema)
+    return (*shares, *(rbd.before(topology, common) if backups else common), schema)
 
 
 def resource(topology: Topology) -> Resource:

@@ -1,4 +1,4 @@
-"""cinder-backup: volumes as files beside the volumes. It works beside cinder's API, on the same nodes."""
+"""cinder-backup: volumes as files on NFS, or in a pool of Ceph. It works beside cinder's API, on the same nodes."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from pathlib import Path
 
 from halab.components.parts import ServicePart
 from halab.components.recipe import Recipe
-from halab.components.services import nfs, openstack
+from halab.components.services import nfs, openstack, rbd
 from halab.components.steps import Step
 from halab.components.topology import Topology
 from halab.components.variant import Service
@@ -21,6 +21,13 @@ def options(topology: Topology) -> dict[str, str]:
     """What cinder.conf's section DEFAULT has of it; nothing where the stack does not run it."""
     if not topology.running(Service.BACKUP):
         return {}
+    if rbd.used(topology):
+        return {
+            "backup_driver": "cinder.backup.drivers.ceph.CephBackupDriver",
+            "backup_ceph_user": rbd.CINDER.user,
+            "backup_ceph_pool": rbd.BACKUPS,
+            "backup_ceph_chunk_size": str(_PIECE),
+        }
     return {
         "backup_driver": "cinder.backup.drivers.nfs.NFSBackupDriver",
         "backup_share": f"{topology.running(Service.NFS)[0].name}:{EXPORT}",

@@ -1,4 +1,4 @@
-"""cinder-volume on the storage node's NFS export: ready on every node that has it, at work on one.
+"""cinder-volume on NFS or Ceph: ready on every node that has it, at work on one.
 
 Two at a time could change one volume: Pacemaker runs one and moves it; elsewhere it is on
 the first node until someone starts it on another.
@@ -11,7 +11,7 @@ from pathlib import Path
 from halab.components.parts import UNIT_AGENT, Operation, Resource, ServicePart
 from halab.components.recipe import File, Recipe
 from halab.components.secrets import CA_PEM
-from halab.components.services import cinder, messaging, nfs, openstack
+from halab.components.services import cinder, messaging, nfs, openstack, rbd
 from halab.components.services.openstack import CINDER
 from halab.components.steps import Step, configured, contents, on
 from halab.components.topology import Node, Topology
@@ -30,46 +30,63 @@ def clients(topology: Topology) -> tuple[Node, ...]:
     return tuple(node for node in topology.nodes if services & set(node.services))
 
 
+def backend(topology: Topology) -> str:
+    return "ceph" if rbd.used(topology) else "nfs"
+
+
+def _driver(topology: Topology) -> dict[str, str]:
+    if rbd.used(topology):
+        return {
+            "volume_driver": "cinder.volume.drivers.rbd.RBDDriver",
+            "rbd_pool": rbd.VOLUMES,
+            "rbd_user": rbd.CINDER.user,
+            "rbd_ceph_conf": rbd.CONFIG,
+            "rbd_secret_uuid": rbd.libvirt_secret(topology, rbd.CINDER),
+        }
+    return {
+        "volume_driver": "cinder.volume.drivers.nfs.NfsDriver",
+        "nfs_shares_config": _SHARES,
+        "nfs_mount_options": nfs.MOUNT_OPTIONS,
+        "nfs_mount_point_base": "/var/lib/cinder/mnt",
+        "nas_secure_file_operations": "true",
+        "nas_secure_file_permissions": "true",
+    }
+
+
 def config(topology: Topology, node: Node) -> str:
     """Its own cinder.conf. All nodes have one name for cinder, so that a volume stays whose it was."""
-    sections = cinder.common(topology, node)
+    sections, name = cinder.common(topology, node), backend(topology)
     return openstack.ini(
         {
             **sections,
             # Seconds. An emulated node takes half a minute to see how full the export is.
-            "DEFAULT": {**sections["DEFAULT"], "enabled_backends": "nfs", "backend_stats_polling_interval": "600"},
-            "nfs": {
-                "volume_driver": "cinder.volume.drivers.nfs.NfsDriver",
-                "volume_backend_name": "nfs",
-                "backend_host": topology.stack.cloud,
-                "nfs_shares_config": _SHARES,
-                "nfs_mount_options": nfs.MOUNT_OPTIONS,
-                "nfs_mount_point_base": "/var/lib/cinder/mnt",
-                "nas_secure_file_operations": "true",
-                "nas_secure_file_permissions": "true",
-            },
+            "DEFAULT": {**sections["DEFAULT"], "enabled_backends": name, "backend_stats_polling_interval": "600"},
+            name: {**_driver(topology), "volume_backend_name": name, "backend_host": topology.stack.cloud},
         }
     )
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
     """`cinder-volume.share@S` on the storage node, `configure` everywhere, `start` on the one node, the gate."""
-    nodes, storage = topology.running(Service.VOLUME), topology.running(Service.NFS)[0]
+    nodes = topology.running(Service.VOLUME)
     managed = topology.managed(Service.VOLUME)
     wait = openstack.wait(topology, CINDER, Service.VOLUME)
     command = f"/usr/bin/cinder-volume --config-file {CONFIG}"
-    share = nfs.share(topology, RECIPE.name, EXPORT, nfs.CINDER_ID, clients(topology))
+    shares = nfs.shares(topology, RECIPE.name, EXPORT, nfs.CINDER_ID, clients(topology))
+    # cinder-backup, which may be the first on a node to mount the export, is told the options that are named here.
+    exports = [
+        File(_SHARES, f"{share.node}:{EXPORT} -o {nfs.MOUNT_OPTIONS}\n", "root", CINDER.user, 0o640) for share in shares
+    ]
     files = {
         node.name: (
             File(CONFIG, config(topology, node), "root", CINDER.user, 0o640),
-            # cinder-backup, which may be the first on a node to mount it, is told the options that are named here.
-            File(_SHARES, f"{storage.name}:{EXPORT} -o {nfs.MOUNT_OPTIONS}\n", "root", CINDER.user, 0o640),
+            *exports,
             *wait.files,
             openstack.worker(CINDER, "cinder-volume", command, independent=True, before=wait.command),
         )
         for node in nodes
     }
-    env = {"CA_FILE": openstack.CA_FILE, "CONFIGS": f"{CONFIG} {_SHARES}", "UNIT": _UNIT}
+    env = {"CA_FILE": openstack.CA_FILE, "CONFIGS": " ".join((CONFIG, *(file.path for file in exports))), "UNIT": _UNIT}
     configure = tuple(
         configured(
             RECIPE,
@@ -80,7 +97,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
                 {CA_PEM, CINDER.user_secret, CINDER.cache_secret, messaging.CINDER.secret, *CINDER.schemas.values()}
             )
             | cinder.secrets(topology),
-            after=(share.name,),
+            after=(share.name for share in shares),
         )
         for node in nodes
     )
@@ -102,7 +119,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         after=frozenset({"cinder.ready", "pacemaker.ready" if managed else start.name}),
         timeout=1200,
     )
-    return (share, *configure, *(() if managed else (start,)), ready)
+    return (*shares, *rbd.before(topology, configure), *(() if managed else (start,)), ready)
 
 
 def resource(topology: Topology) -> Resource:

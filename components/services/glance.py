@@ -1,4 +1,4 @@
-"""Glance: images as files on the storage node's NFS export, the same directory on every node."""
+"""Glance: images in a pool of Ceph, or as files on the NFS export that every node mounts."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from pathlib import Path
 
 from halab.components.parts import Resource, ServicePart
 from halab.components.recipe import File, Recipe
-from halab.components.services import messaging, nfs, openstack
+from halab.components.services import messaging, nfs, openstack, rbd
 from halab.components.services.openstack import GLANCE
 from halab.components.steps import Step
 from halab.components.topology import Node, Topology
@@ -16,20 +16,31 @@ RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (*openstack.SHARED, nfs.MOUNT
 IMAGES = "/var/lib/glance/images"
 
 
+def _store(topology: Topology) -> tuple[str, str, dict[str, str]]:
+    """Its name, its driver and its options."""
+    if rbd.used(topology):
+        options = {"rbd_store_pool": rbd.IMAGES, "rbd_store_user": rbd.GLANCE.user, "rbd_store_ceph_conf": rbd.CONFIG}
+        return "ceph", "rbd", options
+    return "files", "file", {"filesystem_store_datadir": IMAGES, "filesystem_store_file_perm": "0640"}
+
+
 def config(topology: Topology, node: Node) -> str:
     """glance-api.conf of a node: `worker_self_reference_url` is how the others reach what only it has staged."""
+    store, driver, options = _store(topology)
     return openstack.ini(
         {
             "DEFAULT": {
                 "use_stderr": "true",
-                "enabled_backends": "files:file",
+                "enabled_backends": f"{store}:{driver}",
                 "worker_self_reference_url": f"http://{node.ip}:{GLANCE.port}",
                 "show_multiple_locations": "false",
+                # With an image's place in Ceph, nova and cinder clone it instead of copying it.
+                **({"show_image_direct_url": "true"} if rbd.used(topology) else {}),
                 "transport_url": openstack.NO_QUEUE,
             },
             "database": openstack.database(topology, GLANCE.user),
-            "files": {"filesystem_store_datadir": IMAGES, "filesystem_store_file_perm": "0640"},
-            "glance_store": {"default_backend": "files"},
+            store: options,
+            "glance_store": {"default_backend": store},
             "keystone_authtoken": openstack.authtoken(topology, GLANCE, node),
             "oslo_messaging_notifications": messaging.notifications(topology),
             "oslo_messaging_rabbit": messaging.options(topology),
@@ -42,13 +53,17 @@ def config(topology: Topology, node: Node) -> str:
     )
 
 
+def _mount(topology: Topology) -> str:
+    return "" if rbd.used(topology) else IMAGES
+
+
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
-    group = GLANCE.user
+    group, mount = GLANCE.user, _mount(topology)
     return (
         File("/etc/glance/glance-api.conf", config(topology, node), "root", group, 0o640),
         File(openstack.uwsgi_path(GLANCE), openstack.uwsgi(GLANCE, node), "root", group, 0o640),
-        nfs.mount(topology, nfs.EXPORT, IMAGES),
-        openstack.unit(GLANCE, IMAGES, environment=(messaging.process(GLANCE.unit),)),
+        *((nfs.mount(topology, nfs.EXPORT, mount),) if mount else ()),
+        openstack.unit(GLANCE, mount, environment=(messaging.process(GLANCE.unit),)),
     )
 
 
@@ -61,13 +76,14 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         GLANCE,
         RECIPE,
         {node.name: _files(topology, node) for node in nodes},
-        configure_after=("nfs.ready",),
+        configure_after=() if rbd.used(topology) else ("nfs.ready",),
         start_after=(),
         ready_after=(schema.name, "keystone.ready"),
         ready_node=chosen,
+        more_env={"MOUNT": _mount(topology)},
         more_secrets=messaging.notifier(topology),
     )
-    return (*common, schema)
+    return (*rbd.before(topology, common), schema)
 
 
 def resource(topology: Topology) -> Resource:

@@ -1,10 +1,16 @@
 # shellcheck shell=bash
-# Glance on one node, beyond what files/api.sh has.
+# Glance on one node, beyond what files/api.sh has. MOUNT: the folder of the images, unless they are in Ceph.
 
 configure() {
     install -d -m 0750 -o "$OWNER" -g "$OWNER" /var/lib/glance/staging /var/lib/glance/tasks
-    mount_export "$OWNER" /var/lib/glance/images
+    [ -z "$MOUNT" ] || mount_export "$OWNER" "$MOUNT"
     configure_api
 }
 
-schema() { schema_by glance-manage db_sync; }
+schema() {
+    local known
+    schema_by glance-manage db_sync
+    # The metadata definitions, from which Horizon offers properties for images and flavors.
+    known=$(database glance GLANCE_DB -e 'SELECT COUNT(*) FROM metadef_namespaces')
+    ((known)) || write_database as_user glance-manage db_load_metadefs
+}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from halab.components.parts import ServicePart
@@ -54,15 +54,18 @@ WantedBy=remote-fs.target
     return File(f"/etc/systemd/system/{where.strip('/').replace('/', '-')}.mount", text)
 
 
-def share(
-    topology: Topology, stage: str, path: str, owner: int, clients: Iterable[Node], *, giving: bool = False
-) -> Step:
+def shares(
+    topology: Topology, stage: str, path: str, owner: int, clients: Sequence[Node], *, giving: bool = False
+) -> tuple[Step, ...]:
     """`STAGE.share@S` on the storage node: one more export, of a directory that is the owner's (uid and gid).
+    Nothing in a stack without NFS, or without clients.
 
     `giving`: as for `exports`; who is given a file has to find it.
     """
+    if not (clients and topology.running(Service.NFS)):
+        return ()
     storage = topology.running(Service.NFS)[0].name
-    return Step(
+    step = Step(
         name=f"{stage}.share@{storage}",
         node=storage,
         recipe=RECIPE,
@@ -71,6 +74,7 @@ def share(
         files=(File(f"/etc/exports.d/{Path(path).name}.exports", exports(path, owner, clients, giving=giving)),),
         after=frozenset({"nfs.ready"}),
     )
+    return (step,)
 
 
 def server(topology: Topology) -> str:

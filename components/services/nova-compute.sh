@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # nova-compute and the metadata agent on one node. CA_FILE, CONFIG, VIRTUALIZATION, AGENT, LIBVIRT (files), INSTANCES
-# (a folder), VOLUMES (group:gid of the volumes' files); start: TELEMETRY (ceilometer-compute's files, where it runs);
+# (a folder to mount), VOLUMES (group:gid of the volumes' files), CEPH_KEYS (uuid=secret ...);
+# start: TELEMETRY (ceilometer-compute's files, where it runs);
 # ready, on a controller: DATABASE_HOST, COUNT (computes).
 
 GUEST=/usr/share/halab/guest
@@ -66,13 +67,24 @@ configure() {
         usermod --append --groups "${VOLUMES%:*}" libvirt-qemu
     fi
     [ -e "$VIRTUALIZATION" ] || virtualization | put_file "$VIRTUALIZATION" root nova 0640
-    mount_export nova "$INSTANCES"
+    [ -z "$INSTANCES" ] || mount_export nova "$INSTANCES"
     say "nova-compute: configured, instances by $(sed -n 's/^virt_type = //p' "$VIRTUALIZATION")"
+}
+
+give_keys_to_libvirt() {
+    local key
+    for key in $CEPH_KEYS; do
+        virsh -c qemu:///system secret-define /dev/stdin <<END
+<secret private='yes'><uuid>${key%=*}</uuid><usage type='ceph'><name>${key#*=}</name></usage></secret>
+END
+        secret "${key#*=}" | virsh -c qemu:///system secret-set-value "${key%=*}" --file /dev/stdin
+    done
 }
 
 agent() {
     # shellcheck disable=SC2086
     converge_unit libvirtd.service $LIBVIRT
+    give_keys_to_libvirt
     converge_unit neutron-ovn-metadata-agent.service "$AGENT" /etc/systemd/system/neutron-ovn-metadata-agent.service
     say "nova-compute: libvirt and the metadata agent are running"
 }

@@ -17,6 +17,7 @@ from halab.components.services import (
     nova_novncproxy,
     openstack,
     ovn,
+    rbd,
 )
 from halab.components.services.openstack import NOVA
 from halab.components.steps import Step, configured, contents, on
@@ -26,7 +27,8 @@ from halab.components.variant import Service
 RECIPE = Recipe(Path(__file__).with_name("nova-compute.sh"), (openstack.DATABASE, nova_novncproxy.PEM, nfs.MOUNT))
 #: What the node finds out about itself: whether KVM works there.
 VIRTUALIZATION = "/etc/nova/halab-virtualization.conf"
-#: The folder of instances, and where the storage node keeps it: a compute that is lost or left takes no disk with it.
+#: The folder of instances, and its NFS export: a compute that is lost or left takes no disk with it. With Ceph the
+#: folder is the compute's own, and has no disks.
 INSTANCES, EXPORT = "/var/lib/nova/instances", "/srv/halab/nova"
 _MODULES = "/etc/modules-load.d/halab-compute.conf"
 #: For the others' libvirt, which hands over running instances.
@@ -60,6 +62,22 @@ WantedBy=multi-user.target
 """
 
 
+def _disks(topology: Topology) -> dict[str, str]:
+    if not rbd.used(topology):
+        return {"nfs_mount_options": nfs.MOUNT_OPTIONS}
+    return {
+        "images_type": "rbd",
+        "images_rbd_pool": rbd.DISKS,
+        "images_rbd_ceph_conf": rbd.CONFIG,
+        "rbd_user": rbd.NOVA.user,
+        "rbd_secret_uuid": rbd.libvirt_secret(topology, rbd.NOVA),
+    }
+
+
+def _mount(topology: Topology) -> str:
+    return "" if rbd.used(topology) else INSTANCES
+
+
 def config(topology: Topology, node: Node) -> str:
     """nova.conf of a compute: no way to a database, and a RabbitMQ user that can only answer for the compute."""
     sections = nova.common(topology, node, messaging.COMPUTE)
@@ -79,7 +97,7 @@ def config(topology: Topology, node: Node) -> str:
             },
             "libvirt": {
                 "hw_machine_type": "x86_64=pc",
-                "nfs_mount_options": nfs.MOUNT_OPTIONS,
+                **_disks(topology),
                 # Through libvirt's own connection: a key of QEMU's would be an instance's that breaks out of it.
                 "live_migration_tunnelled": "true",
                 "live_migration_scheme": "tls",
@@ -150,12 +168,12 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
             before=wait.command,
             umask="0022",
             needs=needs,
-            mounts=INSTANCES,
+            mounts=_mount(topology),
             stopped=_stopped(topology, node),
         ),
         *wait.files,
         nova_novncproxy.qemu(topology),
-        nfs.mount(topology, EXPORT, INSTANCES),
+        *((nfs.mount(topology, EXPORT, INSTANCES),) if _mount(topology) else ()),
         File(_LISTENING, f"[Socket]\nListenStream=\nListenStream={node.ip}:16514\nFreeBind=yes\n"),
         File(_WANTING, "[Unit]\nWants=libvirtd-tls.socket\nAfter=libvirtd-tls.socket\n"),
         # QEMU's network cards: libvirt does not load it, and the image's boot makes no devices that would.
@@ -173,14 +191,17 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 def steps(topology: Topology) -> tuple[Step, ...]:
     """`configure`, `agent` and `start` on every compute; the gate, asked on a node that has nova's database."""
     nodes, asked = topology.running(Service.COMPUTE), topology.running(Service.NOVA)[0]
+    # libvirt opens instances' disks as nova, and their volumes as cinder.
+    accounts = (rbd.NOVA, rbd.CINDER) if rbd.used(topology) else ()
     everywhere = {
         "CA_FILE": openstack.CA_FILE,
         "VIRTUALIZATION": VIRTUALIZATION,
         "AGENT": _AGENT,
-        "VOLUMES": f"cinder:{nfs.CINDER_ID}" if topology.running(Service.VOLUME) else "",
+        "VOLUMES": f"cinder:{nfs.CINDER_ID}" if topology.running(Service.VOLUME) and not accounts else "",
         **nova_novncproxy.placed(topology, "libvirt-qemu"),
         "LIBVIRT": f"{nova_novncproxy.QEMU} {_LISTENING} {_WANTING} {_HOOK_PATH}",
-        "INSTANCES": INSTANCES,
+        "INSTANCES": _mount(topology),
+        "CEPH_KEYS": " ".join(f"{rbd.libvirt_secret(topology, one)}={one.secret}" for one in accounts),
     }
     # It loads while the conductors do, not much earlier: after a hundred seconds it asks for them every three minutes.
     conductors = (
@@ -188,8 +209,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         if topology.managed(Service.NOVA)
         else {on(nova.RECIPE, "start", node.name) for node in topology.running(Service.NOVA)}
     )
-    share = nfs.share(topology, RECIPE.name, EXPORT, nfs.NOVA_ID, nodes, giving=True)
-    found = [share]
+    shares = nfs.shares(topology, RECIPE.name, EXPORT, nfs.NOVA_ID, nodes, giving=True)
+    found = list(shares)
     for node in nodes:
         env = {**everywhere, "CONFIG": config_path(node)}
         files, telemetry = _files(topology, node), ceilometer_compute.files(topology, node)
@@ -207,11 +228,12 @@ def steps(topology: Topology) -> tuple[Step, ...]:
                     NOVA.user_secret,
                     nova.METADATA_SECRET,
                     messaging.COMPUTE.secret,
+                    *(account.secret for account in accounts),
                 }
             )
             | nova_novncproxy.secrets(topology)
             | messaging.notifier(topology),
-            after=(share.name,),
+            after=(share.name for share in shares),
         )
         configures = {on(ceilometer_compute.RECIPE, "configure", node.name)} if telemetry else set()
         # A compute that is too busy to greet its cluster within ten seconds is fenced.
@@ -248,7 +270,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         after=frozenset({"nova.ready", "neutron.ready", *(on(RECIPE, "start", node.name) for node in nodes)}),
         timeout=900,
     )
-    return (*found, ready, *cloud.steps(topology))
+    return (*rbd.before(topology, found), ready, *cloud.steps(topology))
 
 
 PART = ServicePart(Service.COMPUTE, steps)

@@ -104,7 +104,7 @@ def _of(*images: str) -> frozenset[Service]:
 
 #: The services whose packages each image has.
 CARRIES: Mapping[str, frozenset[Service]] = {
-    **{name: _of(name) for name in ("controller", "compute", "compute-full", "storage", "gateway")},
+    **{name: _of(name) for name in ("controller", "compute", "compute-full", "storage", "gateway", "ceph")},
     "controller-full": _of("controller", "controller-full"),
     "compute-apis": _of("controller", "controller-full", "compute-full"),
 }
@@ -112,7 +112,7 @@ CARRIES: Mapping[str, frozenset[Service]] = {
 IMAGES: Mapping[Role, tuple[str, ...]] = {
     **dict.fromkeys(Role, ("controller", "controller-full")),
     Role.COMPUTE: ("compute", "compute-full", "controller", "controller-full", "compute-apis"),
-    Role.STORAGE: ("storage",),
+    Role.STORAGE: ("storage", "ceph"),
     Role.GATEWAY: ("gateway",),
 }
 #: Those with pacemaker_remote.
@@ -134,7 +134,7 @@ _PLATFORM = frozenset(Role) - {Role.STORAGE, Role.GATEWAY, Role.COMPUTE}
 #: Which roles can run a service: those whose nodes boot an image that has it, and for the APIs also computes.
 HOMES: Mapping[Service, frozenset[Role]] = {
     **{service: _PLATFORM | {Role.COMPUTE} if service.facts.on_computes else _PLATFORM for service in Service},
-    Service.NFS: frozenset({Role.STORAGE}),
+    **dict.fromkeys((Service.NFS, Service.CEPH), frozenset({Role.STORAGE})),
     Service.GATEWAY: frozenset({Role.GATEWAY}),
     **dict.fromkeys(_of("compute-full"), frozenset({Role.COMPUTE})),
 }

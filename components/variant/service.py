@@ -30,6 +30,8 @@ class Facts:
     least: int = 1
     #: The API on whose nodes it has to run: that brings it along, or has the certificate it needs.
     beside: str = ""
+    #: The service whose place it can take in the `needs` of others.
+    replaces: str = ""
     #: The services that it cannot do without, and why.
     needs: Mapping[str, str] = field(default_factory=dict)
 
@@ -218,3 +220,4 @@ class Service(StrEnum):
         needs={"nova": "databases run in instances", "cinder": "databases are stored on volumes"},
     )
     BARBICAN = Facts("barbican", _FULL, "barbican-common", 190, managed=True, proxied=True)
+    CEPH = Facts("ceph", "ceph", "ceph-mon ceph-mgr ceph-osd", 700, least=3, replaces="nfs")

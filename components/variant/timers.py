@@ -101,6 +101,19 @@ class Silence:
 
 
 @dataclass(frozen=True, slots=True)
+class Ceph:
+    """Seconds. `interval`: between two heartbeats. `osd`: the silence after which an OSD is reported down, and after
+    which a client chooses another monitor. `lease`: of the monitors, who elect a leader after two missed leases.
+    `watch`: how long a lost client keeps its lock on a disk.
+    """
+
+    interval: int
+    osd: int
+    lease: int
+    watch: int
+
+
+@dataclass(frozen=True, slots=True)
 class PromptFencing:
     """A fencing is confirmed as soon as the victim is off, and the victim is powered on `pause` seconds later.
 
@@ -149,6 +162,7 @@ class Timing:
     cache_timeout: float
     token_cache_timeout: int
     ovn_election: int
+    ceph: Ceph | None
     silence: Silence
     unfenced: Silence
 
@@ -185,6 +199,7 @@ _PATIENT = Timing(
     cache_timeout=0.5,
     token_cache_timeout=1,
     ovn_election=10,
+    ceph=Ceph(interval=6, osd=60, lease=10, watch=60),
     silence=Silence(),
     unfenced=Silence(),
 )
@@ -209,6 +224,7 @@ _UPSTREAM = replace(
     cache_timeout=1,
     token_cache_timeout=3,
     ovn_election=1,
+    ceph=None,
 )
 #: Many short attempts instead of a few long ones: a lossy link then fails single attempts, and a dead node all of them.
 _FAST = replace(
@@ -235,6 +251,7 @@ _FAST = replace(
     reconnect_delay=0.1,
     cache_timeout=0.25,
     ovn_election=2,
+    ceph=Ceph(interval=1, osd=4, lease=2, watch=12),
     unfenced=Silence(tick=5, heartbeat=4, ovn=5, neighbour=0.3),
 )
 PROFILES: Mapping[Profile, Timing] = {timing.profile: timing for timing in (_FAST, _UPSTREAM, _PATIENT)}

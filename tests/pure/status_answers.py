@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -11,10 +12,16 @@ from halab.components.services import APIS
 from halab.components.topology import Topology, derive
 from halab.components.variant import SINGLETONS, Membership, Service, load
 from halab.status.answers import NodeAnswer, Reply
-from halab.status.script import MOUNTS, UNITS
+from halab.status.script import UNITS, mounts
 
 ROOT = Path(__file__).parents[2]
 GALERA = "wsrep_cluster_size\t3\nwsrep_cluster_status\tPrimary\nwsrep_local_state_comment\tSynced"
+CEPH_STATUS = {
+    "health": {"checks": {}},
+    "mgrmap": {"available": True},
+    "pgmap": {"num_pgs": 32, "pgs_by_state": [{"state_name": "active+clean", "count": 32}]},
+}
+_CEPH = {"ceph-mon": {"state": "peon"}, "ceph-osd": {"state": "active"}, "ceph-status": CEPH_STATUS}
 OFF, SILENT = NodeAnswer("shut off", problem="shut off"), NodeAnswer("running", problem="no answer within 16 s")
 _REQUESTED = {Service.GALERA, Service.RABBITMQ, Service.TIEBREAKER, Service.MEMCACHED, *(api.service for api in APIS)}
 
@@ -85,7 +92,11 @@ def healthy(topology: Topology) -> dict[str, NodeAnswer]:
             said["rabbitmq"] = "\n".join(str(one.ip) for one in topology.voters(Service.RABBITMQ) if one != node)
         own = {Service.GALERA: GALERA, Service.HAPROXY: haproxy(topology)}
         said |= {str(service): text for service, text in own.items() if service in node.services}
-        said |= {f"mount {folder}": "mounted" for service, folder in MOUNTS.items() if service in node.services}
+        said |= {
+            f"mount {folder}": "mounted" for service, folder in mounts(topology).items() if service in node.services
+        }
+        if Service.CEPH in node.services:
+            said |= {section: json.dumps(document) for section, document in _CEPH.items()}
         replies = {str(service): Reply("answers") for service in node.services if service in _REQUESTED}
         answers[node.name] = NodeAnswer("running", said, replies=replies)
     return answers

@@ -61,6 +61,7 @@ SOUND = {
     "message": track(0, UNKNOWN, UNKNOWN, 3, final=[0, 1, 3]),
     "port": track("id", final=[]),
     "instance": track("first", UNKNOWN, "first", final="ACTIVE"),
+    "disk": track([1, "a"], UNKNOWN, [3, "c"], final={"1": "a", "3": "c"}),
     "hosts": track(["compute-1"], ["compute-1"], probe=False),
 }
 RECOVERY = events(Kind.INJECT, Kind.HEALTHY, Kind.RECOVERED)
@@ -73,6 +74,7 @@ def history(events: tuple[Event, ...] = RECOVERY, **planted: Track) -> History:
 
 CHECKERS: dict[str, Checker] = {
     "recovered": checkers.recovered,
+    "no_lost_blocks": checkers.no_lost_blocks("disk"),
     "nobody_fenced": checkers.nobody_fenced,
     "only_fenced": checkers.only_fenced("b"),
     "single_vip_owner": checkers.single_vip_owner,
@@ -95,6 +97,8 @@ VIOLATIONS: list[tuple[str, History, str]] = [
     ("max_outage", history(database=track(1, *[UNKNOWN] * 5)), "an outage of 4.5 s"),
     ("no_lost_writes", history(database=track(1, 2, final=everywhere([1, 2], controller_3=[1]))), "3 lacks 1 of 2"),
     ("no_lost_writes", history(database=track(1, final=everywhere(None, controller_2=[]))), "controller-2 lacks"),
+    ("no_lost_blocks", history(disk=track([1, "a"], [2, "b"], final={"1": "a", "2": ""})), "1 of 2 synced blocks"),
+    ("no_lost_blocks", history(disk=track([1, "new"], final={"1": "old"})), "missing or differ: 1"),
     ("no_lost_updates", history(counter=track(1, 2, 2, UNKNOWN, final=everywhere([3]))), "both gave 2"),
     ("no_lost_updates", history(counter=track(1, 2, final=everywhere([2], controller_2=[1]))), "2 counts 1, not 2"),
     ("no_lost_updates", history(counter=track(1, UNKNOWN, 3, final=everywhere([2]))), "counts 2, not 3 to 3"),
@@ -120,6 +124,8 @@ UNOBSERVED: list[tuple[str, History]] = [
     ("max_outage", history(database=track(1, 2, UNKNOWN))),
     ("max_outage", history(database=track(1))),
     ("no_lost_writes", history(database=track(1, final=everywhere([1], controller_2=None)))),
+    ("no_lost_blocks", history(disk=unread(SOUND["disk"]))),
+    ("no_lost_blocks", history(disk=track(UNKNOWN, final={}))),
     ("no_lost_writes", history(database=unread(SOUND["database"]))),
     ("no_lost_writes", history(database=track(UNKNOWN, final=everywhere([])))),
     ("no_lost_updates", history(counter=track(1, final=everywhere([1], controller_2=None)))),

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from halab.components.variant.checks.finding import Finding, key, running
 from halab.components.variant.keys import role_keys
-from halab.components.variant.model import Membership, Service, Stack
+from halab.components.variant.model import Membership, RoleSpec, Service, Stack
 
 #: MiB that an idle node has in use without its services, and what a cluster's member has more.
 _BASE, _MEMBER = 195, 205
@@ -33,11 +33,15 @@ def networks(stack: Stack) -> Iterator[Finding]:
             yield Finding("networks.outer", str(outer or "auto"), rule, needs)
 
 
+def idle(spec: RoleSpec) -> int:
+    """MiB that one of the role's nodes has in use while the cloud is idle."""
+    member = _MEMBER if spec.membership is Membership.FULL else 0
+    return _BASE + member + sum(service.facts.memory for service in spec.services)
+
+
 def memory(stack: Stack) -> Iterator[Finding]:
     for spec in stack.roles:
-        least = _BASE + sum(service.facts.memory for service in spec.services)
-        least += _MEMBER if spec.membership is Membership.FULL else 0
-        if spec.memory < least:
+        if spec.memory < (least := idle(spec)):
             what = " and its services" if least > _BASE else ""
             usual = next(one.default for one in role_keys(spec.role) if one.name == "memory")
             rule = f"the idle system{what} would use {least} MiB, so more is needed; the default is {usual}"

@@ -44,9 +44,16 @@ def services(stack: Stack) -> Iterator[Finding]:
             yield Finding("roles", str(service), rule, (SERVICES,))
     for service, needed, why in _DEPENDS:
         for spec in running(stack, service):
-            if not running(stack, needed):
+            others = [other for other in Service if other.facts.replaces == needed]
+            if not any(running(stack, one) for one in (needed, *others)):
                 rule = f"needs {needed}, which no role runs ({why}): give role {first(HOMES[needed])} that service"
+                rule += "".join(f", or {other}" for other in others)
                 yield Finding(key(spec, "services"), str(service), rule, (SERVICES,))
+    for service in Service:
+        for spec in running(stack, service):
+            if service.facts.replaces in spec.services:
+                rule = f"takes the place of {service.facts.replaces}: list only one of them"
+                yield Finding(key(spec, "services"), str(service), rule, ())
     for service, api in _BESIDE.items():
         for spec in running(stack, api):
             for beside in running(stack, service):
@@ -81,6 +88,10 @@ def numbers(stack: Stack) -> Iterator[Finding]:
             if spec.count < number and not alone:
                 rule = f"{service} needs {number} nodes or more to survive the loss of one"
                 yield Finding(key(spec, "count"), spec.count, rule, (key(spec, "services"),))
+    for spec in running(stack, Service.CEPH):
+        if spec.count > Service.CEPH.facts.least:
+            rule = f"ceph runs on exactly {Service.CEPH.facts.least} nodes; for more space, give them a larger disk"
+            yield Finding(key(spec, "count"), spec.count, rule, (key(spec, "services"),))
     for spec in running(stack, Service.NFS):
         if spec.count > 1:
             rule = "nfs runs on exactly one node, because nothing replicates its data; 1 is needed"

@@ -13,13 +13,18 @@ from halab.stack.deployed import DOMAIN, VOLUME
 
 _COMMAND = "command:remote:Command"
 #: Services whose members vote.
-_VOTING = (Service.GALERA, Service.RABBITMQ)
+_VOTING = (Service.GALERA, Service.RABBITMQ, Service.CEPH)
 #: Services with what nobody else has a copy of, and whose it is.
 _KEEPERS = {
     Service.NFS: {
         Service.GLANCE: "the images of glance",
         Service.VOLUME: "the volumes of cinder",
         Service.BACKUP: "their backups",
+    },
+    Service.CEPH: {
+        Service.GLANCE: "the images of glance",
+        Service.COMPUTE: "the instances' disks",
+        Service.VOLUME: "the volumes of cinder",
     },
     Service.OVN: {Service.OVN: "the logical networks of neutron"},
     Service.SWIFT_STORAGE: {Service.SWIFT_STORAGE: "the objects of swift"},
@@ -119,6 +124,8 @@ def losses(before: Topology, after: Topology, change: Change) -> list[str]:
     """Why the change needs the user's consent, a line each: quorums that it breaks, and data that it deletes."""
     emptied = (node.name for node in before.nodes if node.name in change.emptied)
     data = [f"{held}, which would be deleted" for node in emptied if (held := sole_copy(before, node))]
+    if (ceph := [node.name for node in before.running(Service.CEPH)]) and set(ceph) <= set(change.emptied):
+        data.append(f"{_and(ceph)} hold {_kept(before, Service.CEPH)} (ceph), which would be deleted")
     return [*too_many(after, change), *data]
 
 

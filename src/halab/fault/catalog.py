@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TypeAlias
 
 from halab.api.node import Node
-from halab.components.services import messaging, openstack
+from halab.components.services import ceph, messaging, openstack, rbd
 from halab.components.topology import Topology
 from halab.components.variant import PROXIED, Membership, Role, Service
 from halab.errors import RefusedError
@@ -138,6 +138,18 @@ def _needs_second_owner(topology: Topology) -> str:
 
 def _needs_instances(topology: Topology) -> str:
     return "" if topology.running(Service.COMPUTE) else "no compute runs instances"
+
+
+def _needs_nfs(topology: Topology) -> str:
+    return _needs_volumes(topology) or ("its storage is Ceph" if rbd.used(topology) else "")
+
+
+def _needs_ceph(topology: Topology) -> str:
+    return _needs_volumes(topology) or ("" if rbd.used(topology) else "no node runs ceph")
+
+
+def _needs_volumes(topology: Topology) -> str:
+    return _needs_instances(topology) or ("" if topology.running(Service.VOLUME) else "no volumes")
 
 
 def _needs_remotes(topology: Topology) -> str:
@@ -413,10 +425,38 @@ FAULTS = (
         lambda targets, _: faults.LinkDown(running(targets.cloud, Service.NFS)[0]),
         _goals(ping=5, instance=5, well=300),
         lasts=_STORAGE_AWAY,
-        lacking=lambda topology: (
-            _needs_instances(topology) or ("" if topology.running(Service.VOLUME) else "no volumes")
-        ),
+        lacking=_needs_nfs,
         in_containers="containers share a host folder instead of NFS, so no client loses its storage",
+    ),
+    Entry(
+        "osd-kill",
+        "kill -9 of one OSD",
+        "its peers find its port closed and take over at once; the OSD is restarted; no synced block is lost",
+        lambda targets, _: faults.Kill(targets.bystander(Service.CEPH), unit=ceph.OSD),
+        _goals(disk=5, instance=5, well=120),
+        lacking=_needs_ceph,
+        lifecycles=False,
+    ),
+    Entry(
+        "ceph-node-off",
+        f"the node of Ceph's leading monitor loses power and stays off for {BRIEF:.0f} s",
+        "writes pause until the monitors have a new leader and mark the node's OSD down; no synced block is lost",
+        lambda targets, _: faults.PowerOff(targets.ceph_leader),
+        _goals(disk=15, instance=5, well=300),
+        lasts=BRIEF,
+        until_steady=_LONG,
+        lacking=_needs_ceph,
+        lifecycles=False,
+    ),
+    Entry(
+        "monitor-cut",
+        f"the node of Ceph's leading monitor drops all traffic on the monitors' ports for {BRIEF:.0f} s",
+        "the other monitors elect a leader; the OSDs keep serving, so writes continue",
+        lambda targets, _: faults.BlockPorts(targets.ceph_leader, *rbd.PORTS),
+        _goals(disk=5, instance=5, well=300),
+        lasts=BRIEF,
+        lacking=_needs_ceph,
+        lifecycles=False,
     ),
 )
 

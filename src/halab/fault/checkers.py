@@ -141,6 +141,15 @@ def no_lost_writes(history: History, inserts: str) -> Verdict:
 
 
 @_factory
+def no_lost_blocks(history: History, writes: str) -> Verdict:
+    """The storage has every block that the canary wrote and synced for `CanaryWrites`."""
+    synced, stored = _successes(history[writes]), history[writes].final
+    if lost := [block for block, line in (write.value for write in synced) if stored.get(str(block)) != line]:
+        return Verdict(False, f"{len(lost)} of {len(synced)} synced blocks are missing or differ: {_some(lost)}")
+    return Verdict(True, f"all {len(synced)} synced blocks are in the storage")
+
+
+@_factory
 def no_lost_updates(history: History, counter: str) -> Verdict:
     """No two increments of `SqlCounter` gave the same value, and every member counts all that were acknowledged."""
     track = history[counter]

@@ -207,6 +207,7 @@ def standard_workloads(cloud: Cloud, fault: Fault, canary: workloads.Canary | No
     }
     if canary:
         load |= {"instance": workloads.CanaryRequests(canary), "hosts": workloads.CanaryHosts(canary)}
+        load |= {"disk": workloads.CanaryWrites(canary)} if canary.volume else {}
     return load
 
 
@@ -229,6 +230,8 @@ def standard_checkers(entry: Entry, load: Mapping[str, object], victims: Sequenc
         survived = checkers.instance_survived("instance", "hosts")
         found["nova: the instance answers, and rebooted only if its compute was lost"] = survived
         found["nova: no two computes ran the instance at once"] = checkers.single_instance_host("hosts")
+    if "disk" in load:
+        found["ceph: no block that the instance synced is lost"] = checkers.no_lost_blocks("disk")
     return [named(name, checker) for name, checker in found.items()]
 
 

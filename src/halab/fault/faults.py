@@ -18,6 +18,7 @@ from halab.stack.nodes import CONTAINERS
 from halab.stack.undo import Action, Undo
 
 __all__ = [
+    "BlockPorts",
     "ClockSkew",
     "DisableFencing",
     "FillDisk",
@@ -192,6 +193,16 @@ class Hang(_OnNode):
     def __init__(self, node: Node, unit: str) -> None:
         super().__init__(node, f"{unit} on {node} stopped by SIGSTOP", ["signal_unit", "STOP", unit])
         self._undo = ["continue_unit", unit]
+
+
+class BlockPorts(_OnNode):
+    """Drop the TCP packets that the node sends from these ports, or to them."""
+
+    def __init__(self, node: Node, *ports: int) -> None:
+        if not ports or not all(isinstance(port, int) and 0 < port < 65535 for port in ports):
+            raise RefusedError(f"ports: {ports!r}: one or more numbers from 1 to 65534 are needed")
+        description = f"TCP ports {', '.join(map(str, ports))} blocked on {node}"
+        super().__init__(node, description, ["block_ports", *ports], ["unblock_ports", *ports])
 
 
 class Restart(_OnNode):

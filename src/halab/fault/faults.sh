@@ -12,6 +12,9 @@ free_disk() { rm -f "/var/lib/$ID"; }
 add_netem() { tc qdisc add dev eth0 root netem loss "$1%" delay "$2ms"; }
 remove_netem() { if [[ $(tc qdisc show dev eth0 root) == *netem* ]]; then tc qdisc delete dev eth0 root; fi; }
 
+block_ports() { for port; do for end in sport dport; do ip rule add ipproto tcp $end "$port" blackhole; done; done; }
+unblock_ports() { for port; do for end in sport dport; do ip rule delete ipproto tcp $end "$port" blackhole || :; done; done; }
+
 # The mark in /run goes with a restart, after which the clock is the hypervisor's again.
 skew_clock() {
     echo "$1" >"/run/$ID"

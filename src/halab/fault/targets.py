@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import json
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property
@@ -10,6 +11,7 @@ from functools import cached_property
 from halab.api.cloud import Cloud
 from halab.api.node import Node
 from halab.components.cluster import fencing
+from halab.components.services import ceph
 from halab.components.topology import Cluster
 from halab.components.variant import Service
 from halab.errors import HalabError, RefusedError
@@ -31,6 +33,11 @@ def galera_writer(cloud: Cloud) -> Node:
 def busiest_compute(cloud: Cloud) -> Node:
     """The compute that runs the most instances."""
     return Targets(cloud).busiest_compute
+
+
+def ceph_leader(cloud: Cloud) -> Node:
+    """The node whose monitor leads Ceph's quorum."""
+    return Targets(cloud).ceph_leader
 
 
 def bystander(cloud: Cloud, service: str) -> Node:
@@ -91,6 +98,14 @@ class Targets:
         computes = running(self.cloud, Service.COMPUTE)
         counts = _outputs(computes, "pgrep -c qemu-system || :")
         return max(computes, key=lambda node: int(counts.get(node) or 0))
+
+    @cached_property
+    def ceph_leader(self) -> Node:
+        members = running(self.cloud, Service.CEPH)
+        for node, text in _outputs(members, f"ceph daemon /run/ceph/{ceph.MONITOR}.asok mon_status || :").items():
+            if text.strip() and json.loads(text)["state"] == "leader":
+                return node
+        raise HalabError(f"Ceph's monitors have no leader; see ./halab status --stack {self.cloud.name}")
 
     def bystander(self, service: str) -> Node:
         return self.least_busy(running(self.cloud, service))

@@ -20,6 +20,7 @@ from halab.fault.catalog import FAULTS, Entry
 from halab.fault.injection import Fault, Injection
 from halab.fault.result import label
 from halab.fault.verbs import Verbs
+from halab.fault.workloads.canary import writes
 from halab.fault.workloads.resources import lifecycles
 from halab.stack import undo
 
@@ -78,7 +79,8 @@ def watched(command: Sequence[str], name: str = UNNAMED, goals: dict[str, float]
 
 def goals(arguments: Sequence[str], topology: Topology) -> dict[str, float]:
     """The values of `--goal`, by the keys of a result. Raises RefusedError."""
-    measures = (*PROBES, *(("instance", *lifecycles(topology)) if topology.running(Service.COMPUTE) else ()), "well")
+    of_instances = ("instance", *(["disk"] if writes(topology) else []), *lifecycles(topology))
+    measures = (*PROBES, *(of_instances if topology.running(Service.COMPUTE) else ()), "well")
     known, found = {label(measure): measure for measure in measures}, {}
     for argument in arguments:
         name, _, seconds = argument.partition("=")

@@ -59,6 +59,8 @@ def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, st
             return f"{on_node} mysqladmin processlist", "shows the client that holds a lock"
         case Reason.ALARM:
             return f"{on_node} rabbitmq-diagnostics alarms", "names the alarm and its node"
+        case Reason.CEPH_WARNING:
+            return f"{on_node} ceph health detail", "names the daemons and placement groups"
         case Reason.QUEUES_STOPPED:
             return f"{on_node} systemctl restart rabbitmq-server", "starts the queues again, if the disk has room"
         case Reason.NOT_REPORTING:

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2329
 # What `halab status` reads on a node: sections that begin with "== name". MEMBER, SERVICES, UNITS, MOUNTS and TIMEOUT
-# (seconds) come as exports. Every program here is cheap: no python, no rabbitmqctl, no pcs.
+# (seconds) come as exports. Every program here is cheap: no rabbitmqctl, no pcs, and no Python but Ceph's client.
 set -u
 section() { printf '== %s\n' "$1"; }
 
@@ -42,6 +42,12 @@ haproxy_statistics() {
     limited haproxy socat -t "$((TIMEOUT + 5))" stdio /run/haproxy/admin.sock <<<'show stat' 2>/dev/null
 }
 
+# ceph_daemon NAME COMMAND: its own answer, which needs no quorum. The first four bytes are the answer's length.
+ceph_daemon() {
+    printf '{"prefix": "%s", "format": "json"}\0' "$2" | limited "$1" sh -c "socat -t $((TIMEOUT + 5)) stdio /run/ceph/$1.asok | tail -c +5" 2>/dev/null
+    echo
+}
+
 # Processes that a signal has stopped, by unit. A job that somebody suspended in a login shell belongs to no service.
 frozen() {
     local pid program
@@ -72,6 +78,11 @@ for service in $SERVICES; do
             ss -Htn state established '( sport = :25672 or dport = :25672 )' |
                 awk '{sub(":[0-9]+$", "", $4); gsub(/[][]|::ffff:/, "", $4); print $4}'
             if raft_stopped && sleep 0.5 && raft_stopped; then section "raft stopped"; fi
+            ;;
+        ceph)
+            aside ceph_daemon ceph-mon mon_status
+            aside ceph_daemon ceph-osd status
+            aside limited ceph-status ceph status --format json
             ;;
         nfs)
             if [ /srv/halab -ef /srv/halab-shared ]; then section shared; fi

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from halab.components.services import ovn
+from halab.components.services import cinder_volume, ovn
 from halab.components.topology import Node, Topology
 from halab.components.variant import Membership, Service
-from halab.status import crm, proxies
+from halab.status import ceph, crm, proxies
 from halab.status.answers import CloudAnswer, NodeAnswer, Reply
 from halab.status.model import Health, Member, Reason
-from halab.status.script import MOUNTS, PROGRAMS, UNITS
+from halab.status.script import PROGRAMS, UNITS, mounts
 
 #: The units that report in, and the service in whose list they do.
 _REPORTING: Mapping[str, Service] = {
@@ -72,6 +72,8 @@ class Evidence:
         if self.service is Service.HAPROXY:
             answers = bool(proxies.statistics(self.answer))
             return self._replied(Reply("answers") if answers else Reply("refuses requests", Reason.REQUEST_FAILED))
+        if self.service is Service.CEPH:
+            return self._is(*ceph.member(self.answer))
         if (reply := self.answer.replies.get(self.service)) is None:
             return None
         if self.service is Service.GALERA:
@@ -139,7 +141,7 @@ class Evidence:
         return self.answer.pairs("units").get(unit)
 
     def _mount(self) -> Member | None:
-        if (folder := MOUNTS.get(self.service)) is None:
+        if (folder := mounts(self.topology).get(self.service)) is None:
             return None
         if self.answer.timed_out(f"mount {folder}"):
             return self._is(f"the shared storage at {folder} does not answer", Health.UNKNOWN, Reason.TIMEOUT)
@@ -166,7 +168,8 @@ class Evidence:
             if (service := _REPORTING.get(unit)) not in self.cloud.listed:
                 continue
             # All nodes of cinder-volume report under one name. Neutron learns of an agent only with its next report.
-            host = f"{self.topology.stack.cloud}@nfs" if unit == Service.VOLUME else self.node.name
+            backend = f"{self.topology.stack.cloud}@{cinder_volume.backend(self.topology)}"
+            host = backend if unit == Service.VOLUME else self.node.name
             if not self.cloud.reporting.get((unit, host), service is Service.NEUTRON):
                 return self._is(f"{unit} does not report to {service}", health, Reason.NOT_REPORTING, unit)
         return None

@@ -51,6 +51,7 @@ class Reason(StrEnum):
     ALARM = auto()
     QUEUES_STOPPED = auto()
     MEMBERS_MISSING = auto()
+    CEPH_WARNING = auto()
     VIP_UNHELD = auto()
     VIP_DUPLICATED = auto()
     ACTIVE_TWICE = auto()

@@ -106,7 +106,7 @@ class Poll:
             return NodeAnswer(vm, problem=vm)
         limit = self.timeout + _SCRIPT + _EACH_NODE * len(self.vms)
         try:
-            done = await self.remote.execute(node.name, script(node, self.timeout), timeout=limit)
+            done = await self.remote.execute(node.name, script(self.topology, node, self.timeout), timeout=limit)
         except RemoteError as error:
             return NodeAnswer(vm, problem=str(error).removeprefix(f"{node.name}: "))
         said = sections(done.stdout)

@@ -6,8 +6,8 @@ import shlex
 from collections.abc import Mapping
 from pathlib import Path
 
-from halab.components.services import APIS, glance, nova_compute, ovn
-from halab.components.topology import Node
+from halab.components.services import APIS, ceph, glance, nova_compute, ovn
+from halab.components.topology import Node, Topology
 from halab.components.variant import Membership, Service
 
 _SCRIPT = Path(__file__).with_name("gather.sh")
@@ -32,21 +32,26 @@ UNITS: Mapping[Service, tuple[str, ...]] = {
     Service.SWIFT_STORAGE: ("swift-storage", "swift-upkeep", "swift-rsync"),
     Service.CEILOMETER: ("ceilometer",),
     Service.CEILOMETER_COMPUTE: ("ceilometer-compute",),
+    Service.CEPH: (ceph.MONITOR, ceph.OSD, ceph.MANAGER),
     **{api.service: (api.unit, *api.workers) for api in APIS},
 }
 #: The programs that a resource agent may start outside their unit.
 PROGRAMS: Mapping[Service, str] = {Service.GALERA: "mariadbd", Service.RABBITMQ: "beam.smp"}
-#: Where a service needs the shared storage. Cinder mounts its own, and reports as down without it.
-MOUNTS: Mapping[Service, str] = {Service.GLANCE: glance.IMAGES, Service.COMPUTE: nova_compute.INSTANCES}
 
 
-def script(node: Node, timeout: float) -> str:
+def mounts(topology: Topology) -> Mapping[Service, str]:
+    """Where a service needs an NFS export. Cinder mounts its own, and reports as down without it."""
+    folders = {Service.GLANCE: glance.IMAGES, Service.COMPUTE: nova_compute.INSTANCES}
+    return folders if topology.running(Service.NFS) else {}
+
+
+def script(topology: Topology, node: Node, timeout: float) -> str:
     """`timeout`: seconds for each program that can hang."""
     values = {
         "MEMBER": "yes" if node.membership is Membership.FULL else "no",
         "SERVICES": " ".join(node.services),
         "UNITS": " ".join(unit for service in node.services for unit in UNITS.get(service, ())),
-        "MOUNTS": " ".join(MOUNTS[service] for service in node.services if service in MOUNTS),
+        "MOUNTS": " ".join(folder for service, folder in mounts(topology).items() if service in node.services),
         "TIMEOUT": f"{timeout:.0f}",
     }
     exports = "".join(f"export {name}={shlex.quote(value)}\n" for name, value in values.items())

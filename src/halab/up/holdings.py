@@ -10,7 +10,7 @@ from pathlib import Path
 
 from halab.admission import impact
 from halab.components.services import glance, nova_compute, swift_storage
-from halab.components.topology import Node, Topology
+from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.errors import RefusedError
 from halab.screen import text
@@ -30,6 +30,7 @@ _CHECKS = {
     Service.SWIFT_STORAGE: ("swift",),
     Service.COMPUTE: ("instances", "mounts"),
     Service.GLANCE: ("mounts",),
+    Service.CEPH: ("osd",),
 }
 #: Checks whose items other nodes may have copies of.
 _COMPARED = frozenset({"galera", "rabbitmq", "keystone", "swift"})
@@ -44,6 +45,7 @@ _NOUNS = {
     "key": "keystone's key",
     "keys": "Redis's keys",
     "object": "swift's object",
+    "copies": "one of the last two copies of",
     "disk": "the local disk",
     "folder": "files outside the shared storage in",
 }
@@ -130,14 +132,16 @@ async def _answer(remote: Remote, node: str, vm: str, checks: Iterable[str]) -> 
         return Answer(problem=str(error).partition(": ")[2])
 
 
-def _checks(node: Node) -> frozenset[str]:
-    return frozenset(check for service in node.services for check in _CHECKS.get(service, ()))
+def _checks(topology: Topology, name: str) -> frozenset[str]:
+    checks = frozenset(check for service in topology.node(name).services for check in _CHECKS.get(service, ()))
+    return checks if topology.running(Service.NFS) else checks - {"mounts"}
 
 
 def questions(topology: Topology, going: Collection[str]) -> dict[str, frozenset[str]]:
     """The checks by node: all its own for a node that goes, and for the others those that could find a copy."""
-    compared = _COMPARED & {check for name in going for check in _checks(topology.node(name))}
-    wanted = {node.name: _checks(node) if node.name in going else _checks(node) & compared for node in topology.nodes}
+    compared = _COMPARED & {check for name in going for check in _checks(topology, name)}
+    own = {node.name: _checks(topology, node.name) for node in topology.nodes}
+    wanted = {name: checks if name in going else checks & compared for name, checks in own.items()}
     return {name: checks for name, checks in wanted.items() if checks}
 
 
@@ -163,7 +167,7 @@ def judge(topology: Topology, going: Collection[str], answers: Mapping[str, Answ
     unasked: list[str] = []
     for node in (node for node in going if node in answers):
         answer = answers[node]
-        silent = _checks(topology.node(node)) - answer.answered - ({"rabbitmq"} if queues_known else set())
+        silent = _checks(topology, node) - answer.answered - ({"rabbitmq"} if queues_known else set())
         if silent:
             why = answer.problem or "no answer from the service"
             unasked.append(

@@ -84,6 +84,17 @@ swift() {
     find "$OBJECTS" -ignore_readdir_race -name '*.data' -path "$OBJECTS/objects*" -printf "$check\tobject\t%P\t\n"
 }
 
+# Ceph answers EBUSY if some placement group would take no writes without the OSD.
+osd() {
+    local id=$((${HOSTNAME##*-} - 1))
+    timeout 60 ceph osd ok-to-stop "$id" </dev/null >/dev/null
+    case $? in
+        0) ;;
+        16) item copies "objects in Ceph, on osd.$id" ;;
+        *) return 1 ;;
+    esac
+}
+
 instances() {
     local domains domain file
     domains=$(virsh -c qemu:///system list --all --name </dev/null) || return 1

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from halab.admission.impact import Change
 from halab.components.recipe import Recipe
-from halab.components.services import APIS, galera
+from halab.components.services import APIS, ceph, galera
 from halab.components.topology import Node, Topology, derive
 from halab.components.variant import Service
 from halab.errors import HalabError
@@ -30,6 +30,7 @@ _UNITS = {
     Service.SWIFT_STORAGE: ("swift-storage",),
     Service.COMPUTE: ("nova-compute",),
     Service.OVN: ("ovn-controller", "ovn-northd", "ovn-databases"),
+    Service.CEPH: (ceph.OSD, ceph.MANAGER, ceph.MONITOR),
     Service.GALERA: ("mariadb",),
     Service.GARBD: ("garb",),
     Service.REDIS: ("redis-server", "redis-sentinel"),

@@ -106,7 +106,7 @@ def working(topology: Topology, report: Report) -> dict[str, frozenset[str]]:
     """The voters that count now, by the name of their cluster or service."""
     online = frozenset(line.name for line in report.nodes if line.cluster == "online")
     found = {cluster.name: online & {member.name for member in cluster.members} for cluster in topology.clusters}
-    found[Service.OVN] = report.serving(Service.OVN)
+    found |= {service: report.serving(service) for service in (Service.OVN, Service.CEPH)}
     for vote, service in TIE_BREAKERS.items():
         found[service] = report.serving(service) | report.serving(vote)
     return found

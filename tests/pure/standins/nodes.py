@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import json
 import re
 import shlex
 from collections.abc import Callable
@@ -105,8 +106,14 @@ class Nodes:
         copies = (hashlib.sha256(content).hexdigest() for content in self.objects.values() if content)
 
         def write() -> str:
-            self.volumes[variable(script, "volume")] = variable(script, "word")
+            self.volumes[variable(script, "volume")] = json.loads(variable(script, "request"))["text"]
             return ""
+
+        def read() -> str:
+            """A volume that no check has written to is an instance's, or encrypted."""
+            length = json.loads(variable(script, "request"))["length"]
+            text = self.volumes.get(variable(script, "volume")) or {1: "\x02", 4: "LUKS"}.get(length, BOOT_ID)
+            return json.dumps([text])
 
         return {
             "rabbitmqctl": f"[{brokers},{brokers}]ok\n",
@@ -119,9 +126,7 @@ class Nodes:
             "for user in $USERS": "owned /etc/keystone root keystone 750\n"
             "set /etc/keystone/keystone.conf DEFAULT insecure_debug false\n",
             "$device/objects": lambda: "\n".join(copies) if node in holders else "",
-            "conv=notrunc": write,
-            "tail -c": lambda: self.volumes[variable(script, "volume")],
-            "head -c 36": BOOT_ID,
-            "od -An": "   2\n",
+            '"text":': write,
+            '"length":': read,
             "ping -q": "3 packets transmitted, 3 received, 0% packet loss, time 2003ms\n",
         }

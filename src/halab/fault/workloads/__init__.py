@@ -1,7 +1,7 @@
 """The clients that come with halab. Subclass `Workload` for your own."""
 
 from halab.fault.workloads.api import ApiRequests, Keystone, Listings, Logins, Tokens
-from halab.fault.workloads.canary import Canary, CanaryHosts, CanaryRequests, canary
+from halab.fault.workloads.canary import Canary, CanaryHosts, CanaryRequests, CanaryWrites, canary
 from halab.fault.workloads.messages import Messages
 from halab.fault.workloads.ping import Pings
 from halab.fault.workloads.resources import Ports, Servers, Volumes
@@ -13,6 +13,7 @@ __all__ = [
     "Canary",
     "CanaryHosts",
     "CanaryRequests",
+    "CanaryWrites",
     "Keystone",
     "Listings",
     "Logins",

@@ -13,24 +13,37 @@ import urllib3
 
 from halab.api.cloud import Cloud
 from halab.api.node import Node
+from halab.components.services import rbd
 from halab.components.services.cloud import SIZE
 from halab.components.services.openstack import NOVA
+from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.fault.runner import Workload
 from halab.fault.targets import busiest_compute, running
 from halab.fault.workloads.api import accepted
+from halab.verify import volumes
 from halab.verify.checks import instances
-from halab.verify.client import Refused, User
+from halab.verify.client import Refused, User, until
 from halab.verify.command import context
+
+_WRITE = "/cgi-bin/block?"
+#: Bytes of a block and of one of Ceph's objects, and the objects of the canary's volume.
+_BLOCK, _OBJECT, _OBJECTS = 4096, 4 << 20, 256
 
 
 @dataclass(frozen=True, slots=True)
 class Canary:
-    """`server` is nova's id for it, and `address` its floating IP."""
+    """`server` is nova's id for it, `address` its floating IP, and `volume` the id of its volume, if it has one."""
 
     server: str
     address: str
+    volume: str = ""
+
+
+def writes(topology: Topology) -> bool:
+    """Whether the canary gets a volume."""
+    return rbd.used(topology) and bool(topology.running(Service.VOLUME))
 
 
 @contextmanager
@@ -46,7 +59,11 @@ def canary(cloud: Cloud) -> Iterator[Canary]:
         )
         server, address = await instances.boot(user, name, flavorRef=flavor, availability_zone=f"nova:{host}")
         await instances.answering(user, server, address)
-        return Canary(server, address)
+        if not writes(cloud.topology):
+            return Canary(server, address)
+        volume = await instances.attach_volume(user, server)
+        await until(lambda: instances.says(user.context, address, f"{_WRITE}0"), "a write to its volume", 600.0)
+        return Canary(server, address, volume)
 
     try:
         try:
@@ -77,6 +94,38 @@ class CanaryRequests(Workload):
     def final_read(self) -> str:
         api: Any = self._cloud.openstack()
         return str(api.compute.get_server(self._canary.server).status)
+
+
+class CanaryWrites(Workload):
+    """The canary writes a line to a new block of its volume, and syncs it. A value is the block's number and that line.
+
+    The final read has the line of each of those blocks, as the storage has it. Consecutive writes go to different
+    objects, so they reach every OSD.
+    """
+
+    interval, fast_interval, timeout, concurrency = 0.5, None, 2.0, 4
+
+    def __init__(self, instance: Canary) -> None:
+        self._canary, self._written = instance, list[int]()
+        # It tells this scenario's lines from those that an earlier scenario has left in the same blocks.
+        self._word = secrets.token_hex(8)
+
+    def setup(self, cloud: Cloud) -> None:
+        self._cloud, self._timeout = cloud, self.pace(cloud).timeout
+
+    def invoke(self, n: int) -> tuple[int, str]:
+        turn, place = divmod(n, _OBJECTS)
+        block = place * _OBJECT // _BLOCK + turn
+        with urllib3.HTTPConnectionPool(self._canary.address, timeout=self._timeout, retries=False) as pool:
+            line = accepted(pool.request("GET", f"{_WRITE}{block}&{self._word}")).data.decode().strip()
+        self._written.append(block)
+        return block, line
+
+    def final_read(self) -> dict[str, str]:
+        connection, blocks = self._cloud.connection, list(self._written)
+        offsets = [block * _BLOCK for block in blocks]
+        lines = connection.wait(volumes.read(context(connection), self._canary.volume, offsets, 100))
+        return {str(block): line.strip() for block, line in zip(blocks, lines, strict=True)}
 
 
 class CanaryHosts(Workload):

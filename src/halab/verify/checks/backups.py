@@ -4,41 +4,33 @@ from __future__ import annotations
 
 import secrets as random
 
-from halab.components.services import cinder_volume
 from halab.components.services.openstack import CINDER
 from halab.components.variant import Service
+from halab.verify import volumes
 from halab.verify.client import Refused, User
-from halab.verify.context import Context, script
+from halab.verify.context import Context
 from halab.verify.report import Finding, cleaned_up
 
 #: Timeouts for creating a volume, and for copying it.
 _TASK, _COPY = 600.0, 1800.0
 #: Bytes: the smallest that cinder makes.
 _SIZE = 1 << 30
-#: The marker is at the end of the volume's file, so that it arrives only if every chunk of the backup does.
-_WRITE = (
-    'printf %s "$word" | dd of="$export/volume-$volume" bs=1 seek="$((size - ${#word}))" conv=notrunc status=none\n'
-)
-_READ = 'tail -c "$length" "$export/volume-$volume" | tr -d "\\0"\n'
 
 
 async def _restored(user: User, name: str, word: str) -> Finding:
     """Whether a marker written to the first volume is on the restored one."""
-    storage = user.context.topology.running(Service.NFS)[0].name
+    # At the volume's end, it arrives only if every chunk of the backup does.
+    offset = _SIZE - len(word)
     made = (await user.create(CINDER, "volume", size=_SIZE >> 30, name=name))["id"]
     await user.wait_for_status(CINDER, "volume", made, "available", _TASK)
-    await user.context.run(
-        storage, script(_WRITE, export=cinder_volume.EXPORT, volume=made, word=word, size=str(_SIZE))
-    )
+    await volumes.write(user.context, made, offset, word)
     backup = (await user.create(CINDER, "backup", volume_id=made, name=name))["id"]
     await user.wait_for_status(CINDER, "backup", backup, "available", _COPY)
     wanted = {"restore": {"name": name}}
     other = (await user.request_json(CINDER, "POST", f"/backups/{backup}/restore", wanted))["restore"]["volume_id"]
     user.undo.append((CINDER, "DELETE", f"/volumes/{other}", None))
     await user.wait_for_status(CINDER, "volume", other, "available", _COPY)
-    read = await user.context.run(
-        storage, script(_READ, export=cinder_volume.EXPORT, volume=other, length=str(len(word)))
-    )
+    (read,) = await volumes.read(user.context, other, [offset], len(word))
     evidence = f"backup {backup}: wrote {word} to volume {made}, read {read or 'nothing'} from volume {other}"
     return Finding("cinder: a volume is restored from its backup", read == word, evidence)
 

@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import secrets as random
 
-from halab.components.services import cinder_volume
+from halab.components.services import rbd
 from halab.components.services.barbican import BARBICAN
 from halab.components.services.openstack import CINDER
 from halab.components.variant import Service
+from halab.verify import volumes
 from halab.verify.client import Refused, User
-from halab.verify.context import Context, script
+from halab.verify.context import Context
 from halab.verify.report import Finding, cleaned_up
 
 _LUKS = {"provider": "luks", "cipher": "aes-xts-plain64", "key_size": 256, "control_location": "front-end"}
-#: The field crypt_method of a qcow2 header, which is 2 for LUKS.
-_METHOD = 'od -An -j35 -N1 -tu1 "$export/volume-$volume"\n'
+#: The offset and text that mark LUKS: its own magic in Ceph, and on NFS the field crypt_method of a qcow2 header.
+_RAW, _QCOW2 = (0, "LUKS"), (35, "\x02")
 
 
 async def _secret(user: User, name: str) -> tuple[bool, str]:
@@ -39,9 +40,9 @@ async def _volume(user: User, name: str) -> tuple[bool, str]:
     await user.wait_for_status(CINDER, "volume", volume, "available", 600.0)
     key = (await user.request_json(CINDER, "GET", f"/volumes/{volume}/encryption"))["encryption_key_id"]
     await user.request_json(BARBICAN, "GET", f"/v1/secrets/{key}")
-    storage = user.context.topology.running(Service.NFS)[0].name
-    luks = (await user.context.run(storage, script(_METHOD, export=cinder_volume.EXPORT, volume=volume))).strip() == "2"
-    return luks, f"volume {volume}: its file is {'' if luks else 'not '}LUKS, its key is barbican's secret {key}"
+    offset, mark = _RAW if rbd.used(user.context.topology) else _QCOW2
+    luks = await volumes.read(user.context, volume, [offset], len(mark)) == [mark]
+    return luks, f"volume {volume}: it is {'' if luks else 'not '}LUKS, its key is barbican's secret {key}"
 
 
 async def keys(context: Context) -> list[Finding]:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import secrets as random
 from typing import Any
 
-from halab.components.services import cinder_volume, cloud, gateway, nova_novncproxy, openstack, provider
+from halab.components.services import cloud, gateway, nova_novncproxy, openstack, provider
 from halab.components.variant import Service
+from halab.verify import volumes
 from halab.verify.checks.vnc import screen
 from halab.verify.client import Refused, User, until
 from halab.verify.context import Context, script
@@ -15,10 +16,8 @@ from halab.verify.report import Finding, all_of, cleaned_up
 #: Seconds. An instance on an emulated compute is emulated twice: it takes minutes to boot.
 _BOOT, _TASK = 1800.0, 600.0
 _PING = 'ping -q -c 3 -W 10 -I "$source" "$address" | grep transmitted || true\n'
-#: The beginning of a volume's file, on the storage node.
-_STORED = 'head -c 36 "$export/volume-$volume"\n'
 _NOVA, _NEUTRON, _CINDER, _GLANCE = openstack.NOVA, openstack.NEUTRON, openstack.CINDER, openstack.GLANCE
-_OCTAVIA = openstack.OCTAVIA
+_OCTAVIA, _GNOCCHI = openstack.OCTAVIA, openstack.GNOCCHI
 
 
 async def boot(user: User, name: str, **values: Any) -> tuple[str, str]:
@@ -80,25 +79,30 @@ async def _reached(user: User, name: str, server: str, address: str) -> tuple[Fi
     return Finding(check, known == name and " 0% packet loss" in ping, evidence), boot_id
 
 
-async def _stored(user: User, server: str, address: str, boot_id: str) -> Finding:
-    """Check that the instance's write to a volume reaches the storage node, and that the volume detaches."""
+async def attach_volume(user: User, server: str) -> str:
+    """Create a volume of 1 GiB for the server, and return its id."""
     made = (await user.create(_CINDER, "volume", size=1))["id"]
     await user.wait_for_status(_CINDER, "volume", made, "available", _TASK)
     attachments = f"/servers/{server}/os-volume_attachments"
     await user.request_json(_NOVA, "POST", attachments, {"volumeAttachment": {"volumeId": made}})
     user.undo.append((_NOVA, "DELETE", f"{attachments}/{made}", None))
     await user.wait_for_status(_CINDER, "volume", made, "in-use", _TASK)
+    return str(made)
+
+
+async def _stored(user: User, server: str, address: str, boot_id: str) -> Finding:
+    """Check that the instance's write to a volume reaches the storage, and that the volume detaches."""
+    made = await attach_volume(user, server)
 
     async def written() -> bool:
         return await says(user.context, address, "/cgi-bin/disk") == boot_id
 
     await until(written, "the instance to write to its volume", _TASK)
-    storage = user.context.topology.running(Service.NFS)[0].name
-    stored = await user.context.run(storage, script(_STORED, export=cinder_volume.EXPORT, volume=made))
-    await user.request_json(_NOVA, "DELETE", f"{attachments}/{made}")
+    storage = volumes.node(user.context.topology)
+    (found,) = await volumes.read(user.context, made, [0], len(boot_id))
+    await user.request_json(_NOVA, "DELETE", f"/servers/{server}/os-volume_attachments/{made}")
     await user.wait_for_status(_CINDER, "volume", made, "available", _TASK)
     evidence = f"volume {made}: attached, written, read on {storage}, detached"
-    found = stored.strip("\0")
     problems = [] if found == boot_id else [f"volume {made}: the instance wrote {boot_id}, but {storage} has {found!r}"]
     return all_of("cinder: an instance writes to its volume", problems, evidence)
 
@@ -156,6 +160,28 @@ async def balanced(user: User, server: str, boot_id: str) -> Finding:
     return Finding("octavia: an instance answers through a load balancer", answer == boot_id, evidence)
 
 
+async def _counted(user: User, server: str) -> Finding:
+    """Check that gnocchi has the bytes which the instance has received and sent."""
+
+    async def count(interface: Any, way: str) -> float:
+        metric = interface["metrics"].get(f"network.{way}.bytes")
+        measures = await user.request_json(_GNOCCHI, "GET", f"/metric/{metric}/measures?refresh=true") if metric else []
+        return float(measures[-1][2]) if measures else 0.0
+
+    async def counts() -> list[float]:
+        query = {"=": {"instance_id": server}}
+        interfaces = await user.request_json(_GNOCCHI, "POST", "/search/resource/instance_network_interface", query)
+        found = [await count(interface, way) for interface in interfaces for way in ("incoming", "outgoing")]
+        return found if all(found) else []
+
+    check = "ceilometer and gnocchi: an instance's traffic is counted"
+    try:
+        received, sent, *_ = await until(counts, f"gnocchi to have the traffic of instance {server}", _TASK)
+    except Refused as error:
+        return Finding(check, False, str(error))
+    return Finding(check, True, f"{received:.0f} bytes received, {sent:.0f} sent")
+
+
 async def instance(context: Context) -> list[Finding]:
     """An instance boots, answers through a floating IP and a load balancer, writes to a volume, and migrates."""
     if not context.topology.running(Service.COMPUTE):
@@ -171,6 +197,8 @@ async def instance(context: Context) -> list[Finding]:
             found.append(await _stored(user, server, address, boot_id))
         if context.topology.running(Service.OCTAVIA):
             found.append(await balanced(user, server, boot_id))
+        if context.topology.running(Service.CEILOMETER_COMPUTE):
+            found.append(await _counted(user, server))
         if len(context.topology.running(Service.COMPUTE)) > 1:
             found.append(await _moved(user, server, address, boot_id))
     except Refused as error:
