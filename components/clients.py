@@ -1,4 +1,4 @@
-"""How a client of the cloud's APIs logs in as admin: the two documents that OpenStack's clients read."""
+"""How a client of the cloud's APIs logs in, by default as admin: the two documents that OpenStack's clients read."""
 
 from __future__ import annotations
 
@@ -20,13 +20,15 @@ def auth_url(topology: Topology) -> str:
     return f"{openstack.address(topology, openstack.KEYSTONE)}/v3"
 
 
-def documents(topology: Topology, ca: str, password: str, *, named: bool = False) -> dict[str, str]:
+def documents(
+    topology: Topology, ca: str, password: str, *, named: bool = False, user: str = "admin"
+) -> dict[str, str]:
     """Each document's text by its name. Both contain the password. `ca` is the path of the CA certificate.
 
     `named`: whether the client resolves the cloud's names. Otherwise it gets keystone's address and the `admin`
     endpoints, which are addresses too.
     """
-    auth, others = _login(topology, ca, password, named)
+    auth, others = _login(topology, ca, password, named, user)
     clouds = {"clouds": {str(topology.stack.name): {"auth": auth, **others}}}
     exports = [f"export OS_{key.upper()}={shlex.quote(value)}\n" for key, value in (auth | others).items()]
     return {
@@ -35,19 +37,20 @@ def documents(topology: Topology, ca: str, password: str, *, named: bool = False
     }
 
 
-def variables(topology: Topology, ca: str, password: str, *, named: bool) -> dict[str, str]:
+def variables(topology: Topology, ca: str, password: str, *, named: bool, user: str = "admin") -> dict[str, str]:
     """The same login as environment variables. gophercloud reads no other domain than OS_DOMAIN_NAME."""
-    auth, others = _login(topology, ca, password, named)
+    auth, others = _login(topology, ca, password, named, user)
     login = auth | others | {"domain_name": "Default"}
     return {f"OS_{key.upper()}": value for key, value in login.items()}
 
 
-def _login(topology: Topology, ca: str, password: str, named: bool) -> tuple[dict[str, str], dict[str, str]]:
+def _login(topology: Topology, ca: str, password: str, named: bool, user: str) -> tuple[dict[str, str], dict[str, str]]:
+    """The user's project has the same name."""
     auth = {
         "auth_url": f"{openstack.endpoint(topology, openstack.KEYSTONE)}/v3" if named else auth_url(topology),
-        "username": "admin",
+        "username": user,
         "password": password,
-        "project_name": "admin",
+        "project_name": user,
         "user_domain_name": "Default",
         "project_domain_name": "Default",
     }

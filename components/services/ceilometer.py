@@ -53,9 +53,9 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> Sectio
     }
 
 
-def polling(meters: Iterable[str]) -> File:
-    """polling.yaml; JSON is YAML."""
-    text = json.dumps({"sources": [{"name": "halab", "interval": _INTERVAL, "meters": list(meters)}]}, indent=2)
+def polling(meters: Iterable[str], *more: Mapping[str, object]) -> File:
+    """polling.yaml; JSON is YAML. `more`: sources with another interval."""
+    text = json.dumps({"sources": [{"name": "halab", "interval": _INTERVAL, "meters": list(meters)}, *more]}, indent=2)
     return File(f"{_FOLDER}/polling.yaml", text + "\n")
 
 

@@ -21,8 +21,13 @@ _METERS = (
     "memory.usage",
     "power.state",
     *(f"disk.device.{way}.{unit}" for way in ("read", "write") for unit in ("bytes", "requests")),
-    *(f"network.{way}.{unit}" for way in ("incoming", "outgoing") for unit in ("bytes", "packets")),
 )
+#: OVN's routers have no namespace in which neutron-metering-agent could count, so traffic is counted at each port.
+_TRAFFIC = {
+    "name": "traffic",
+    "interval": 30,
+    "meters": [f"network.{way}.{unit}" for way in ("incoming", "outgoing") for unit in ("bytes", "packets")],
+}
 
 
 def files(topology: Topology, node: Node) -> tuple[File, ...]:
@@ -33,7 +38,7 @@ def files(topology: Topology, node: Node) -> tuple[File, ...]:
     config = openstack.ini(ceilometer.common(topology, node, messaging.NOTIFIER))
     return (
         File(ceilometer.CONFIG, config, "root", CEILOMETER.user, 0o640),
-        ceilometer.polling(_METERS),
+        ceilometer.polling(_METERS, _TRAFFIC),
         ceilometer.PROGRAM,
         openstack.worker(CEILOMETER, Service.CEILOMETER_COMPUTE, command, independent=True, needs=ovn.METADATA_AGENT),
     )

@@ -1,14 +1,15 @@
-"""What the users of a cloud begin with: a tiny image, a flavor for it, and the network of the floating IPs."""
+"""What the users of a cloud begin with: a tiny image, flavors, the external network, and a demo project."""
 
 from __future__ import annotations
 
 import json
+from ipaddress import IPv4Network
 from pathlib import Path
 
 from halab.components.recipe import File, Recipe
 from halab.components.secrets import CA_PEM
 from halab.components.services import evacuator, keystone, openstack, ovn, provider
-from halab.components.services.openstack import CINDER, KEYSTONE, NEUTRON
+from halab.components.services.openstack import CINDER, KEYSTONE, NEUTRON, NOVA
 from halab.components.steps import Step
 from halab.components.topology import Topology
 from halab.components.variant import Service
@@ -21,6 +22,21 @@ RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (BOOTSTRAP,))
 GUEST, OUTER = "tiny", "outer"
 #: What the guest needs, in nova's units: MiB, virtual CPUs, GiB.
 SIZE = {"ram": 128, "vcpus": 1, "disk": 1}
+_FLAVORS = {
+    GUEST: SIZE,
+    "small": {"ram": 256, "vcpus": 1, "disk": 2},
+    "medium": {"ram": 512, "vcpus": 1, "disk": 4},
+    "large": {"ram": 1024, "vcpus": 2, "disk": 8},
+}
+#: Instances are often emulated. Without its hardening and self-tests the kernel then boots a quarter sooner.
+_COMMAND_LINE = (
+    "console=ttyS0 quiet mitigations=off nokaslr noreplace-smp init_on_alloc=0 rodata=off lsm=capability "
+    "cryptomgr.notests"
+)
+#: The account in the guest that takes the keypair, and may use sudo.
+GUEST_USER = "tiny"
+#: The project that has a network and a router from the start, its member of the same name, and that member's password.
+DEMO, DEMO_PASSWORD = "demo", "DEMO_USER"
 _WANTED = "/etc/halab/cloud.json"
 
 
@@ -29,11 +45,19 @@ def _users(topology: Topology) -> dict[str, str]:
     return {evacuator.USER: evacuator.PASSWORD} if topology.running(Service.EVACUATOR) else {}
 
 
+def _private(topology: Topology) -> IPv4Network:
+    """Addresses for projects' networks that the stack's own networks do not have."""
+    candidates = (IPv4Network(f"10.{number}.0.0/16") for number in range(1, 256))
+    free = (one for one in candidates if not any(one.overlaps(own.cidr) for own in topology.networks))
+    return next(free, IPv4Network("100.64.0.0/16"))
+
+
 def wanted(topology: Topology) -> str:
     """What cloud_bootstrap.py reads, as JSON; bodies of requests as OpenStack's APIs know them."""
     network = provider.network(topology)
-    # Nova takes events about other projects' instances from nobody else: they have the role before they first log in.
-    trusted = [*(api.user for api in (NEUTRON, CINDER) if topology.running(api.service)), *_users(topology)]
+    # Only admins may send nova events about other projects' instances. And only they see those projects' subnets,
+    # without which nova drops an instance's addresses at its next refresh.
+    trusted = [*(api.user for api in (NOVA, NEUTRON, CINDER) if topology.running(api.service)), *_users(topology)]
     return json.dumps(
         {
             "keystone": openstack.endpoint(topology, KEYSTONE),
@@ -43,10 +67,10 @@ def wanted(topology: Topology) -> str:
             "guest": {
                 "name": GUEST,
                 "folder": "/usr/share/halab/guest",
-                "command_line": "console=ttyS0 quiet",
+                "command_line": _COMMAND_LINE,
                 "hardware": {"hw_video_model": "none", "hw_rng_model": "virtio", "hw_vif_model": "virtio"},
             },
-            "flavor": {"name": GUEST, **SIZE},
+            "flavors": [{"name": name, **size} for name, size in _FLAVORS.items()],
             "network": {
                 "name": OUTER,
                 "router:external": True,
@@ -60,6 +84,15 @@ def wanted(topology: Topology) -> str:
                 "gateway_ip": str(provider.router(topology)),
                 "enable_dhcp": False,
             },
+            # With the default external network, it lets nova create a project's first network: `--auto-network`.
+            "pool": {
+                "name": "default",
+                "prefixes": [str(_private(topology))],
+                "default_prefixlen": 24,
+                "shared": True,
+                "is_default": True,
+            },
+            "demo": {"name": DEMO, "network": "private", "router": "router"},
         },
         indent=2,
     )
@@ -67,7 +100,7 @@ def wanted(topology: Topology) -> str:
 
 def steps(topology: Topology) -> tuple[Step, ...]:
     """`cloud.ready`, after which an instance can be asked for."""
-    passwords = (keystone.HALAB.secret, *_users(topology).values())
+    passwords = (keystone.HALAB.secret, *_users(topology).values(), DEMO_PASSWORD)
     ready = Step(
         name="cloud.ready",
         node=topology.running(Service.NOVA)[0].name,

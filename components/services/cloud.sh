@@ -3,5 +3,5 @@
 
 ready() {
     bootstrap
-    say "cloud: an image, a flavor and the network of the floating IPs are there"
+    say "cloud: an image, flavors, the external network and the demo project are there"
 }

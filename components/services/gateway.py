@@ -57,7 +57,7 @@ table inet halab {{
         iifname $CLOUD ip saddr {topology.cloud.cidr} udp dport 53 accept
         iifname $CLOUD udp dport 67 accept
         iifname $CLOUD ip saddr {topology.cloud.cidr} udp dport {survivors.PORT} accept
-{egress.rules(topology, "input")}    }}
+{provider.pings(topology, node)}{egress.rules(topology, "input")}    }}
     chain forward {{
         type filter hook forward priority filter; policy drop;
         ct state established,related accept

@@ -60,6 +60,12 @@ def forwarding(topology: Topology, node: Node) -> str:
     return rules
 
 
+def pings(topology: Topology, node: Node) -> str:
+    """The input rule by which instances can ping their external network's gateway; "" elsewhere."""
+    rule = f'        iifname "{INTERFACE}" ip daddr {router(topology)} icmp type echo-request accept\n'
+    return rule if node in nodes(topology) else ""
+
+
 def _unless_nic(command: str) -> str:
     """A container has a NIC of that name in the VLAN's place."""
     return f"/bin/sh -c 'systemd-detect-virt --quiet --container || {command}'"

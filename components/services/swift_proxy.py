@@ -20,10 +20,13 @@ from halab.components.variant import Service
 RECIPE = Recipe(Path(__file__).with_name("swift-proxy.sh"), (*openstack.SHARED, swift.RINGS, cloud.BOOTSTRAP))
 CONFIG = f"{swift.FOLDER}/proxy-server.conf"
 _WANTED = "/etc/halab/swift.json"
+#: The role that may use every account and set its quota (keystoneauth's `reseller_admin_role`).
+RESELLER = "ResellerAdmin"
 #: Between a request and its answer, in this order; named as in Swift's package.
 _FILTERS = (
-    *("catch_errors", "gatekeeper", "healthcheck", "memcache", "listing_formats", "bulk", "tempurl", "authtoken"),
-    *("keystoneauth", "copy", "container_quotas", "account_quotas", "slo", "dlo", "versioned_writes", "symlink"),
+    *("catch_errors", "gatekeeper", "healthcheck", "memcache", "listing_formats", "bulk", "tempurl", "formpost"),
+    *("crossdomain", "authtoken", "keystoneauth", "staticweb", "copy", "container_quotas", "account_quotas", "slo"),
+    *("dlo", "versioned_writes", "symlink"),
 )
 
 
@@ -65,8 +68,8 @@ def config(topology: Topology, node: Node) -> str:
 
 def account(topology: Topology) -> str:
     """What cloud_bootstrap.py makes in keystone, as JSON."""
-    # Ceilometer asks for what every project has (keystoneauth's `reseller_admin_role`).
-    measures = {CEILOMETER.user: ["ResellerAdmin"]} if topology.running(Service.CEILOMETER) else {}
+    # Ceilometer asks for what every project has.
+    measures = {CEILOMETER.user: [RESELLER]} if topology.running(Service.CEILOMETER) else {}
     return json.dumps(
         {
             "keystone": openstack.endpoint(topology, KEYSTONE),
@@ -74,6 +77,7 @@ def account(topology: Topology) -> str:
             "users": [SWIFT.user],
             # To check others' tokens, and to list what its own project has, as the gate does.
             "roles": {SWIFT.user: ["service", "reader"], **measures},
+            "unassigned roles": [RESELLER],
         },
         indent=2,
     )

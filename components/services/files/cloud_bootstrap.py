@@ -1,12 +1,13 @@
 """Makes of a cloud's users, images, flavors and networks what is wanted, unless it is there.
 
 In: argv[1] a JSON file, argv[2] the CA certificate; stdin the password of halab's account, and in further lines those
-of the users that are to be made. Only the standard library: a client of OpenStack's takes an emulated guest half a
-minute to load.
+of the users that are to be made, the demo user last. Only the standard library: a client of OpenStack's takes an
+emulated guest half a minute to load.
 """
 
 from __future__ import annotations
 
+import gzip
 import json
 import ssl
 import sys
@@ -17,6 +18,8 @@ from typing import Any
 from urllib.parse import urlsplit
 
 _LIMIT = 900
+#: The description of the demo project and its user. A project or user of that name without it belongs to somebody else.
+_OURS = "Created by halab"
 
 
 class Cloud:
@@ -63,7 +66,7 @@ def user(cloud: Cloud, name: str, password: str) -> None:
         print(f"user {name}: made")
 
 
-def grant(cloud: Cloud, wanted: dict[str, list[str]]) -> None:
+def grant(cloud: Cloud, wanted: dict[str, list[str]], unassigned: list[str]) -> None:
     """Roles in the project service, by user; a role that is not there is made."""
     url = f"{cloud.urls['identity']}/v3"
 
@@ -73,6 +76,8 @@ def grant(cloud: Cloud, wanted: dict[str, list[str]]) -> None:
             found = [cloud.ask("POST", f"{url}/roles", {"role": {"name": name}})[0]["role"]]
         return str(found[0]["id"])
 
+    for role in unassigned:
+        known("role", role)
     project = known("project", "service")
     for name, roles in wanted.items():
         who = known("user", name)
@@ -95,13 +100,15 @@ def image(cloud: Cloud, name: str, description: dict[str, str], content: bytes) 
 
 
 def guest(cloud: Cloud, wanted: dict[str, Any]) -> None:
-    """Kernel and initrd as images of their own, and an almost empty disk that names them."""
+    """Kernel and initrd as images of their own, and the disk that names them."""
     folder, name = Path(wanted["folder"]), wanted["name"]
     raw = {"container_format": "bare", "disk_format": "raw"}
     kernel = image(cloud, f"{name}-kernel", raw, (folder / "vmlinux").read_bytes())
     initrd = image(cloud, f"{name}-initrd", raw, (folder / "initrd").read_bytes())
     boots = {"kernel_id": kernel, "ramdisk_id": initrd, "os_command_line": wanted["command_line"], **wanted["hardware"]}
-    image(cloud, name, {**raw, **boots}, bytes(1 << 20))
+    # In the images of older releases the guest runs from its initrd alone.
+    disk = gzip.decompress((folder / "disk.gz").read_bytes()) if (folder / "disk.gz").exists() else bytes(1 << 20)
+    image(cloud, name, {**raw, **boots}, disk)
 
 
 def flavor(cloud: Cloud, wanted: dict[str, Any]) -> None:
@@ -114,26 +121,64 @@ def flavor(cloud: Cloud, wanted: dict[str, Any]) -> None:
             raise
 
 
-def network(cloud: Cloud, wanted: dict[str, Any], subnet: dict[str, Any]) -> None:
+def ensure(cloud: Cloud, service: str, kind: str, query: str, values: dict[str, Any]) -> Any:
+    """The first resource of a kind that the query finds; without one, a new resource with these values."""
+    url = f"{cloud.urls[service]}/{'v3' if service == 'identity' else 'v2.0'}/{kind}s"
+    if found := cloud.ask("GET", f"{url}?{query}")[0][f"{kind}s"]:
+        return found[0]
+    made = cloud.ask("POST", url, {kind: values})[0][kind]
+    print(f"{kind} {values['name']}: made")
+    return made
+
+
+def external(cloud: Cloud, wanted: dict[str, Any], subnet: dict[str, Any]) -> str:
+    """The id of the external network. It becomes the default unless another network is."""
+    url = f"{cloud.urls['network']}/v2.0/networks"
+    made = ensure(cloud, "network", "network", f"name={wanted['name']}&router:external=true", wanted)
+    ensure(cloud, "network", "subnet", f"network_id={made['id']}", {**subnet, "network_id": made["id"]})
+    if not any(one.get("is_default") for one in cloud.ask("GET", f"{url}?router:external=true")[0]["networks"]):
+        cloud.ask("PUT", f"{url}/{made['id']}", {"network": {"is_default": True}})
+    return str(made["id"])
+
+
+def demo(cloud: Cloud, wanted: dict[str, str], password: str, outer: str, pool: str) -> None:
+    """A project with a member, and a private network that a router connects to the external network."""
+    query, named = f"name={wanted['name']}&domain_id=default", {"name": wanted["name"], "description": _OURS}
+    project = ensure(cloud, "identity", "project", query, {**named, "domain_id": "default"})
+    if project.get("description") != _OURS:
+        return
+    member = ensure(cloud, "identity", "user", query, {**named, "domain_id": "default", "password": password})
+    if member.get("description") == _OURS:
+        role = ensure(cloud, "identity", "role", "name=member", {"name": "member"})
+        path = f"projects/{project['id']}/users/{member['id']}/roles/{role['id']}"
+        cloud.ask("PUT", f"{cloud.urls['identity']}/v3/{path}")
+
+    def owned(kind: str, name: str, **values: Any) -> Any:
+        query = f"name={name}&project_id={project['id']}"
+        return ensure(cloud, "network", kind, query, {"name": name, "project_id": project["id"], **values})
+
+    network = owned("network", wanted["network"])["id"]
+    subnet = owned("subnet", wanted["network"], network_id=network, ip_version=4, subnetpool_id=pool)["id"]
+    router = owned("router", wanted["router"], external_gateway_info={"network_id": outer})["id"]
     url = f"{cloud.urls['network']}/v2.0"
-    found = cloud.ask("GET", f"{url}/networks?name={wanted['name']}")[0]["networks"]
-    made = found[0] if found else cloud.ask("POST", f"{url}/networks", {"network": wanted})[0]["network"]
-    if not made["subnets"]:
-        cloud.ask("POST", f"{url}/subnets", {"subnet": {**subnet, "network_id": made["id"]}})
-        print(f"network {wanted['name']}: made")
+    if not cloud.ask("GET", f"{url}/ports?network_id={network}&device_owner=network:router_interface")[0]["ports"]:
+        cloud.ask("PUT", f"{url}/routers/{router}/add_router_interface", {"subnet_id": subnet})
 
 
 def main() -> None:
     wanted = json.loads(Path(sys.argv[1]).read_text())
     own, *passwords = sys.stdin.read().split()
     cloud = Cloud(wanted["keystone"], wanted["login"], own, sys.argv[2])
-    for name, password in zip(wanted["users"], passwords, strict=True):
+    for name, password in zip(wanted["users"], passwords, strict=False):
         user(cloud, name, password)
-    grant(cloud, wanted["roles"])
+    grant(cloud, wanted["roles"], wanted.get("unassigned roles", []))
     if "guest" in wanted:
         guest(cloud, wanted["guest"])
-        flavor(cloud, wanted["flavor"])
-        network(cloud, wanted["network"], wanted["subnet"])
+        for one in wanted["flavors"]:
+            flavor(cloud, one)
+        outer = external(cloud, wanted["network"], wanted["subnet"])
+        pool = ensure(cloud, "network", "subnetpool", "is_default=true&ip_version=4", wanted["pool"])
+        demo(cloud, wanted["demo"], passwords[-1], outer, pool["id"])
 
 
 main()

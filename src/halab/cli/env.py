@@ -9,7 +9,7 @@ import typer
 from halab.cli import options
 
 HELP = options.prose(
-    """Use OpenStack's clients on this host, as admin of the cloud.
+    """Use OpenStack's clients on this host, as admin of the cloud or as its demo user.
 
 Runs a command in the cloud's network, with its host names, the OS_* login and its CA. Without a command, prints shell
 commands that point openstack at the cloud."""
@@ -22,6 +22,8 @@ eval "$(./halab env)"; openstack catalog list
 ./halab env -- openstack catalog list          the same, in one step
 
 ./halab env --stack mine -- bash               every program reaches the cloud there
+
+./halab env --demo -- openstack server list    as a member of the project demo
 
 ./halab env --format clouds.yaml               for another machine; shows the password
 
@@ -36,12 +38,13 @@ def register(app: typer.Typer) -> None:
 
 def env(
     command: Annotated[
-        list[str] | None, typer.Argument(metavar="COMMAND", help="Run it in the cloud's network, as admin.")
+        list[str] | None, typer.Argument(metavar="COMMAND", help="Run it in the cloud's network.")
     ] = None,
     format_: Annotated[
         Literal["clouds.yaml", "openrc", "ssh-config"] | None,
         typer.Option("--format", help="Print this document instead."),
     ] = None,
+    demo: Annotated[bool, typer.Option("--demo", help="Log in as demo, in a cloud with instances.")] = False,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
     if command and format_:
@@ -49,4 +52,4 @@ def env(
     found = options.deployed(stack)
     from halab.stack.env import run
 
-    return run(found, format_, tuple(command or ()))
+    return run(found, format_, tuple(command or ()), demo=demo)

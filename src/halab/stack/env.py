@@ -1,4 +1,4 @@
-"""OpenStack's clients on this host, as admin of a cloud."""
+"""OpenStack's clients on this host, as admin of a cloud or as its demo user."""
 
 from __future__ import annotations
 
@@ -15,13 +15,15 @@ from typing import NoReturn
 
 from halab import project
 from halab.components import clients, seed
-from halab.components.services import keystone
+from halab.components.services import cloud, keystone
 from halab.components.topology import digest
+from halab.components.variant import Service
 from halab.components.variant.problems import shown
 from halab.embedded.hypervisor.hypervisor import Hypervisor
 from halab.errors import DONE, RefusedError
 from halab.host import names
 from halab.stack import ssh
+from halab.stack.account import Login
 from halab.stack.connection import network, running
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace, write_text
@@ -31,12 +33,16 @@ _PROXIES = {"https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"}
 _BUNDLES = ("SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE")
 
 
-def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> int:
+def run(workspace: Workspace, document: str | None, command: Sequence[str], *, demo: bool = False) -> int:
     """Print a document or lines for a shell, or replace this process by the command."""
+    if demo and not workspace.topology.running(Service.COMPUTE):
+        raise RefusedError(f"--demo: {workspace.stack}: only a cloud with instances has the project demo")
     hypervisor = running(workspace)
     own = Keys.of(workspace)
+    user, secret = (cloud.DEMO, cloud.DEMO_PASSWORD) if demo else ("admin", keystone.ADMIN)
+    login = Login(user, own.secrets.value(secret), user)
     workspace.mark_touched()
-    documents = clients.documents(workspace.topology, str(own.ca), own.secrets.value(keystone.ADMIN))
+    documents = clients.documents(workspace.topology, str(own.ca), login.password, user=user)
     if document == "ssh-config":
         print(ssh.config(workspace, embedded=hypervisor is not None), end="")
         return DONE
@@ -44,12 +50,14 @@ def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> i
         print(documents[document], end="")
         return DONE
     # Beside the keys, so that `down` deletes it.
-    file = own.folder / clients.CLOUDS
+    file = own.folder / f"{'demo-' * demo}{clients.CLOUDS}"
     write_text(file, documents[clients.CLOUDS])
     settings = _settings(workspace, file, os.environ)
     if command:
-        _exec(workspace, own, command, _cleared(os.environ) | settings, hypervisor)
-    again = shlex.join([str(project.own() / "halab"), "env", "--stack", workspace.stack, "--", "openstack"])
+        _exec(workspace, own, login, command, _cleared(os.environ) | settings, hypervisor)
+    again = shlex.join(
+        [str(project.own() / "halab"), "env", "--stack", workspace.stack, *["--demo"] * demo, "--", "openstack"]
+    )
     exports = (f"export {name}={shlex.quote(value)}" for name, value in settings.items())
     print(clients.FORGET, *exports, f'openstack() {{ {again} "$@"; }}', sep="\n")
     if hypervisor:
@@ -62,7 +70,12 @@ def run(workspace: Workspace, document: str | None, command: Sequence[str]) -> i
 
 
 def _exec(
-    workspace: Workspace, own: Keys, command: Sequence[str], environment: dict[str, str], hypervisor: Hypervisor | None
+    workspace: Workspace,
+    own: Keys,
+    login: Login,
+    command: Sequence[str],
+    environment: dict[str, str],
+    hypervisor: Hypervisor | None,
 ) -> NoReturn:
     """Replace this process by the program, in the cloud's network and with its names."""
     program = shutil.which(command[0], path=environment["PATH"])
@@ -75,18 +88,18 @@ def _exec(
             "clients must use the interface admin",
             file=sys.stderr,
         )
-    environment = environment | _login(workspace, own, named) | _trust(own, environment)
+    environment = environment | _variables(workspace, own, login, named) | _trust(own, environment)
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and so would the program
     with network(hypervisor):
         os.execve(program, list(command), environment)
 
 
-def _login(workspace: Workspace, own: Keys, named: bool) -> dict[str, str]:
-    login = workspace.topology, str(own.ca), own.secrets.value(keystone.ADMIN)
+def _variables(workspace: Workspace, own: Keys, login: Login, named: bool) -> dict[str, str]:
+    given = workspace.topology, str(own.ca), login.password
     # Shells that do not know the names go on reading clouds.yaml.
-    file = own.folder / "command-clouds.yaml"
-    write_text(file, clients.documents(*login, named=named)[clients.CLOUDS])
-    return clients.variables(*login, named=named) | {"OS_CLIENT_CONFIG_FILE": str(file)}
+    file = own.folder / f"command-{login.user}-clouds.yaml"
+    write_text(file, clients.documents(*given, named=named, user=login.user)[clients.CLOUDS])
+    return clients.variables(*given, named=named, user=login.user) | {"OS_CLIENT_CONFIG_FILE": str(file)}
 
 
 def _trust(own: Keys, environ: Mapping[str, str]) -> dict[str, str]:
@@ -109,8 +122,8 @@ def _settings(workspace: Workspace, file: Path, environ: Mapping[str, str]) -> d
     found = {"OS_CLOUD": workspace.stack, "OS_CLIENT_CONFIG_FILE": str(file)}
     if environ.keys() & _PROXIES:
         past = (environ.get("no_proxy") or environ.get("NO_PROXY") or "").split(",")
-        cloud = str(workspace.topology.cloud.cidr), f".{workspace.topology.domain}"
-        direct = ",".join(dict.fromkeys([*filter(None, past), *cloud]))
+        inside = str(workspace.topology.cloud.cidr), f".{workspace.topology.domain}"
+        direct = ",".join(dict.fromkeys([*filter(None, past), *inside]))
         found |= {"no_proxy": direct, "NO_PROXY": direct}
     return found
 
