@@ -9,7 +9,7 @@ from pathlib import Path
 
 import yaml
 
-from halab.admission import admission, edit, routes
+from halab.admission import admission, edit, routes, sets
 from halab.admission.known import known
 from halab.admission.machines import running
 from halab.components.topology import Topology, derive
@@ -59,8 +59,17 @@ def _odd(value: object) -> Iterator[Odd]:
             yield from _odd(one)
 
 
-def run(project: Path, name: str, variant: Variant, settings: Sequence[str], example: str | None = None) -> int:
-    """Raises StackError for what the rules of stack files forbid, RefusedError for what this host does."""
+def run(
+    project: Path,
+    name: str,
+    variant: Variant,
+    settings: Sequence[str],
+    example: str | None = None,
+    *,
+    services: str = sets.CORE,
+    ceph: bool = False,
+) -> int:
+    """`services`: a key of sets.SETS. Raises StackError for an invalid stack, and RefusedError for a clash."""
     path = stack_file(project, name, examples=False)
     source = str(path.relative_to(project))
     if path.parent == project / "shipped":
@@ -69,7 +78,12 @@ def run(project: Path, name: str, variant: Variant, settings: Sequence[str], exa
     if pulumis is None:
         raise RefusedError(f"{name}: {source} already exists: edit it, or choose another name")
     owner.require_writable(path)
-    written = _described(_template(project, variant, example), [Setting.read(one) for one in settings])
+    given = [Setting.read(one) for one in settings]
+    written = layout.spaced(_template(project, variant, example).read_text(encoding="utf-8-sig"))
+    if services != sets.CORE or ceph:
+        keys = sets.keys(_topology(name, written, source).stack, services, ceph=ceph)
+        written = _with(written, [Setting(tuple(key.split(".")), value) for key, value in keys.items()])
+    written = _with(written, given)
     topology = _topology(name, written, source)
     taken = _taken(project, name)
     moved = claims.moved(topology.networks, taken)
@@ -112,8 +126,7 @@ def _template(project: Path, variant: Variant, example: str | None) -> Path:
     return files[example]
 
 
-def _described(template: Path, settings: Sequence[Setting]) -> str:
-    written = layout.spaced(template.read_text(encoding="utf-8-sig"))
+def _with(written: str, settings: Sequence[Setting]) -> str:
     for setting in settings:
         try:
             written = edit.put(written, (*_TOP, *setting.path), setting.value)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Annotated
+from typing import Annotated, Literal
 
 import typer
 
@@ -26,6 +26,8 @@ EPILOG = """Examples:
 
 ./halab new mine --variant keepalived
 
+./halab new mine --variant segregated --services instances --storage ceph
+
 ./halab new mine --example full
 
 ./halab new small --set roles.controller.memory=2560 --set roles.compute.count=2
@@ -37,6 +39,14 @@ def new(
     context: typer.Context,
     name: Annotated[str, typer.Argument(metavar="NAME", help="The stack's name: a-z, 0-9 and -.")],
     variant: Annotated[Variant, typer.Option(help="Start from this architecture.")] = Variant.COLLAPSED,
+    services: Annotated[
+        Literal["core", "instances", "full"],
+        typer.Option(help="core: keystone, glance, placement; instances: those of that example; full: all services."),
+    ] = "core",
+    storage: Annotated[
+        Literal["nfs", "ceph"],
+        typer.Option(help="One NFS node, or Ceph on three nodes, for images, volumes and disks."),
+    ] = "nfs",
     example: Annotated[
         str | None,
         typer.Option(metavar="NAME", help=f"Start from an example: {', '.join(example_files(project.ROOT))}."),
@@ -45,9 +55,12 @@ def new(
         list[str] | None, typer.Option("--set", metavar="KEY=VALUE", help="Give a key another value; may be repeated.")
     ] = None,
 ) -> int:
-    source = context.get_parameter_source("variant")
-    if example is not None and source and source.name != "DEFAULT":
-        raise RefusedError(f"--variant: {variant}: an example has its own architecture; give --variant or --example")
+    for option, value, noun in (("variant", variant, "architecture"), ("services", services, "services")):
+        source = context.get_parameter_source(option)
+        if example is not None and source and source.name != "DEFAULT":
+            raise RefusedError(f"--{option}: {value}: an example has its own {noun}; give --{option} or --example")
     from halab.admission.new import run
 
-    return run(project.current(), name, variant, tuple(settings or ()), example)
+    return run(
+        project.current(), name, variant, tuple(settings or ()), example, services=services, ceph=storage == "ceph"
+    )
