@@ -10,6 +10,11 @@ from halab.components.variant import Service, reference
 from halab.fault.catalog import FAULTS, Entry
 
 DOCS = Path(__file__).parents[1] / "docs"
+_IMPOSSIBLE = {
+    Service.NFS: "volume snapshots",
+    Service.OCTAVIA: "amphorae",
+    Service.TROVE: "databases, without your image",
+}
 
 
 def _with_table(page: str, head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -22,7 +27,8 @@ def _service(service: Service) -> tuple[str, ...]:
     facts = service.facts
     needs = [f"{name}'s nodes" if name == facts.beside else name for name in facts.needs]
     needs += [f"{facts.least} nodes"] * (facts.least > 1)
-    return f"`{service}`", str(facts.memory or ""), "yes" * facts.proxied, "can" * facts.managed, ", ".join(needs)
+    cells = str(facts.memory or ""), "yes" * facts.proxied, "can" * facts.managed, ", ".join(needs)
+    return f"`{service}`", *cells, _IMPOSSIBLE.get(service, "")
 
 
 def _fault(fault: Entry) -> str:
@@ -36,7 +42,7 @@ def pages() -> dict[str, str]:
     faults = ((f"`{fault.name}`", _fault(fault)) for fault in FAULTS)
     return {
         "services": _with_table(
-            "services", ("service", "idle MiB", "VIP", "Pacemaker", "needs"), map(_service, Service)
+            "services", ("service", "idle MiB", "VIP", "Pacemaker", "needs", "does not work"), map(_service, Service)
         ),
         "faults": _with_table("faults", ("fault", "what happens"), faults),
         "stack-file": reference.renewed(reference.PAGE.read_text()),

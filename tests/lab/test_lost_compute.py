@@ -7,8 +7,9 @@ import pytest
 from halab import Cloud
 from halab.components.services.cloud import GUEST
 from halab.components.variant import Service
-from halab.fault import workloads
+from halab.fault import Scenario, faults, targets, workloads
 from halab.host.waiting import wait_for
+from tests.lab import tempest
 from tests.lab.catalog import WITH_INSTANCES, survives
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh
@@ -51,8 +52,6 @@ def test_the_api_refuses_a_volume_snapshot_which_could_only_fail(cloud: Cloud) -
 
 def test_a_cold_migration_and_a_resize_move_an_instance(cloud: Cloud) -> None:
     host = "server show cold -f value -c OS-EXT-SRV-ATTR:host"
-    # The tiny guest ignores the power button, for which nova would wait a minute.
-    cli(cloud).openstack(f"image set --property os_shutdown_timeout=1 {GUEST}")
     cli(cloud).openstack(f"server create --image {GUEST} --flavor {GUEST} --no-network --wait cold")
     before = cli(cloud).openstack(host)
     cli(cloud).openstack("server migrate --wait cold")
@@ -97,6 +96,20 @@ def test_libvirt_sets_up_the_tap_of_a_new_instance_that_open_vswitch_has_left_do
             assert sh(cloud, "compute-1", "ls /run/taps-started")
     finally:
         sh(cloud, "compute-1", f"rm {hook}")
+
+
+def test_tempest_s_smoke_tests_pass(cloud: Cloud) -> None:
+    tempest.smoke_passes_with_logins(cli(cloud))
+
+
+def test_the_smoke_tests_of_the_apis_pass_while_a_controller_is_off(cloud: Cloud) -> None:
+    victim = targets.galera_writer(cloud)
+    with Scenario(cloud, {"sql": workloads.SqlInserts()}) as run:
+        with run.inject(faults.PowerOff(victim, stay_off=True)):
+            run.sleep(60)
+            tempest.passes(cli(cloud), "smoke", r"^tempest\.api\.")
+            assert not victim.power_state().runs
+        run.wait_recovered()
 
 
 @pytest.mark.parametrize("name", WITH_INSTANCES)

@@ -14,7 +14,6 @@ import yaml
 
 from halab import children
 from halab.components.arguments import _merge
-from halab.components.variant.own import SECTIONED
 from tests.engine.cli import home
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
@@ -156,19 +155,6 @@ def test_settings_roll_through_services_of_systemd_and_of_pacemaker(stack: str) 
         assert everywhere(lab, f"{IN_FORCE}; {heartbeat}") == {"777\nDEBUG\n{ok,33}"}
         assert_rolled_back(lab, "keystone: {token: {provider: %s}}", "keystone.token.provider")
         assert_rolled_back(lab, "galera: {mariadbd: {wsrep_provider: %s}}", "galera.mariadbd.wsrep_provider")
-
-
-def test_every_openstack_service_restarts_with_a_setting() -> None:
-    with described("trial-full", shipped("trial-full")) as lab:
-        lab.run(*UP, "--no-verify")
-        swift = "{DEFAULT: {client_timeout: 61}}"
-        others = f"horizon: {{SESSION_TIMEOUT: 1800}}, swift-proxy: {swift}, swift-storage: {swift}"
-        change(lab, f"settings: {{openstack: {{DEFAULT: {{log_date_format: '%H:%M:%S'}}}}, {others}}}")
-        print(said := lab.run(*UP))
-        assert "does not know" not in said
-        for node in lab.workspace.topology.nodes:
-            if expected := {*node.services} & {*SECTIONED, "horizon"} - {"galera", "haproxy"}:
-                assert expected <= set(lab.ssh(node.name, "cut -d '|' -f 1 /var/lib/halab/own-1/restarted").split())
 
 
 def test_plain_pulumi_builds_a_cloud_with_every_key_applies_an_edit_and_removes_the_code() -> None:

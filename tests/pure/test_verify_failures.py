@@ -18,7 +18,7 @@ from halab.components.topology import Topology, derive
 from halab.components.variant import load
 from halab.status.model import Health, Member, Reason
 from halab.status.model import Report as HealthReport
-from halab.verify import LOGIN, Context, Finding, Report, tempest
+from halab.verify import LOGIN, Context, Finding, Report
 from halab.verify.checks import (
     CHECKS,
     apis,
@@ -42,16 +42,24 @@ from halab.verify.checks import (
     telemetry,
 )
 from halab.verify.context import Check
+from halab.verify.tempest.results import AREAS
+from halab.verify.tempest.run import Run
+from halab.verify.tempest.selection import Selection
 from tests.pure.standins import nodes
 from tests.pure.standins.cloud import RFB, Answers, Cloud, Prints, check, context
 from tests.pure.standins.openstack import FORM
 from tests.pure.test_scale import PROJECT, example
 
 STACKS = sorted(path.name.split(".")[1] for path in (PROJECT / "stacks").rglob("Pulumi.*.yaml"))
-SMOKE = tempest.smoke(Path("tree"), Path("tempest.log"), ".", lambda result: None)
 FIRST, SECOND, THIRD = (f"controller-{number}" for number in (1, 2, 3))
 ALL, ACCOUNTS, SCHEMAS = r"(?s)\A.*\Z", "\naccounts\n", "\nschemas\n"
+READS = '"length":'
 Connect = Callable[[Cloud], Context]
+
+
+async def smoke(connected: Context) -> list[Finding]:
+    run = Run(connected, Selection(), Path("tree"), Path("tempest.log"))
+    return [*await run.test(), await run.clean()]
 
 
 @cache
@@ -190,12 +198,12 @@ CASES = (
     case(gateway.names, "*: names of the VIPs resolve", "NXDOMAIN",
          Prints("nslookup", ALL, "** server can't find it: NXDOMAIN")),
     case(gateway.uplink, "*: egress is connected", "router does not answer", Prints("busybox ping", ALL, "")),
-    case(backups.backup, "cinder: a volume is restored from its backup", "read nothing", Prints("tail -c", ALL, "")),
+    case(backups.backup, "cinder: a volume is restored from its backup", "read nothing", Prints(READS, ALL, '[""]')),
     case(backups.backup, "cinder: the test volumes and backup are removed", "/backups/id2 was not deleted",
          Answers("DELETE /v3/backups/.*", 400)),
     case(barbican.keys, "barbican: a secret is stored and read through its VIP", "0 of 3 reads returned the stored",
          Answers("GET .*/payload", 500)),
-    case(barbican.keys, "barbican: cinder encrypts a volume with its key", "is not LUKS", Prints("od -An", "2", "0")),
+    case(barbican.keys, "barbican: cinder encrypts a volume with its key", "is not LUKS", Prints(READS, "2", "1")),
     case(barbican.keys, "barbican: the test secret and volume are removed", "/v1/secrets/id1 was not deleted",
          Answers("DELETE /v1/secrets/.*", 403)),
     case(datastores.workers, "trove: a task manager and a conductor on every node",
@@ -207,9 +215,11 @@ CASES = (
     case(instances.instance, "nova: an instance's VNC console is reachable from outside",
          "VNC requires authentication (security types 13", screen=RFB.replace(b"\n\x01\x01", b"\n\x01\x13")),
     case(instances.instance, "cinder: an instance writes to its volume", "but storage-1 has ''",
-         Prints("head -c", ALL, "\0" * 36)),
+         Prints(READS, ALL, '[""]')),
     case(instances.instance, "octavia: an instance answers through a load balancer", "10.0.0.5: boot id other",
          other_after="POST /v2.0/lbaas/loadbalancers"),
+    case(instances.instance, "ceilometer and gnocchi: an instance's traffic is counted", "to have the traffic of",
+         Answers("GET /v1/metric/outgoing/.*", 200, [["2026-01-01T00:00:00", 300.0, 0.0]])),
     case(instances.instance, "nova: an instance is live-migrated", "from a to b: boot id other",
          other_after="GET /v2.1/os-migrations"),
     case(instances.instance, "nova and cinder: an instance with a volume", "the server failed: No valid host was found",
@@ -237,12 +247,12 @@ CASES = (
          "controller-2: /etc/keystone/keystone.conf: insecure_debug of [DEFAULT] is true",
          Prints("$USERS", "false", "true", (SECOND,))),
     *(
-        case(SMOKE, f"tempest: {area}", "0 passed, 0 skipped; tempest.", smoke={area: "fail"})
-        for area in (*tempest._AREAS, "scenario")
+        case(smoke, f"tempest: {area}", "0 passed, 0 skipped, 1 failed; tempest.", smoke={area: "fail"})
+        for area in (*AREAS, "scenario")
     ),
-    case(SMOKE, "tempest: the run completes", "it exited with 137", smoke_code=137),
-    case(SMOKE, "tempest: the test network is removed", "/networks/id1 was not deleted",
-         Answers("DELETE /v2.0/networks/.*", 409)),
+    case(smoke, "tempest: the run completes", "it exited with 137", smoke_code=137),
+    case(smoke, "tempest: its resources are removed", "/images/id1 was not deleted",
+         Answers("DELETE /v2/images/.*", 409)),
 )
 # fmt: on
 
@@ -268,7 +278,7 @@ def without_a_case(report: Report) -> set[str]:
 def test_every_check_of_a_stack_passes_on_a_healthy_cloud_and_has_a_failing_case(name: str, connect: Connect) -> None:
     cloud = Cloud(stack(name))
     connected = connect(cloud)
-    for report in (check(connected), check(connected, SMOKE)):
+    for report in (check(connected), check(connected, smoke)):
         assert (report.failed, report.complete) == ((), True)
         assert without_a_case(report) == set()
     assert {user for user, _ in cloud.openstack.logins} == {"halab"}
@@ -292,7 +302,7 @@ def test_after_one_401_no_check_logs_in_again_and_one_finding_names_the_cause(co
     assert report.summary.endswith("the other checks did not run")
 
 
-@pytest.mark.parametrize("question", [dashboard.login, dashboard.seen, SMOKE], ids=["form", "browser", "tempest"])
+@pytest.mark.parametrize("question", [dashboard.login, dashboard.seen, smoke], ids=["form", "browser", "tempest"])
 def test_horizon_and_tempest_get_no_password_that_keystone_has_rejected(question: Check, connect: Connect) -> None:
     cloud = Cloud(stack("full"))
     cloud.openstack.password = "changed by the user"

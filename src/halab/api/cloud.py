@@ -248,12 +248,16 @@ class Cloud(AbstractContextManager["Cloud"]):
         (connection := self._connect()).wait(until_healthy(connection.workspace, timeout))
 
     @translated()
-    def verify(self, only: str | Sequence[str] = (), *, tempest: bool | str = False) -> Verification:
-        """Run the checks of the subjects `only`, or all. `tempest`: also its smoke tests, or those matching a regex."""
+    def verify(
+        self, only: str | Sequence[str] = (), *, tempest: bool | str = False, tempest_suite: str = ""
+    ) -> Verification:
+        """Run the checks of the subjects `only`, or all.
+
+        `tempest`: also its tests, or those matching a regex, of `tempest_suite`: smoke (the default), interop or all.
+        """
         from halab.verify import command
 
-        tests = "." if tempest is True else tempest or None
-        checks = command.select([only] if isinstance(only, str) else only, tests)
+        checks, tests = command.select([only] if isinstance(only, str) else only, tempest, tempest_suite)
         return command.run(self._connect(), self._reporter, checks, tests)
 
     @translated()

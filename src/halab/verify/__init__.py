@@ -71,7 +71,7 @@ async def run(
     checks: Sequence[Check] | None = None,
     on_finding: Callable[[Finding], None] = lambda finding: None,
 ) -> Report:
-    """Run the checks that only observe concurrently; then, one by one, those that create things, and the retries.
+    """Run the checks that only observe concurrently; then those that create things; then, one by one, the retries.
 
     The report keeps the order of the checks. Never raises for a broken cloud.
     """
@@ -84,9 +84,10 @@ async def run(
         return bool(logins.rejection) or state.failed(health.HEALTHY)
 
     await state.together([check for check in asked if check not in CREATING], cause_known)
-    for check in asked:
-        if check in CREATING and not logins.rejection and not state.failed(health.SERVES):
-            await state.attempt(check)
+    creating = [check for check in asked if check in CREATING]
+    for group in ([check] for check in creating) if context.emulated else [creating]:
+        if not logins.rejection and not state.failed(health.SERVES):
+            await state.together(group, lambda: bool(logins.rejection))
     for _ in range(_RETRIES):
         for check in asked:
             if check not in state.answers and not cause_known():

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
@@ -73,11 +73,15 @@ class Refused(Exception):
 
 @dataclass
 class User:
-    """The account of the checks. `undo`: the requests that delete what they created, repeated until it is gone."""
+    """The account of the checks. `undo`: the requests that delete what they created, repeated until it is gone.
+
+    `headers` go with every request.
+    """
 
     context: Context
     token: str = ""
     undo: list[tuple[Api, str, str, Any]] = field(default_factory=list)
+    headers: Mapping[str, str] = field(default_factory=dict)
 
     async def request(self, api: Api, method: str, path: str, body: Any = None) -> Response:
         """One request through the API's VIP. Raises Refused if keystone gives no token."""
@@ -94,7 +98,7 @@ class User:
     async def _send(self, api: Api, method: str, path: str, body: Any) -> Response:
         topology = self.context.topology
         vip, name = topology.vip(api.service), topology.endpoint_host(api.service)
-        path, headers = _VERSIONS.get(api, "") + path, {"X-Auth-Token": self.token}
+        path, headers = _VERSIONS.get(api, "") + path, {**self.headers, "X-Auth-Token": self.token}
         return await self.context.http(method, str(vip.ip), api.port, path, body=body, headers=headers, tls_name=name)
 
     async def request_json(self, api: Api, method: str, path: str, body: Any = None) -> Any:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
@@ -10,46 +9,53 @@ from functools import partial
 from pathlib import Path
 
 from halab import verify
-from halab.errors import RefusedError
+from halab.embedded.engine.lock import Lock
 from halab.screen import text
 from halab.screen.progress import Reporter
 from halab.stack import account, image, nodes
 from halab.stack.connection import Connection
 from halab.stack.workspace import now
 from halab.status import waiting
-from halab.verify import Context, Finding, Report, tempest
+from halab.verify import Context, Finding, Report
 from halab.verify.checks import CHECKS, about
 from halab.verify.context import Check
+from halab.verify.report import Status, TempestResult
+from halab.verify.tempest import results
+from halab.verify.tempest.run import Run
+from halab.verify.tempest.selection import SMOKE, Selection
 
 #: Seconds for one answer, and for a state to converge.
 _NATIVE, _EMULATED = (60.0, 20.0), (890.0, 400.0)
 #: Extra seconds to converge for a cloud that was just built or changed: its workers start after their APIs.
 SETTLING = 100.0
+#: The subject that stands for no check, but for tempest.
+TEMPEST = "tempest"
 
 
-def select(only: Sequence[str], tests: str | None) -> Sequence[Check]:
-    """The checks of these subjects, or all. Raises RefusedError for an unknown subject or a bad pattern of tests."""
-    checks = about(only)
-    try:
-        re.compile(tests or "")
-    except re.error as error:
-        raise RefusedError(f"--tempest-tests: {tests!r}: no regular expression: {error}") from None
-    return checks
+def select(only: Sequence[str], tests: bool | str, suite: str = "") -> tuple[Sequence[Check], Selection | None]:
+    """The checks of these subjects, or all, and tempest's tests: `tests` is true or a pattern. Raises RefusedError."""
+    subjects = [subject for subject in only if subject != TEMPEST]
+    checks = about(subjects) if subjects or not only else ()
+    wanted = tests or suite or TEMPEST in only
+    return checks, Selection(suite or SMOKE, tests if isinstance(tests, str) else "") if wanted else None
 
 
 def run(
     connection: Connection,
     reporter: Reporter,
     checks: Sequence[Check] = CHECKS,
-    tests: str | None = None,
+    tests: Selection | None = None,
     settling: float = 0.0,
 ) -> Report:
-    """`tests`: a regular expression that selects tempest's smoke tests, which run after the checks."""
+    """`tests`: tempest's tests, which run after the checks."""
     workspace, tree = connection.workspace, image.tree("tempest", reporter.console) if tests else None
     found = context(connection, settling)
     report = connection.wait(verify.run(found, checks, partial(show, reporter)))
     if tests and tree and report.complete:
-        report = replace(report, findings=(*report.findings, *_tempest(connection, found, reporter, tree, tests)))
+        # A run would take the projects of a concurrent run for its own, and delete them.
+        with Lock(workspace.paths.root / "tempest.lock"):
+            judged = _tempest(found, connection, reporter, tests, tree)
+        report = replace(judged, findings=(*report.findings, *judged.findings))
     # The cloud may have been taken down meanwhile.
     if workspace.record() is not None and (len(checks) == len(CHECKS) or not report.ok):
         workspace.note(verified=now() if report.ok else "")
@@ -75,25 +81,38 @@ def context(connection: Connection, settling: float = 0.0) -> Context:
         timeout=timeout,
         secret_names=names,
         containers=nodes.contained(workspace),
+        emulated=connection.domain_type == nodes.EMULATED,
         lag=lag + settling,
         login=account.login(workspace),
         health=partial(waiting.look, connection),
     )
 
 
-def _tempest(connection: Connection, found: Context, reporter: Reporter, tree: Path, tests: str) -> Sequence[Finding]:
-    log, seen = connection.workspace.new_log("tempest"), Counter[str]()
-    reporter.say(f"tempest's smoke tests: log {log}")
+def _tempest(context: Context, connection: Connection, reporter: Reporter, tests: Selection, tree: Path) -> Report:
+    log, seen = connection.workspace.new_log("tempest"), Counter[Status]()
+
+    def count(result: TempestResult) -> None:
+        seen[result.status] += 1
+        passed, skipped, failed = seen[Status.SUCCESS], seen[Status.SKIP], seen[Status.FAIL]
+        spinner.update(f"tempest: {passed} passed, {skipped} skipped, {failed} failed")
+        if not reporter.console.is_terminal:
+            reporter.say(f"{result.status} {result.test}  {text.duration(result.seconds)}")
+
+    tempest = Run(context, tests, tree, log, count)
+    reporter.say(f"tempest, suite {tests.suite}: log {log}")
     with reporter.console.status("tempest: starting") as spinner:
-
-        def count(result: tempest.Result) -> None:
-            seen[result.status] += 1
-            spinner.update(f"tempest: {seen['success']} passed, {seen['skip']} skipped, {seen['fail']} failed")
-            if not reporter.console.is_terminal:
-                reporter.say(f"{result.status} {result.test}  {text.duration(result.seconds)}")
-
-        smoke = tempest.smoke(tree, log, tests, count)
-        return connection.wait(verify.run(found, (smoke,), partial(show, reporter))).findings
+        try:
+            findings = connection.wait(tempest.test())
+        except KeyboardInterrupt:
+            reporter.say("tempest was interrupted: removing its resources; a second Ctrl-C leaves them")
+            show(reporter, connection.wait(tempest.clean()))
+            raise
+        findings.append(connection.wait(tempest.clean()))
+    for line in results.reasons(tempest.results):
+        reporter.say(line)
+    for finding in findings:
+        show(reporter, finding)
+    return Report(context.topology.stack.name, tuple(findings), tempest=tuple(tempest.results))
 
 
 def show(reporter: Reporter, finding: Finding) -> None:

@@ -69,6 +69,7 @@ class Context:
     timeout: float = 890.0
     secret_names: Mapping[str, frozenset[str]] = field(default_factory=dict)
     containers: bool = False
+    emulated: bool = False
     lag: float = 20.0
     login: Login | None = None
     health: Callable[[], Awaitable[HealthReport]] | None = None

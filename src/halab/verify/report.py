@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from enum import StrEnum, auto
 from pathlib import Path
 
 from lxml import etree
@@ -27,16 +28,37 @@ class Finding:
     advice: str = ""
 
 
+class Status(StrEnum):
+    """`excluded`: halab did not run the test. `absent`: the guideline names it, but this tempest lacks it."""
+
+    SUCCESS = auto()
+    FAIL = auto()
+    SKIP = auto()
+    EXCLUDED = auto()
+    ABSENT = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class TempestResult:
+    """One of tempest's tests. `why` is the reason why it did not run, or the last line of its failure."""
+
+    test: str
+    status: Status
+    seconds: float
+    why: str
+
+
 @dataclass(frozen=True, slots=True)
 class Report:
     """All findings of one verification, in the order of the checks. A report without findings is not ok.
 
-    `complete` is false if a failure made the remaining checks pointless.
+    `complete` is false if a failure made the remaining checks pointless. `tempest` has its tests, if it ran.
     """
 
     stack: str
     findings: tuple[Finding, ...]
     complete: bool = True
+    tempest: tuple[TempestResult, ...] = ()
 
     @property
     def ok(self) -> bool:
@@ -64,14 +86,8 @@ class Report:
         return (f"./halab logs --stack {self.stack} --bundle logs.tar.gz (collects the logs of every node)",)
 
     def junit(self) -> bytes:
-        """JUnit XML with a testcase for each finding. A known limitation is skipped, with its source."""
-        suite = etree.Element(
-            "testsuite",
-            name=f"verify {self.stack}",
-            tests=str(len(self.findings)),
-            failures=str(len(self.failed)),
-            skipped=str(sum(bool(finding.by_design) for finding in self.findings)),
-        )
+        """JUnit XML with a testcase for each finding and each of tempest's tests. A known limitation is skipped."""
+        suite = etree.Element("testsuite", name=f"verify {self.stack}")
         for finding in self.findings:
             case = etree.SubElement(
                 suite, "testcase", classname=self.stack, name=finding.check, time=f"{finding.seconds:.3f}"
@@ -80,6 +96,16 @@ class Report:
                 etree.SubElement(case, "skipped", message=_printable(f"by design: {finding.by_design}"))
             kind = "system-out" if finding.ok else "failure"
             etree.SubElement(case, kind).text = _printable(finding.evidence)
+        for result in self.tempest:
+            group, _, name = result.test.rpartition(".")
+            if " " in result.test:  # tearDownClass (GROUP)
+                name, group = result.test.replace("(", "").replace(")", "").split(maxsplit=1)
+            case = etree.SubElement(suite, "testcase", classname=group, name=name, time=f"{result.seconds:.3f}")
+            if result.status is not Status.SUCCESS:
+                kind = "failure" if result.status is Status.FAIL else "skipped"
+                etree.SubElement(case, kind, message=_printable(result.why))
+        for key, path in (("tests", "testcase"), ("failures", "*/failure"), ("skipped", "*/skipped")):
+            suite.set(key, str(len(suite.findall(path))))
         return etree.tostring(suite, xml_declaration=True, encoding="UTF-8", pretty_print=True)
 
     def write_junit(self, path: Path) -> None:

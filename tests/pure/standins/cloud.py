@@ -20,10 +20,13 @@ from halab.components.services.keystone import ADMIN
 from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.status import model
-from halab.verify import Context, Report, client, tempest
+from halab.verify import Context, Report, client
 from halab.verify.browser import BrowserError
 from halab.verify.checks import backups, dashboard, datastores, instances, objects, orchestration, telemetry
 from halab.verify.context import Check, Response
+from halab.verify.report import Status, TempestResult
+from halab.verify.tempest import results
+from halab.verify.tempest.run import Run
 from tests.pure.standins.nodes import Nodes, healthy
 from tests.pure.standins.openstack import LOGIN, OpenStack, Request, response
 
@@ -120,12 +123,12 @@ class Cloud:
             raise ConnectionRefusedError
         return None, SimpleNamespace(close=lambda: None)
 
-    async def tempest(self, user: client.User, *_: Any) -> tuple[list[tempest.Result], int]:
-        areas = [area for area, service in tempest._AREAS.items() if self.topology.running(service)]
+    async def tempest(self, run: Run) -> int:
+        areas = [area for area, service in results.AREAS.items() if self.topology.running(service)]
         tests = {area: f"tempest.api.{area}.test_list" for area in areas} | {"scenario": "tempest.scenario.test_boot"}
-        await tempest._guest(user)
-        results = [tempest.Result(test, self.smoke.get(area, "success"), 1.0, "") for area, test in tests.items()]
-        return results, self.smoke_code
+        for area, test in tests.items():
+            run.results.append(TempestResult(test, Status(self.smoke.get(area, "success")), 1.0, ""))
+        return self.smoke_code
 
 
 class _Broker:
@@ -187,7 +190,8 @@ def context(cloud: Cloud, secrets: Secrets, folder: Path, patch: pytest.MonkeyPa
     patch.setattr(asyncio, "open_connection", cloud.port)
     patch.setattr(dashboard, "PROGRAM", "chromium")
     patch.setattr(dashboard, "Browser", lambda *_: nullcontext(_Browser(cloud.page)))
-    patch.setattr(tempest, "_run", cloud.tempest)
+    patch.setattr(Run, "_tempest", lambda run, *_: cloud.tempest(run))
+    patch.setattr("halab.verify.tempest.run._serving", lambda *_: nullcontext(""))
     patch.setattr(client, "_PAUSE", 0.0)
     patch.setattr(objects, "_LATE", 0.0)
     for module in (backups, datastores, instances, orchestration, telemetry):

@@ -19,6 +19,9 @@ from tests.pure.standins.nodes import BOOT_ID, Nodes
 LOGIN = Login("halab", "a password of its own", "admin")
 FORM = b'<input type="hidden" name="csrfmiddlewaretoken" value="abc123">'
 FLOATING = "172.20.1.130"
+_IDENTITY = ("users", "groups", "roles", "services", "domains")
+#: The key of a list, where that is not the last word of its path.
+_KEYS = {"os-server-groups": "server_groups", "os-aggregates": "aggregates", "types": "volume_types"}
 Reply = tuple[int, Any]
 
 
@@ -60,14 +63,19 @@ class OpenStack:
         if path == "/v3/auth/tokens":
             user = request.body["auth"]["identity"]["password"]["user"]
             return response(201 if self._accepts(user["name"], user["password"]) else 401)
+        if path == "/info":
+            return response(200, {"swift": {}, "slo": {}})
         if "X-Auth-Token" not in request.headers and not path.startswith("/cfn/"):
             return response(401)
         own = {
-            KEYSTONE.port: lambda _: (200, {"projects": [{"id": "p", "name": "admin"}]}),
+            KEYSTONE.port: lambda _: (
+                200,
+                {**dict.fromkeys(_IDENTITY, ()), "projects": [{"id": "p", "name": "admin"}]},
+            ),
             SWIFT.port: self._swift,
             HEAT.port: self._heat,
             TROVE.port: self._trove,
-            GNOCCHI.port: lambda _: (200, [["2026-01-01T00:00:00", 300.0, float(len(*self.files.values()))]]),
+            GNOCCHI.port: self._gnocchi,
         }
         return response(*own.get(request.port, self._rest)(request))
 
@@ -84,6 +92,12 @@ class OpenStack:
         if request.path == horizon.LOGIN:
             return response(302) if known else response(200, FORM, csrftoken="abc")
         return response(200 if known else 302)
+
+    def _gnocchi(self, request: Request) -> Reply:
+        if request.method == "POST":
+            return 200, [{"metrics": {f"network.{way}.bytes": way for way in ("incoming", "outgoing")}}]
+        image = request.path.split("/")[4]
+        return 200, [["2026-01-01T00:00:00", 300.0, float(len(self.files.get(f"/v2/images/{image}", b"traffic")))]]
 
     def _swift(self, request: Request) -> Reply:
         objects = self.nodes.objects
@@ -133,15 +147,21 @@ class OpenStack:
         parent, _, last = path.rpartition("/")
         if path in self.things:
             return 200, {parent.rpartition("/")[2].removesuffix("s"): self.things[path]}
+        if path == "/v2/images/tiny":
+            return 200, {"container_format": "bare", "disk_format": "raw", "visibility": "public", "kernel_id": "k"}
         if last in ("file", "payload"):
-            return 200, self.files[parent]
+            return 200, self.files.get(parent, b"the guest")
         known = {
             "state": "alarm",
             "encryption": {"encryption_key_id": "key"},
-            "ports": {"ports": [{"fixed_ips": [{"subnet_id": "s", "ip_address": "10.0.0.5"}]}]},
+            "ports": {"ports": [{"id": "port", "fixed_ips": [{"subnet_id": "s", "ip_address": "10.0.0.5"}]}]},
             "os-migrations": {"migrations": [{"status": "completed", "source_compute": "a", "dest_compute": "b"}]},
         }
-        return 200, known.get(last, {last: [{"id": name, "name": name} for name in ("tiny", "outer")]})
+        listed = path.removesuffix("/detail")
+        kind = listed.rpartition("/")[2]
+        made = [thing for at, thing in self.things.items() if at.rpartition("/")[0] == listed]
+        shared = [{"id": name, "name": name, "alias": name} for name in ("tiny", "outer")]
+        return 200, known.get(last, {_KEYS.get(kind, kind.replace("-", "_")): [*shared, *made]})
 
     def _post(self, path: str, request: Request) -> Reply:
         parent, _, last = path.rpartition("/")
@@ -159,7 +179,7 @@ class OpenStack:
             return 202, {"restore": {"volume_id": made}}
         kind = "volume_type" if last == "types" else last.removesuffix("s").replace("-", "_")
         thing = {
-            **request.body.get(kind, {}),
+            **request.body.get(kind, request.body),
             **dict.fromkeys(("id", "alarm_id", "secret_ref", "vip_port_id"), made),
             **{"status": "ACTIVE" if kind == "server" else "available", "provisioning_status": "ACTIVE"},
             **{"floating_ip_address": FLOATING, "vip_address": "10.0.0.9"},

@@ -24,8 +24,8 @@ def _of(subjects: Sequence[str]) -> list[Check]:
     return [check for module in modules for check in getattr(module, "CHECKS", ())]
 
 
-#: The checks of every other module in this folder. They create resources, which saturates an emulated cloud, so they
-#: run one at a time.
+#: The checks of every other module in this folder. They create resources, which saturates an emulated cloud, so
+#: there they run one at a time.
 CREATING: Sequence[Check] = _of(_OTHER)
 CHECKS: Sequence[Check] = (*_of(_FIRST), *CREATING, *_of(_LAST))
 #: Subjects of `--only` that select more than the module of their name. Quorum, placement and VIPs are part of health.

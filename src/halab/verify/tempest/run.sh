@@ -1,7 +1,7 @@
 #!/bin/sh
-# Tempest's smoke tests, in a tree in memory that goes with this script's namespaces. In: IMAGES (the checkout's images/), TREE
-# (a folder), ROOT (an empty folder), LOG (a file), CA (a certificate), HOSTS (text of hosts(5)), REPORT (report.py), TESTS and
-# EXCEPT (regular expressions of tests); on stdin tempest.conf, which has a password. Out: a line of JSON for each test.
+# Starts runner.py in a tree in memory that goes with this script's namespaces. In: IMAGES (the checkout's images/), TREE
+# (a folder), ROOT (an empty folder), GIVEN (a folder with ca.pem, hosts and runner.py), LOG (a file), CONCURRENCY; on
+# stdin tempest.conf, which has a password, until a line "."; then runner.py's input.
 set -eu
 # shellcheck source=../../../../images/tree.sh
 . "$IMAGES/tree.sh"
@@ -10,12 +10,11 @@ mount -t tmpfs -o mode=0755 tmpfs "$ROOT"
 tar -C "$TREE" --exclude=./var/cache --exclude=./var/lib/apt --exclude=./dev/* --exclude=./usr/lib/locale/locale-archive -cf - . |
 	tar -C "$ROOT" --numeric-owner -xpf -
 enter_tree "$ROOT"
-(umask 077 && cat >"$ROOT/run/tempest.conf")
+(umask 077 && while IFS= read -r line && [ "$line" != . ]; do printf '%s\n' "$line"; done >"$ROOT/run/tempest.conf")
 : >"$ROOT/run/tempest.log"
 mount --bind "$LOG" "$ROOT/run/tempest.log"
-cp "$CA" "$ROOT/run/ca.pem"
-cp "$REPORT" "$ROOT/run/report.py"
-printf '%s' "$HOSTS" >"$ROOT/etc/hosts"
-# Each answer of a small cloud takes most of its processor: more at once would only wait for one another.
-in_tree "$ROOT" env --chdir=/tmp bash -o pipefail -c 'tempest run --config-file /run/tempest.conf --subunit \
-	--concurrency 2 --regex "($1).*smoke" --exclude-regex "$2" | python3 /run/report.py /run/tempest.log' bash "$TESTS" "$EXCEPT"
+cp "$GIVEN"/* "$ROOT/run/"
+cp "$GIVEN/hosts" "$ROOT/etc/hosts"
+# One of tempest's clients ignores the configured CA.
+in_tree "$ROOT" env --chdir=/tmp --unset=http_proxy --unset=https_proxy SSL_CERT_FILE=/run/ca.pem \
+	python3 /run/runner.py /run/tempest.conf /run/tempest.log "$CONCURRENCY"
