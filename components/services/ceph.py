@@ -61,8 +61,6 @@ def config(topology: Topology, node: Node) -> str:
                 "bluestore_cache_size": str(128 << 20),
                 # The default scheduler benchmarks the disk at every start, and then throttles recovery by the result.
                 "osd_op_queue": "wpq",
-                "osd_recovery_sleep": "0",
-                "osd_recovery_sleep_hdd": "0",
             },
         }
     )

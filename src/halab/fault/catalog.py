@@ -39,6 +39,7 @@ class Entry:
     `until_steady`: after `lasts`, the fault stays for as long as a probe fails, up to that many seconds in all.
     `victims`: the nodes among which the user may choose. `goal_source`: where the goal for its outages comes from.
     `lifecycles`: whether ports, volumes and servers are created meanwhile, which on a small host delays an evacuation.
+    `logins`: whether the probes `token` and `login` run, which on a small host starve a recovery of the storage.
     """
 
     name: str
@@ -57,6 +58,7 @@ class Entry:
     victims: Callable[[Topology], Sequence[str]] = lambda topology: ()
     goal_source: str = "halab's own"
     lifecycles: bool = True
+    logins: bool = True
 
     def limitation(self, domain_type: str) -> str:
         """What a run on this kind of node cannot show, or "". A run with a limitation enters no comparison."""
@@ -436,6 +438,7 @@ FAULTS = (
         _goals(disk=5, instance=5, well=120),
         lacking=_needs_ceph,
         lifecycles=False,
+        logins=False,
     ),
     Entry(
         "ceph-node-off",
@@ -447,6 +450,7 @@ FAULTS = (
         until_steady=_LONG,
         lacking=_needs_ceph,
         lifecycles=False,
+        logins=False,
     ),
     Entry(
         "monitor-cut",
@@ -457,6 +461,7 @@ FAULTS = (
         lasts=BRIEF,
         lacking=_needs_ceph,
         lifecycles=False,
+        logins=False,
     ),
 )
 

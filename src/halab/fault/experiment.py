@@ -105,6 +105,8 @@ def _run(
     held = {node.name: targets.roles(node) for node in fault.nodes}
     load, commentary = standard_workloads(cloud, fault, canary), display.commentary(say)
     load |= lifecycles(cloud.topology) if canary and entry.lifecycles else {}
+    if not entry.logins:
+        del load["token"], load["login"]
     with Scenario(cloud, load, seed=options.seed, progress=commentary, cancel=options.cancel) as scenario:
         play(scenario, entry, fault, options.timeout)
     history = scenario.history

@@ -28,8 +28,8 @@ from halab.verify.client import Refused, User, until
 from halab.verify.command import context
 
 _WRITE = "/cgi-bin/block?"
-#: Bytes of a block and of one of Ceph's objects, and the objects of the canary's volume.
-_BLOCK, _OBJECT, _OBJECTS = 4096, 4 << 20, 256
+#: Bytes of a block and of one of Ceph's objects, and the objects that get the writes: enough to reach every OSD.
+_BLOCK, _OBJECT, _OBJECTS = 4096, 4 << 20, 16
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,11 +99,10 @@ class CanaryRequests(Workload):
 class CanaryWrites(Workload):
     """The canary writes a line to a new block of its volume, and syncs it. A value is the block's number and that line.
 
-    The final read has the line of each of those blocks, as the storage has it. Consecutive writes go to different
-    objects, so they reach every OSD.
+    The final read has the line of each of those blocks, as the storage has it.
     """
 
-    interval, fast_interval, timeout, concurrency = 0.5, None, 2.0, 4
+    interval, fast_interval, timeout, concurrency = 1.0, 0.5, 2.0, 4
 
     def __init__(self, instance: Canary) -> None:
         self._canary, self._written = instance, list[int]()
