@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 from halab.components.parts import Resource, ServicePart
@@ -71,6 +72,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     nodes = topology.running(Service.GLANCE)
     chosen = nodes[1 % len(nodes)]
     schema = openstack.schema(topology, GLANCE, RECIPE, chosen)
+    if topology.running(Service.NOVA):
+        schema = replace(schema, env={**schema.env, "METADEFS": "yes"})
     common = openstack.steps(
         topology,
         GLANCE,

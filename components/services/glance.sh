@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # Glance on one node, beyond what files/api.sh has. MOUNT: the folder of the images, unless they are in Ceph.
+# schema: METADEFS (whether to load the definitions of images' and flavors' properties).
 
 configure() {
     install -d -m 0750 -o "$OWNER" -g "$OWNER" /var/lib/glance/staging /var/lib/glance/tasks
@@ -10,7 +11,7 @@ configure() {
 schema() {
     local known
     schema_by glance-manage db_sync
-    # The metadata definitions, from which Horizon offers properties for images and flavors.
+    [ -n "${METADEFS:-}" ] || return 0
     known=$(database glance GLANCE_DB -e 'SELECT COUNT(*) FROM metadef_namespaces')
     ((known)) || write_database as_user glance-manage db_load_metadefs
 }

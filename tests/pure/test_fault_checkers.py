@@ -261,7 +261,7 @@ def test_a_result_s_times_count_from_the_injection() -> None:
     found = result.timeline(history(events(*happened, Kind.OPERATOR, Kind.RECOVERED)))
     assert [found[key] for key in ("fenced", "well", "ended", "steady")] == [{"a": 1.0}, 4.0, 6.0, 2.5]
     assert (found["hands"], found["events"][0]) == (("operator",), (0.0, "inject"))
-    assert list(found["probes"]) == ["database", "message", "port", "instance"]
+    assert list(found["probes"]) == ["database", "message", "port", "instance", "disk"]
     assert result.timeline(history(events(*happened, Kind.TIMEOUT)))["well"] is None
 
 

@@ -142,7 +142,7 @@ def test_every_fault_does_something_and_leaves_every_node_running_and_no_undo_pe
 
 
 def test_goals_name_probes_or_the_recovery(every: StandIn) -> None:
-    probes = {"ping", "api", "token", "login", "listing", "database", "message", "rpc", "instance"}
+    probes = {"ping", "api", "token", "login", "listing", "database", "message", "rpc", "instance", "disk"}
     assert {name for entry in FAULTS for name in entry.goals(every.topology)} <= {*probes, "well"}
 
 

@@ -24,7 +24,7 @@ from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import Lock
 from halab.errors import RefusedError
 from halab.host import budget, capacity
-from halab.stack import hypervisors
+from halab.stack import hypervisors, nodes
 from halab.stack.claims import EMBEDDED, Taken
 from halab.stack.workspace import Workspace, write_json
 from halab.up import down
@@ -446,7 +446,8 @@ def test_an_up_without_room_is_one_line_with_the_shortfall_and_makes_nothing(
     assert run(["up"]) == 2
     said = capsys.readouterr().err
     assert said.count("\n") == 1
-    need = budget.memory(derive(load(project, "collapsed")), emulated=not os.access("/dev/kvm", os.R_OK | os.W_OK))
+    workspace = Workspace(project, derive(load(project, "collapsed")), Path(os.environ["HALAB_STATE"]))
+    need = budget.memory(workspace.topology, emulated=nodes.expected(workspace) == nodes.EMULATED)
     assert f"memory: {need + budget.RESERVE - 8192} MiB short" in said
     assert "--overcommit" in said
     assert not Path(os.environ["HALAB_STATE"]).exists()

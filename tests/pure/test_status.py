@@ -434,7 +434,7 @@ def test_programs_that_hang_on_a_node_time_out_together_and_the_rest_is_answered
     for name, body in programs.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{body}\n")
         (tmp_path / name).chmod(0o755)
-    text, began = script(topology.node("controller-1"), 2), time.monotonic()
+    text, began = script(topology, topology.node("controller-1"), 2), time.monotonic()
     environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
     done = subprocess.run(["bash", "-s"], input=text, capture_output=True, text=True, timeout=60, env=environment)
     assert (done.returncode, time.monotonic() - began < 8) == (0, True)

@@ -179,24 +179,27 @@ def test_a_question_that_a_busy_guest_missed_is_asked_again_and_a_wrong_answer_i
     assert sorted(finding.check for finding in told) == ["Does it answer", "busy", "wrong"]
 
 
-def test_what_has_the_cloud_make_things_is_asked_alone_when_all_else_is_answered(
-    topology: Topology, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(
+    ("emulated", "order"), [(True, "first first second second"), (False, "first second first second")]
+)
+def test_checks_that_create_resources_come_last_and_on_emulated_nodes_one_at_a_time(
+    topology: Topology, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, emulated: bool, order: str
 ) -> None:
     events: list[str] = []
 
     def asking(name: str) -> Check:
         async def question(_: Context) -> list[Finding]:
-            events.append(f"{name} begins")
+            events.append(name)
             await asyncio.sleep(0)
-            events.append(f"{name} ends")
+            events.append(name)
             return [Finding(name, True, "")]
 
         return question
 
     first, second, looks = asking("first"), asking("second"), asking("looks")
     monkeypatch.setattr(checks, "CREATING", (first, second))
-    report = asyncio.run(run(context(topology, tmp_path), (first, looks, second)))
-    assert events == [f"{name} {what}" for name in ("looks", "first", "second") for what in ("begins", "ends")]
+    report = asyncio.run(run(replace(context(topology, tmp_path), emulated=emulated), (first, looks, second)))
+    assert events == ["looks", "looks", *order.split()]
     assert [finding.check for finding in report.findings] == ["first", "looks", "second"]
 
 
