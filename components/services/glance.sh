@@ -8,10 +8,12 @@ configure() {
     configure_api
 }
 
+count_definitions() { known=$(database glance GLANCE_DB -e 'SELECT COUNT(*) FROM metadef_namespaces'); }
+
 schema() {
     local known
     schema_by glance-manage db_sync
     [ -n "${METADEFS:-}" ] || return 0
-    known=$(database glance GLANCE_DB -e 'SELECT COUNT(*) FROM metadef_namespaces')
+    write_database count_definitions
     ((known)) || write_database as_user glance-manage db_load_metadefs
 }

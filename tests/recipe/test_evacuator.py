@@ -204,7 +204,10 @@ def test_it_says_what_it_sees_and_ends_when_it_is_told_to(site: Site) -> None:
         assert process.wait(100) == 0
 
 
-def test_the_cloud_s_first_step_makes_its_user_and_the_roles_that_are_missing(tmp_path: Path) -> None:
+@pytest.mark.parametrize("demo", ["Created by halab", "the user's own project"])
+def test_the_cloud_s_first_step_makes_what_is_missing_and_leaves_a_foreign_demo_project_alone(
+    tmp_path: Path, demo: str
+) -> None:
     made: list[Any] = []
 
     class Cloud(Api):
@@ -221,7 +224,7 @@ def test_the_cloud_s_first_step_makes_its_user_and_the_roles_that_are_missing(tm
                 made.append((path, body))
                 return 201, {"role": {"id": "new"}}
             kind = path.partition("?")[0].rpartition("/")[2]
-            there = {"id": kind, "name": "tiny", "status": "active", "subnets": ["there"]}
+            there = {"id": kind, "name": "tiny", "status": "active", "is_default": True, "description": demo}
             missing = (kind == "users" and not made) or path.endswith("=measurer")
             return 200, {kind: [] if missing else [there]}
 
@@ -238,10 +241,11 @@ def test_the_cloud_s_first_step_makes_its_user_and_the_roles_that_are_missing(tm
             "roles": {"evacuator": ["admin", "measurer"]},
             "guest": guest,
         }
-        wanted |= {"flavor": {"name": "tiny"}, "network": {"name": "outer"}, "subnet": {}}
+        wanted |= {"flavors": [{"name": "tiny"}], "network": {"name": "outer"}, "subnet": {}, "pool": {}}
+        wanted |= {"demo": {"name": "demo", "network": "private", "router": "router"}}
         (tmp_path / "wanted.json").write_text(json.dumps(wanted))
         command = [sys.executable, str(FILES / "cloud_bootstrap.py"), str(tmp_path / "wanted.json"), str(ca)]
-        done = subprocess.run(command, input="admins\nsecret\n", capture_output=True, text=True, timeout=100)
+        done = subprocess.run(command, input="admins\nsecret\ndemos\n", capture_output=True, text=True, timeout=100)
     assert done.returncode == 0, done.stderr
     (path, body), *roles = made
     assert (path, body["user"]["name"], body["user"]["password"]) == ("/v3/users", "evacuator", "secret")
@@ -249,4 +253,5 @@ def test_the_cloud_s_first_step_makes_its_user_and_the_roles_that_are_missing(tm
         ("/v3/projects/projects/users/users/roles/roles", None),
         ("/v3/roles", {"role": {"name": "measurer"}}),
         ("/v3/projects/projects/users/users/roles/new", None),
+        *[("/v3/projects/projects/users/users/roles/roles", None)] * (demo == "Created by halab"),
     ]
