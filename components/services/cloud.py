@@ -84,7 +84,6 @@ def wanted(topology: Topology) -> str:
                 "gateway_ip": str(provider.router(topology)),
                 "enable_dhcp": False,
             },
-            # With the default external network, it lets nova create a project's first network: `--auto-network`.
             "pool": {
                 "name": "default",
                 "prefixes": [str(_private(topology))],
