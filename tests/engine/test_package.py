@@ -52,7 +52,7 @@ def test_the_examples_work_by_name_and_a_wrong_name_leads_to_them(halab: Halab, 
     assert json.loads(halab("preview", "--stack", "trial", "--json"))["failures"] == []
     halab("new", "all", "--example", "full")
     assert "octavia" in (folder / "lab/stacks/Pulumi.all.yaml").read_text()
-    with pytest.raises(AssertionError, match=rf"in '{folder}/lab'; did you mean instances\?.*; examples: data-tier"):
+    with pytest.raises(AssertionError, match=rf"in '{folder}/lab'; did you mean instances\?.*; examples: ceph, "):
         halab("preview", "--stack", "instance")
 
 
