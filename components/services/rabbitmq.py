@@ -160,6 +160,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             "MEMBERS": " ".join(f"{node.name}/{node.ip}" for node in nodes),
             "PORT": str(PORT),
             "ACCOUNT": USER,
+            "CLONE": resource(topology).clone if managed else "",
         },
         secrets=frozenset({PASSWORD}),
         after=frozenset({step.name for step in start} | ({"pacemaker.ready"} if managed else set())),

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # RabbitMQ on one node. configure: MEMBER (the one whose rebuild undoes it), PEERS (name/address ...), PORT; ready:
-# MEMBERS (name/address ...), PORT, ACCOUNT (the operator's user; its password is the secret RABBITMQ_HALAB);
-# refresh: MEMBERS (this one), PORT, CLONE (its resource, if Pacemaker runs it).
+# MEMBERS (name/address ...), PORT, ACCOUNT (the operator's user; its password is the secret RABBITMQ_HALAB), CLONE
+# (the resource, if Pacemaker runs it); refresh: MEMBERS (this one), PORT, CLONE.
 
 COOKIE=/var/lib/rabbitmq/.erlang.cookie
 RECORD=/var/lib/rabbitmq/mnesia/rabbit@$HOSTNAME/cluster_nodes.config
@@ -118,14 +118,55 @@ recorded() {
     done
 }
 
-joined() {
+listening() {
     local member
     for member in $MEMBERS; do
         retry_until 1800 "AMQP at $member" speaks_amqp "${member##*/}"
     done
-    # Whoever asks may have been rebuilt itself, and still be joining.
-    retry_until 1800 "one RabbitMQ cluster with $MEMBERS" recorded
 }
+
+# Whoever asks may have been rebuilt itself, and still be joining.
+joined() { retry_until 1800 "one RabbitMQ cluster with $MEMBERS" recorded; }
+
+evaluate() { rabbitmqctl --quiet --node "$1" eval "$2" || fail "$1 does not answer; see $HALAB_LOG/$HALAB_STEP.log"; }
+
+# The first of MEMBERS that is not in this node's cluster.
+outsider() {
+    local member
+    for member in $MEMBERS; do
+        grep -q "rabbit@${member%%/*}\b" "$RECORD" || {
+            printf 'rabbit@%s\n' "${member%%/*}"
+            return 0
+        }
+    done
+    return 1
+}
+
+# Peer discovery is a race: a member whose peers miss it once founds a second cluster, and stays there. A member that
+# listens has ended its discovery. The smaller cluster joins the larger one, member by member.
+unite() {
+    local other own=rabbit@$HOSTNAME size='length(rabbit_nodes:list_members()).' ours theirs _
+    for _ in $MEMBERS; do
+        other=$(outsider) || return 0
+        ours=$(evaluate "$own" "$size")
+        theirs=$(evaluate "$other" "$size")
+        if ((ours < theirs)); then join "$own" "$other"; else join "$other" "$own"; fi
+    done
+}
+
+# join NODE MEMBER: it erases NODE's data, and restarts its listener, which Pacemaker would take for a failure.
+join() (
+    local queues maintenance=(crm_resource --resource "$CLONE" --meta)
+    queues=$(evaluate "$1" 'rabbit_amqqueue:count().')
+    [ "$queues" = 0 ] ||
+        fail "$1 and $2 are in two clusters, and a join would erase $queues queues; run ./halab replace ${1#rabbit@}"
+    if [ -n "$CLONE" ]; then
+        trap '"${maintenance[@]}" --delete-parameter maintenance' EXIT
+        "${maintenance[@]}" --set-parameter maintenance --parameter-value true
+    fi
+    rabbitmqctl --node "$1" join_cluster "$2" || fail "$1 did not join $2; see $HALAB_LOG/$HALAB_STEP.log"
+    say "rabbitmq: $1 had founded a second cluster, and has joined $2"
+)
 
 # Whether ACCOUNT may enter, asked over AMQP: rabbitmqctl takes an emulated guest half a minute and more. All is said at
 # once, up to the good-bye: StartOk, TuneOk, Open "/", Close. Who may enter has an OpenOk (10, 41) among the answers.
@@ -184,6 +225,8 @@ size_new_queues() {
 
 ready() {
     local member
+    listening
+    unite
     joined
     for member in $(left); do
         forget "$member"
@@ -217,6 +260,7 @@ replicated() {
 
 # A member counts as joined when it has a replica of every queue: the next one may be rebuilt right after it.
 member() {
+    listening
     joined
     # Before a cloud's first queue there is nothing to ask, which takes an emulated guest half a minute.
     if [ -e "$LATE" ] || compgen -G "${RECORD%/*}/quorum/*/*/config" >/dev/null; then

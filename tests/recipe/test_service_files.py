@@ -28,7 +28,7 @@ from tests.pure.test_scale import example
 
 PROJECT = Path(__file__).resolve().parents[2]
 #: Those of stacks/, and the examples that have the services which they do not.
-STACKS = [*sorted(Variant), "full", "per-service", "endpoint-instances"]
+STACKS = [*sorted(Variant), "full", "per-service", "endpoint-instances", "ceph"]
 SECRETS = Secrets(b"a" * 32, datetime(2026, 1, 1, tzinfo=UTC))
 PLACEHOLDER = re.compile(r"@\{([A-Z0-9_]+)\}")
 
