@@ -22,9 +22,44 @@ sync_schema() { # DATABASE USER COMMAND...
 # An API that is asked nothing connects to no queue.
 export OS_DEFAULT__TRANSPORT_URL=rabbit://localhost
 
-sync_schema nova_api nova nova-manage --config-file /tmp/sync.conf api_db sync
-sync_schema nova_cell0 nova nova-manage --config-file /tmp/sync.conf db sync --local_cell
-sync_schema nova nova nova-manage --config-file /tmp/sync.conf db sync --local_cell
+# Two lanes of about the same length, each with a configuration file of its own.
+second_lane() {
+	conf=/tmp/lane.conf
+	sync_schema neutron neutron neutron-db-manage --config-file "$conf" upgrade heads
+	install -d -o neutron /tmp/ovn
+	for side in nb sb; do
+		runuser -u neutron -- ovsdb-tool create /tmp/ovn/$side.db /usr/share/ovn/ovn-$side.ovsschema
+		runuser -u neutron -- ovsdb-server --detach --pidfile=/tmp/ovn/$side.pid --unixctl=/tmp/ovn/$side.ctl \
+			--remote=punix:/tmp/ovn/$side /tmp/ovn/$side.db
+	done
+	prepare neutron /usr/bin/neutron-api
+	for side in nb sb; do kill "$(cat /tmp/ovn/$side.pid)"; done
+	echo 'import neutron.cmd.eventlet.server' | prepare neutron -
+
+	sync_schema aodh aodh aodh-dbsync --config-file "$conf"
+	echo 'import aodh.api.app, aodh.evaluator, aodh.event, aodh.notifier' | prepare aodh -
+	sync_schema octavia octavia octavia-db-manage --config-file "$conf" upgrade head
+	prepare octavia - <<-END
+		import octavia.api.app, octavia.api.root_controller, octavia.api.drivers.driver_agent.driver_listener
+		import ovn_octavia_provider.agent
+	END
+	sync_schema trove trove trove-manage --config-file "$conf" db_sync
+	prepare trove - <<-END
+		import trove.cmd.common, trove.common.api, trove.conductor.manager, trove.taskmanager.manager
+		import trove.conductor.api, trove.common.rpc.conductor_host_serializer, trove.instance.models
+	END
+	sync_schema gnocchi gnocchi gnocchi-upgrade --config-file "$conf" --skip-storage --skip-incoming
+	runuser -u gnocchi -- python3 /tmp/images/controller/fill_gnocchi.py --config-file "$conf"
+	prepare gnocchi - <<-END
+		import gnocchi.cli.api, gnocchi.cli.metricd, gnocchi.rest.api, gnocchi.storage.redis, gnocchi.incoming.redis
+	END
+}
+second_lane &
+lane=$!
+
+sync_schema nova_api nova nova-manage --config-file "$conf" api_db sync
+sync_schema nova_cell0 nova nova-manage --config-file "$conf" db sync --local_cell
+sync_schema nova nova nova-manage --config-file "$conf" db sync --local_cell
 prepare nova /usr/bin/nova-api-wsgi
 prepare nova /usr/bin/nova-metadata-wsgi
 prepare nova - <<-END
@@ -34,49 +69,23 @@ END
 # They have told the database of themselves.
 mariadb --socket=$socket -e 'DELETE FROM nova.services'
 
-sync_schema neutron neutron neutron-db-manage --config-file /tmp/sync.conf upgrade heads
-install -d -o neutron /tmp/ovn
-for side in nb sb; do
-	runuser -u neutron -- ovsdb-tool create /tmp/ovn/$side.db /usr/share/ovn/ovn-$side.ovsschema
-	runuser -u neutron -- ovsdb-server --detach --pidfile=/tmp/ovn/$side.pid --unixctl=/tmp/ovn/$side.ctl \
-		--remote=punix:/tmp/ovn/$side /tmp/ovn/$side.db
-done
-prepare neutron /usr/bin/neutron-api
-for side in nb sb; do kill "$(cat /tmp/ovn/$side.pid)"; done
-echo 'import neutron.cmd.eventlet.server' | prepare neutron -
-
-sync_schema cinder cinder cinder-manage --config-file /tmp/sync.conf db sync
-prepare cinder /usr/bin/cinder-wsgi --config-file /tmp/sync.conf
+sync_schema cinder cinder cinder-manage --config-file "$conf" db sync
+prepare cinder /usr/bin/cinder-wsgi --config-file "$conf"
 prepare cinder - <<-END
 	import cinder.cmd.scheduler, cinder.cmd.volume, cinder.cmd.backup
 	cinder.objects.register_all()
 	import cinder.scheduler.manager, cinder.volume.manager, cinder.volume.drivers.nfs
 	import cinder.backup.manager, cinder.backup.drivers.nfs
 END
-sync_schema heat heat heat-manage --config-file /tmp/sync.conf db_sync
+sync_schema heat heat heat-manage --config-file "$conf" db_sync
 prepare heat - <<-END
 	import heat.api.aws.ec2token, heat.api.openstack.wsgi, heat.api.openstack.v1, heat.api.cfn.v1
 	import heat.cmd.engine, heat.engine.service, heat.engine.resources
 	heat.engine.resources.initialise()
 END
-sync_schema aodh aodh aodh-dbsync --config-file /tmp/sync.conf
-echo 'import aodh.api.app, aodh.evaluator, aodh.event, aodh.notifier' | prepare aodh -
-sync_schema octavia octavia octavia-db-manage --config-file /tmp/sync.conf upgrade head
-prepare octavia - <<-END
-	import octavia.api.app, octavia.api.root_controller, octavia.api.drivers.driver_agent.driver_listener
-	import ovn_octavia_provider.agent
-END
-sync_schema trove trove trove-manage --config-file /tmp/sync.conf db_sync
-prepare trove - <<-END
-	import trove.cmd.common, trove.common.api, trove.conductor.manager, trove.taskmanager.manager
-	import trove.conductor.api, trove.common.rpc.conductor_host_serializer, trove.instance.models
-END
-sync_schema gnocchi gnocchi gnocchi-upgrade --config-file /tmp/sync.conf --skip-storage --skip-incoming
-runuser -u gnocchi -- python3 /tmp/images/controller/fill_gnocchi.py --config-file /tmp/sync.conf
-prepare gnocchi - <<-END
-	import gnocchi.cli.api, gnocchi.cli.metricd, gnocchi.rest.api, gnocchi.storage.redis, gnocchi.incoming.redis
-END
-for user in nova neutron cinder heat aodh octavia gnocchi trove; do mariadb --socket=$socket -e "DROP USER $user@localhost"; done
+mariadb --socket=$socket -e 'CREATE USER glance@localhost IDENTIFIED VIA unix_socket; GRANT ALL ON glance.* TO glance@localhost'
+configure glance glance
+runuser -u glance -- glance-manage --config-file "$conf" db_load_metadefs
 prepare ceilometer - <<-END
 	import ceilometer.gnocchi_client, ceilometer.notification, ceilometer.service, ceilometer.polling.manager
 END
@@ -94,5 +103,8 @@ prepare horizon - <<-END
 	get_wsgi_application()
 	get_resolver().url_patterns
 END
+
+wait $lane
+for user in glance nova neutron cinder heat aodh octavia gnocchi trove; do mariadb --socket=$socket -e "DROP USER $user@localhost"; done
 
 stop_database

@@ -4,6 +4,7 @@
 data=/var/lib/mysql
 schemas=/usr/share/halab/schema
 socket=/run/mysqld/mysqld.sock
+conf=/tmp/sync.conf
 # A small redo log: it is copied by every state transfer.
 options="--user=mysql --datadir=$data --innodb-log-file-size=16M"
 
@@ -54,9 +55,9 @@ stop_database() {
 
 url() { printf 'mysql+pymysql://%s@localhost/%s?unix_socket=%s' "$1" "$2" $socket; }
 
-# configure USER DATABASE: /tmp/sync.conf, by which a service is that user at its database.
+# configure USER DATABASE: $conf, by which a service is that user at its database.
 configure() {
-	sed -e "s|@URL@|$(url "$1" "$2")|" -e "s|@API_URL@|$(url "$1" nova_api)|" /tmp/images/controller/services.conf >/tmp/sync.conf
+	sed -e "s|@URL@|$(url "$1" "$2")|" -e "s|@API_URL@|$(url "$1" nova_api)|" /tmp/images/controller/services.conf >"$conf"
 }
 
 # note_versions DATABASE: which versions these packages make it; a guest whose database is there has nothing to

@@ -8,14 +8,15 @@ install_start() {
 }
 
 # prepare USER SCRIPT [ARGUMENT...]: adds what a start by SCRIPT takes, a file for WSGI servers or - for stdin. What it is
-# configured with is /tmp/sync.conf.
-prepare() {
+# configured with is $conf. Each adds to the file that the last one wrote, so they take turns.
+prepare() (
 	user=$1
 	shift
+	flock 8
 	file=$(python3 -c 'from halab_start.prepared import FILE; print(FILE)')
 	runuser -u "$user" -- env OS_KEYSTONE_CONFIG_DIR=/tmp/services OS_GLANCE_CONFIG_DIR=/tmp/services \
-		OS_PLACEMENT_CONFIG_DIR=/tmp/services OS_NEUTRON_CONFIG_FILES=/tmp/sync.conf \
-		OS_NOVA_CONFIG_FILES='/etc/nova/api-paste.ini;/tmp/sync.conf' \
-		OS_NOVA_DISABLE_EVENTLET_PATCHING=yes EVENTLET_NO_GREENDNS=yes python3 -m halab_start "$@" >/tmp/start
+		OS_PLACEMENT_CONFIG_DIR=/tmp/services OS_NEUTRON_CONFIG_FILES="${conf:-}" \
+		OS_NOVA_CONFIG_FILES="/etc/nova/api-paste.ini;${conf:-}" \
+		OS_NOVA_DISABLE_EVENTLET_PATCHING=yes EVENTLET_NO_GREENDNS=yes python3 -m halab_start "$@" >/tmp/start 8>&-
 	install -D -m 0644 /tmp/start "$file"
-}
+) 8>/tmp/start.lock

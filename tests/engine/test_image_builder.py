@@ -52,6 +52,17 @@ def test_a_killed_build_leaves_its_scratch_directory_only_until_the_next(
     assert not left.parent.exists()
 
 
+def test_the_layers_of_the_largest_image_do_not_wait_for_those_of_smaller_images(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HALAB_CACHE", str(tmp_path))
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: {0})
+    begun: list[str] = []
+    monkeypatch.setattr(_Builder, "_run", lambda self, name, *_: begun.append(name))
+    build([spec.installed("gateway"), spec.installed("controller-full")])
+    assert begun == ["debian", "base-packages", "controller-packages", "controller-full-packages", "gateway-packages"]
+
+
 def test_an_image_is_not_kept_as_that_of_sources_which_were_edited_while_it_was_built(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

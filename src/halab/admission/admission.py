@@ -317,7 +317,8 @@ def _disk(workspace: Workspace, at: str, others: Sequence[Known]) -> Iterator[st
             if capacity.existing(pool).stat().st_dev == device:
                 uses.append(Use(_called(one, workspace), _to_write(one.topology, pool)))
     need = _to_write(workspace.topology, pool_folder(workspace.topology, at, workspace.paths.pool))
-    need += sum(_UNBUILT for name in pinned.names(workspace.topology) if cache.damage(cache.image_directory(name)))
+    sources = (pinned.source(workspace, name, containers=False) for name in pinned.names(workspace.topology))
+    need += sum(_UNBUILT for source in sources if cache.damage(cache.image_directory(source)))
     if (line := budget.short_of_disk(need, uses, capacity.free(where), str(where))) is not None:
         yield line
 

@@ -10,11 +10,11 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from threading import Event, Semaphore
+from threading import Event
 from typing import TextIO
 
 from halab import children
@@ -60,8 +60,10 @@ def build(
             for killed in (root / "work").glob("*"):
                 _remove(killed)
             builder = _Builder(root, on_progress, way_out)
+            # The largest image decides when the build ends, so none of its layers may wait for a processor.
+            largest_first = sorted(wanted, key=spec.Layer.package_count, reverse=True)
             # Another build may have ended while this one waited.
-            builder.make(cache.to_build(wanted, root, fresh=fresh))
+            builder.make(cache.to_build(largest_first, root, fresh=fresh))
             for layer in wanted:
                 _folder(layer, root)
             for old in cache.unused(root):
@@ -89,27 +91,27 @@ class _Builder:
     stopped: Event = field(default_factory=Event)
 
     def make(self, layers: list[spec.Layer]) -> None:
-        """Each as soon as those below it are there, one for each processor. They come after those below them."""
-        begun: dict[str, Future[float]] = {}
-        processors = Semaphore(len(os.sched_getaffinity(0)))
-
-        def in_turn(layer: spec.Layer) -> float:
-            for below in layer.below.values():
-                if below.name in begun:
-                    begun[below.name].result()
-            with processors:
-                return self._layer(layer)
-
-        with ThreadPoolExecutor(len(layers) or 1) as pool:
+        """One layer for each processor: always the first in the list whose layers below are there."""
+        processors = len(os.sched_getaffinity(0))
+        waiting = list(layers)
+        running: dict[Future[float], str] = {}
+        took: dict[str, float] = {}
+        with ThreadPoolExecutor(processors) as pool:
             try:
-                for layer in layers:
-                    begun[layer.name] = pool.submit(in_turn, layer)
-                cache.learn_seconds({name: took.result() for name, took in begun.items()}, self.root)
+                while waiting or running:
+                    unfinished = {*(layer.name for layer in waiting), *running.values()}
+                    ready = [one for one in waiting if unfinished.isdisjoint(low.name for low in one.below.values())]
+                    for layer in ready[: processors - len(running)]:
+                        waiting.remove(layer)
+                        running[pool.submit(self._layer, layer)] = layer.name
+                    for ended in wait(running, return_when=FIRST_COMPLETED).done:
+                        took[running.pop(ended)] = ended.result()
             except KeyboardInterrupt:
                 self.stopped.set()
                 for process in list(self.scripts):
                     process.kill()
                 raise
+        cache.learn_seconds(took, self.root)
 
     def _layer(self, layer: spec.Layer) -> float:
         """Build one layer; the seconds it took."""

@@ -71,6 +71,10 @@ class Layer:
         below = [layer.key(sources) for layer in self.below.values()]
         return _digest([BUILDER, *below, *self.settings.values(), *_contents(sources, (self.script, *self.reads))])
 
+    def package_count(self) -> int:
+        """How many packages this layer and those below it ask for."""
+        return len(self.settings.get("PACKAGES", "").split()) + sum(map(Layer.package_count, self.below.values()))
+
 
 DEBIAN = Layer("debian", "layer-debian.sh", settings={"SUITE": SUITE})
 
