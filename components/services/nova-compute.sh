@@ -97,6 +97,19 @@ start() {
     say "nova-compute: running"
 }
 
+# A compute that nova does not know yet connects to libvirt before it has an event loop, and gets no events on that
+# connection: each detach waits 20 s, and nova misses an instance's shutdown. Its second start has no such fault.
+events() {
+    local log
+    log=$(journalctl --output cat "_SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID nova-compute.service)")
+    if [[ $log == *'does not support events'* ]]; then
+        systemctl restart nova-compute.service || fail "nova-compute did not restart; see journalctl -u nova-compute"
+        say "nova-compute: restarted, to get libvirt's events"
+    else
+        say "nova-compute: needs no restart"
+    fi
+}
+
 mapped() {
     local seen
     seen=$(database nova_api NOVA_API_DB -e 'SELECT COUNT(*) FROM host_mappings') || return 1

@@ -189,7 +189,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """`configure`, `agent` and `start` on every compute; the gate, asked on a node that has nova's database."""
+    """`configure`, `agent` and `start` on every compute; the gate, on a node that has nova's database; `events`."""
     nodes, asked = topology.running(Service.COMPUTE), topology.running(Service.NOVA)[0]
     # libvirt opens instances' disks as nova, and their volumes as cinder.
     accounts = (rbd.NOVA, rbd.CINDER) if rbd.used(topology) else ()
@@ -270,7 +270,18 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         after=frozenset({"nova.ready", "neutron.ready", *(on(RECIPE, "start", node.name) for node in nodes)}),
         timeout=900,
     )
-    return (*rbd.before(topology, found), ready, *cloud.steps(topology))
+    events = (
+        Step(
+            name=on(RECIPE, "events", node.name),
+            node=node.name,
+            recipe=RECIPE,
+            action="events",
+            after=frozenset({ready.name}),
+            timeout=openstack.START_LIMIT + 60,
+        )
+        for node in nodes
+    )
+    return (*rbd.before(topology, found), ready, *events, *cloud.steps(topology))
 
 
 PART = ServicePart(Service.COMPUTE, steps)

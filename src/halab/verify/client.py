@@ -14,8 +14,8 @@ from halab.components.topology import Node
 from halab.components.variant import Service
 from halab.verify.context import Context, Response
 
-#: Seconds for a deletion, and between two polls.
-_TASK, _PAUSE = 600.0, 2.0
+#: Seconds for a deletion, and at least between two polls.
+_TASK, _PAUSE = 600.0, 0.75
 _T = TypeVar("_T")
 _VERSIONS = {
     openstack.NOVA: "/v2.1",
@@ -151,17 +151,28 @@ class User:
         left = []
         while self.undo:
             api, method, path, body = self.undo.pop()
-
-            async def gone(api: Api = api, method: str = method, path: str = path, body: Any = body) -> bool:
-                answer = await self.request(api, method, path, body)
-                # Neutron has done it when it answers; others have only begun.
-                return answer.status == 404 or (api is openstack.NEUTRON and answer.status < 300)
-
             try:
-                await until(gone, f"{path} to be gone", _TASK)
+                await self._remove(api, method, path, body)
             except (Refused, OSError) as error:
                 left.append(f"{path} was not deleted: {error}")
         return left
+
+    async def _remove(self, api: Api, method: str, path: str, body: Any) -> None:
+        begun = False
+
+        async def gone() -> bool:
+            nonlocal begun
+            if begun:
+                # Nova would work through each further DELETE of a server before the server is gone.
+                seen = await self.request(api, "GET", path)
+                begun = seen.status == 200 and seen.json().get("server", {}).get("OS-EXT-STS:task_state") == "deleting"
+                return seen.status == 404
+            answer = await self.request(api, method, path, body)
+            begun = api is openstack.NOVA and answer.status == 204
+            # Neutron has done it when it answers; others have only begun.
+            return answer.status == 404 or (api is openstack.NEUTRON and answer.status < 300)
+
+        await until(gone, f"{path} to be gone", _TASK)
 
 
 def _next(page: Any, kind: str) -> str:

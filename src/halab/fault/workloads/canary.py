@@ -61,7 +61,8 @@ def canary(cloud: Cloud) -> Iterator[Canary]:
         await instances.answering(user, server, address)
         if not writes(cloud.topology):
             return Canary(server, address)
-        volume = await instances.attach_volume(user, server)
+        volume = await instances.new_volume(user)
+        await instances.attach_volume(user, server, volume)
         await until(lambda: instances.says(user.context, address, f"{_WRITE}0"), "a write to its volume", 600.0)
         return Canary(server, address, volume)
 

@@ -15,7 +15,7 @@ from halab.verify.report import Finding, all_of, cleaned_up
 
 #: Seconds. An instance on an emulated compute is emulated twice: it takes minutes to boot.
 _BOOT, _TASK = 1800.0, 600.0
-_PING = 'ping -q -c 3 -W 10 -I "$source" "$address" | grep transmitted || true\n'
+_PING = 'ping -q -c 3 -i 0.2 -W 10 -I "$source" "$address" | grep transmitted || true\n'
 _NOVA, _NEUTRON, _CINDER, _GLANCE = openstack.NOVA, openstack.NEUTRON, openstack.CINDER, openstack.GLANCE
 _OCTAVIA, _GNOCCHI = openstack.OCTAVIA, openstack.GNOCCHI
 
@@ -42,14 +42,8 @@ async def boot(user: User, name: str, **values: Any) -> tuple[str, str]:
     user.undo.append((_NEUTRON, "PUT", f"/routers/{router}/remove_router_interface", interface))
     floating = await user.create(_NEUTRON, "floatingip", floating_network_id=outer, port_id=port)
     for protocol in ("icmp", "tcp"):
-        await user.create(
-            _NEUTRON,
-            "security_group_rule",
-            security_group_id=group,
-            direction="ingress",
-            ethertype="IPv4",
-            protocol=protocol,
-        )
+        rule = {"security_group_id": group, "direction": "ingress", "ethertype": "IPv4", "protocol": protocol}
+        await user.request_json(_NEUTRON, "POST", "/security-group-rules", {"security_group_rule": rule})
     return str(server["id"]), str(floating["floating_ip_address"])
 
 
@@ -79,20 +73,22 @@ async def _reached(user: User, name: str, server: str, address: str) -> tuple[Fi
     return Finding(check, known == name and " 0% packet loss" in ping, evidence), boot_id
 
 
-async def attach_volume(user: User, server: str) -> str:
-    """Create a volume of 1 GiB for the server, and return its id."""
-    made = (await user.create(_CINDER, "volume", size=1))["id"]
+async def new_volume(user: User) -> str:
+    """Ask for a volume of 1 GiB, and return its id."""
+    return str((await user.create(_CINDER, "volume", size=1))["id"])
+
+
+async def attach_volume(user: User, server: str, made: str) -> None:
     await user.wait_for_status(_CINDER, "volume", made, "available", _TASK)
     attachments = f"/servers/{server}/os-volume_attachments"
     await user.request_json(_NOVA, "POST", attachments, {"volumeAttachment": {"volumeId": made}})
     user.undo.append((_NOVA, "DELETE", f"{attachments}/{made}", None))
     await user.wait_for_status(_CINDER, "volume", made, "in-use", _TASK)
-    return str(made)
 
 
-async def _stored(user: User, server: str, address: str, boot_id: str) -> Finding:
+async def _stored(user: User, server: str, made: str, address: str, boot_id: str) -> Finding:
     """Check that the instance's write to a volume reaches the storage, and that the volume detaches."""
-    made = await attach_volume(user, server)
+    await attach_volume(user, server, made)
 
     async def written() -> bool:
         return await says(user.context, address, "/cgi-bin/disk") == boot_id
@@ -188,13 +184,14 @@ async def instance(context: Context) -> list[Finding]:
         return []
     user, name, found = User(context), f"verify-{random.token_hex(4)}", list[Finding]()
     try:
+        volume = await new_volume(user) if context.topology.running(Service.VOLUME) else None
         server, address = await boot(user, name)
         reached, boot_id = await _reached(user, name, server, address)
         found.append(reached)
         if nova_novncproxy.PORT in gateway.ports(context.topology):
             found.append(await _shown(user, server))
-        if context.topology.running(Service.VOLUME):
-            found.append(await _stored(user, server, address, boot_id))
+        if volume:
+            found.append(await _stored(user, server, volume, address, boot_id))
         if context.topology.running(Service.OCTAVIA):
             found.append(await balanced(user, server, boot_id))
         if context.topology.running(Service.CEILOMETER_COMPUTE):
