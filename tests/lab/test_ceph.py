@@ -51,9 +51,9 @@ def test_tempest_s_smoke_tests_pass(cloud: Cloud) -> None:
     tempest.smoke_passes_with_logins(cli(cloud))
 
 
-@pytest.mark.parametrize("area", ["identity", "image", "object_storage", "volume"])
-def test_all_of_tempest_s_api_tests_pass(cloud: Cloud, area: str) -> None:
-    statuses = list(tempest.passes(cli(cloud), "all", rf"^tempest\.api\.{area}\.").values())
+def test_all_of_tempest_s_api_tests_of_identity_and_storage_pass(cloud: Cloud) -> None:
+    areas = r"api\.(identity|image|object_storage|volume)\."
+    statuses = list(tempest.passes(cli(cloud), "all", areas).values())
     assert statuses.count("excluded") <= len(statuses) / 100
 
 

@@ -97,5 +97,7 @@ def test_the_demo_user_reaches_an_instance_with_a_key_and_user_data_through_a_fo
 
 
 def test_a_new_project_gets_its_first_network_from_nova(lab: Cli) -> None:
-    lab.openstack("server create auto --image tiny --flavor tiny --auto-network --wait")
-    assert "auto_allocated_network" in lab.openstack("server show auto -f value -c addresses")
+    lab.openstack("project create new")
+    lab.openstack("role add member --user demo --project new")
+    demo(lab, "--os-project-name new server create auto --image tiny --flavor tiny --auto-network --wait")
+    assert "auto_allocated_network" in demo(lab, "--os-project-name new server show auto -f value -c addresses")

@@ -56,7 +56,10 @@ def exclusions(topology: Topology, *, serving: bool) -> dict[str, str]:
     found = {
         r"\.test_credentials_create_get_update_delete$": (
             "it moves a credential to another project, which keystone refuses since CVE-2026-90460"
-        )
+        ),
+        r"\.(test_image_web_download_import_with_bad_url|test_task_create_fake_image_location)$": (
+            "it expects glance to accept a URL whose host does not resolve; Debian's glance refuses that with 400"
+        ),
     }
     if not topology.running(Service.COMPUTE):
         found[r"\.volume\..*from_image"] = "it needs the guest's image, which only a cloud with instances has"
