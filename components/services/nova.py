@@ -76,6 +76,8 @@ def config(topology: Topology, node: Node) -> str:
     return openstack.ini(
         {
             **sections,
+            # Otherwise the search for computes begins up to a minute after the scheduler's start.
+            "DEFAULT": {**sections["DEFAULT"], "periodic_fuzzy_delay": "0"},
             "api_database": openstack.database(topology, "nova_api"),
             "conductor": {"workers": "1"},
             "database": openstack.database(topology, "nova"),
@@ -89,7 +91,7 @@ def config(topology: Topology, node: Node) -> str:
                 "enable_proxy_headers_parsing": "true",
                 "max_request_body_size": str(openstack.BODY_LIMIT),
             },
-            "scheduler": {"workers": "1", "discover_hosts_in_cells_interval": "10"},
+            "scheduler": {"workers": "1", "discover_hosts_in_cells_interval": "5"},
             "vnc": nova_novncproxy.proxying(topology, node),
         }
     )
