@@ -21,7 +21,7 @@ def _store(topology: Topology) -> tuple[str, str, dict[str, str]]:
     """Its name, its driver and its options."""
     if rbd.used(topology):
         options = {"rbd_store_pool": rbd.IMAGES, "rbd_store_user": rbd.GLANCE.user, "rbd_store_ceph_conf": rbd.CONFIG}
-        return "ceph", "rbd", options
+        return "ceph", "rbd", {**options, "rbd_thin_provisioning": "true"}
     return "files", "file", {"filesystem_store_datadir": IMAGES, "filesystem_store_file_perm": "0640"}
 
 
@@ -33,6 +33,8 @@ def config(topology: Topology, node: Node) -> str:
             "DEFAULT": {
                 "use_stderr": "true",
                 "enabled_backends": f"{store}:{driver}",
+                # Not copy-image: with one store, glance accepts such a request and does nothing.
+                "enabled_import_methods": "[glance-direct,web-download]",
                 "worker_self_reference_url": f"http://{node.ip}:{GLANCE.port}",
                 "show_multiple_locations": "false",
                 # With an image's place in Ceph, nova and cinder clone it instead of copying it.

@@ -38,10 +38,11 @@ class Account:
         return {"mon": "profile rbd", "mgr": ", ".join(writes), "osd": ", ".join((*writes, *reads))}
 
 
-#: Glance looks for an image's clones before it deletes the image. Nova writes an instance's snapshot as an image.
+#: Glance looks for an image's clones before it deletes the image. Nova uploads an instance's snapshot, since it may not
+#: write images: a clone would need glance's `show_multiple_locations`, which lets users change an image's data.
 GLANCE = Account("glance", (IMAGES,), (VOLUMES, DISKS))
 CINDER = Account("cinder", (VOLUMES, BACKUPS), (IMAGES,))
-NOVA = Account("nova", (DISKS, IMAGES))
+NOVA = Account("nova", (DISKS,), (IMAGES,))
 ACCOUNTS: Mapping[Service, Account] = {
     Service.GLANCE: GLANCE,
     Service.VOLUME: CINDER,

@@ -42,6 +42,8 @@ def config(topology: Topology, node: Node) -> str:
         "delay_auth_decision": "true",
     }
     sections["filter:keystoneauth"] |= {"operator_roles": "admin, member", "project_reader_roles": "reader"}
+    # Behind HAProxy, a redirect would name http and the port of TLS.
+    sections["filter:staticweb"] |= {"url_base": "https://"}
     sections["filter:versioned_writes"] |= {"allow_versioned_writes": "true", "allow_object_versioning": "true"}
     if servers:
         sections["filter:memcache"] |= {

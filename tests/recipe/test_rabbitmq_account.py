@@ -54,7 +54,11 @@ def ready(witness: Witness, port: str, password: str) -> str:
     (folder / "cluster_nodes.config").write_text("{[],[]}.")
     secrets = witness.root / "secrets.env"
     secrets.write_text(f"{rabbitmq.PASSWORD}={password}\n")
-    witness.edits |= {"*) put_files ;;": "*) ;;", "    listening\n    unite\n    joined\n": "", "/etc/halab/secrets.env": str(secrets)}
+    witness.edits |= {
+        "*) put_files ;;": "*) ;;",
+        "    listening\n    unite\n    joined\n": "",
+        "/etc/halab/secrets.env": str(secrets),
+    }
     topology = derive(load(PROJECT, "keepalived"))
     done = witness.run(topology, "rabbitmq.ready", "ready", MEMBERS="controller-1/127.0.0.1", PORT=port)
     assert done.returncode == 0, done.stderr

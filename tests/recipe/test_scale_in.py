@@ -134,7 +134,11 @@ def queue(witness: Witness, action: str, record: str | None, port: str) -> subpr
         folder = witness.root / "rabbitmq" / "mnesia" / f"rabbit@{host}"
         folder.mkdir(parents=True)
         (folder / "cluster_nodes.config").write_text(record)
-    witness.edits |= {"*) put_files ;;": "*) ;;", "    listening\n    unite\n    joined\n": "", "secret RABBITMQ_COOKIE | put_file": ": cookie"}
+    witness.edits |= {
+        "*) put_files ;;": "*) ;;",
+        "    listening\n    unite\n    joined\n": "",
+        "secret RABBITMQ_COOKIE | put_file": ": cookie",
+    }
     witness.edits |= {"converge_unit epmd.socket": ": epmd.socket", "(admitted) ||": ": admitted ||"}
     topology = derive(load(PROJECT, "keepalived"))
     values = {"MEMBERS": "controller-1/127.0.0.1 controller-2/127.0.0.1", "PEERS": "controller-2/127.0.0.1"}
