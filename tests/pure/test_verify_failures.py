@@ -224,7 +224,7 @@ CASES = (
          other_after="GET /v2.1/os-migrations"),
     case(instances.instance, "nova and cinder: an instance with a volume", "the server failed: No valid host was found",
          Answers(r"GET /v2.1/servers/\w+", 200, _NO_HOST)),
-    case(instances.instance, "nova and cinder: the test instance and volume are removed", "id6 was not deleted",
+    case(instances.instance, "nova and cinder: the test instance and volume are removed", "id7 was not deleted",
          Answers("DELETE /v2.0/routers/.*", 409)),
     case(orchestration.engines, "heat: an engine on every node", "controller-2: no engine is up",
          Answers("GET .*/services", 200, {"services": [{"host": SECOND, "status": "down"}]})),

@@ -18,7 +18,9 @@ RABBITMQCTL = """#!/bin/bash
 case $* in
     *list_members*) cat "$FAKE/size.$3" ;;
     *amqqueue:count*) cat "$FAKE/queues.$3" 2>/dev/null || echo 0 ;;
-    *join_cluster*) echo "rabbitmqctl $*" >>"$FAKE/asked"; cp "$FAKE/united" "$FAKE"/../rabbitmq/mnesia/*/cluster_nodes.config ;;
+    *join_cluster*)
+        echo "rabbitmqctl $*" >>"$FAKE/asked"
+        cp "$FAKE/united" "$FAKE"/../rabbitmq/mnesia/*/cluster_nodes.config ;;
 esac
 """
 
