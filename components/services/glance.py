@@ -44,6 +44,8 @@ def config(topology: Topology, node: Node) -> str:
             "database": openstack.database(topology, GLANCE.user),
             store: options,
             "glance_store": {"default_backend": store},
+            # The interoperability guideline's tests upload random bytes as images of every format.
+            **({"image_format": {"require_image_format_match": "false"}} if topology.running(Service.NOVA) else {}),
             "keystone_authtoken": openstack.authtoken(topology, GLANCE, node),
             "oslo_messaging_notifications": messaging.notifications(topology),
             "oslo_messaging_rabbit": messaging.options(topology),

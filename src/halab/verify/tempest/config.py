@@ -35,7 +35,8 @@ class Guest:
 @dataclass(frozen=True, slots=True)
 class Observed:
     """What the cloud's APIs say: neutron's extensions and Swift's middleware. `prefix` begins the name of every
-    resource of the run. `url`: of a qcow2 image that glance can download, or "".
+    resource of the run. `url`: of a qcow2 image that glance can download, or "". `formats_enforced`: glance
+    refuses an image whose data does not have its format.
     """
 
     prefix: str
@@ -43,6 +44,7 @@ class Observed:
     extensions: tuple[str, ...] = ()
     middleware: tuple[str, ...] = ()
     url: str = ""
+    formats_enforced: bool = True
 
 
 def _flags(**flags: object) -> dict[str, str]:
@@ -115,6 +117,7 @@ def config(topology: Topology, account: Login, seen: Observed, *, emulated: bool
         **{name: {"build_timeout": build} for name in ("compute", "network", "volume")},
         # The defaults name a host in the internet.
         "image": {"build_timeout": build, "http_image": seen.url, "http_qcow2_image": seen.url},
+        "image-feature-enabled": _flags(image_format_enforcement=seen.formats_enforced),
         "network-feature-enabled": {
             "api_extensions": ",".join(seen.extensions),
             **_flags(port_security="port-security" in seen.extensions, ipv6_subnet_attributes=True),

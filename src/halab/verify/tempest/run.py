@@ -80,7 +80,15 @@ class Run:
             # Swift does not list this middleware.
             middleware += ["crossdomain"]
         guest = await self._guest(user, given) if topology.running(Service.COMPUTE) else None
-        return Observed(self.prefix, guest, tuple(one["alias"] for one in extensions), tuple(middleware), url)
+        enforced = not topology.running(Service.GLANCE) or await self._formats_enforced(user)
+        return Observed(self.prefix, guest, tuple(one["alias"] for one in extensions), tuple(middleware), url, enforced)
+
+    async def _formats_enforced(self, user: User) -> bool:
+        described = {"name": f"{self.prefix}-no-qcow2", "container_format": "bare", "disk_format": "qcow2"}
+        path = f"/images/{(await user.request_json(GLANCE, 'POST', '/images', described))['id']}"
+        upload = await user.request(GLANCE, "PUT", f"{path}/file", bytes(1024))
+        await user.request_json(GLANCE, "DELETE", path)
+        return upload.status >= 400
 
     async def _guest(self, user: User, given: Path) -> Guest:
         """Tests that rebuild, resize or filter need a second image and a second flavor."""
