@@ -9,15 +9,20 @@ sh /tmp/images/controller.sh
 . /tmp/images/start/prepare.sh
 start_database
 
-sync_schema() { # DATABASE USER COMMAND...
+in_database() { # DATABASE USER COMMAND...
 	database=$1
 	user=$2
 	shift 2
-	mariadb --socket=$socket -e "CREATE DATABASE $database CHARACTER SET utf8mb4;
-		CREATE USER IF NOT EXISTS $user@localhost IDENTIFIED VIA unix_socket; GRANT ALL ON $database.* TO $user@localhost"
+	mariadb --socket=$socket -e "CREATE USER IF NOT EXISTS $user@localhost IDENTIFIED VIA unix_socket;
+		GRANT ALL ON $database.* TO $user@localhost"
 	configure "$user" "$database"
 	runuser -u "$user" -- "$@"
-	note_versions "$database"
+}
+
+sync_schema() { # DATABASE USER COMMAND...
+	mariadb --socket=$socket -e "CREATE DATABASE $1 CHARACTER SET utf8mb4"
+	in_database "$@"
+	note_versions "$1"
 }
 # An API that is asked nothing connects to no queue.
 export OS_DEFAULT__TRANSPORT_URL=rabbit://localhost
@@ -34,6 +39,7 @@ second_lane() {
 	done
 	prepare neutron /usr/bin/neutron-api
 	for side in nb sb; do kill "$(cat /tmp/ovn/$side.pid)"; done
+	mariadb --socket=$socket -e 'DELETE FROM neutron.ovn_hash_ring'
 	echo 'import neutron.cmd.eventlet.server' | prepare neutron -
 
 	sync_schema aodh aodh aodh-dbsync --config-file "$conf"
@@ -83,9 +89,7 @@ prepare heat - <<-END
 	import heat.cmd.engine, heat.engine.service, heat.engine.resources
 	heat.engine.resources.initialise()
 END
-mariadb --socket=$socket -e 'CREATE USER glance@localhost IDENTIFIED VIA unix_socket; GRANT ALL ON glance.* TO glance@localhost'
-configure glance glance
-runuser -u glance -- glance-manage --config-file "$conf" db_load_metadefs
+in_database glance glance glance-manage --config-file "$conf" db_load_metadefs
 prepare ceilometer - <<-END
 	import ceilometer.gnocchi_client, ceilometer.notification, ceilometer.service, ceilometer.polling.manager
 END
