@@ -108,6 +108,7 @@ def test_haproxy_lets_go_of_who_waits_for_a_lost_writer_and_keeps_the_next_one_o
     [
         ("keystone: {DEFAULT: {debug: true, debgu: true}}", "DEFAULT.debug?"),
         ("keystone: {DEFAULT: {memcache_dead_retry: 1}}", "cache.memcache_dead_retry?"),
+        ("glance: {ceph: {rbd_store_chunk_size: 4, rbd_store_chunk_sise: 4}}", "rbd_store_chunk_size?"),
         ("galera: {mariadbd: {userstat: 1, max_conections: 7}}", "max_connections? MariaDB would not start"),
         ("galera: {mariadbd: {max-connections: 7, loose_usertsat: 1}}", "userstat?"),
         ("galera: {mariadbd: {binlog_format: COLUMN}}", "'COLUMN' to 'binlog_format'. MariaDB would not start"),

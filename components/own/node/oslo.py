@@ -40,6 +40,8 @@ def defined(project: str) -> defaultdict[str, dict[str, Any]]:
         known["neutron"].update(login, **by_name(loading.get_adapter_conf_options()))
     elif project == "glance":
         known["os_glance_staging_store"] = known["os_glance_tasks_store"] = known["file"]
+        # glance_store lists a driver under the first of its names.
+        known["rbd"] = known["glance.store.rbd.Store"]
     return known
 
 
@@ -51,7 +53,7 @@ def names(project: str) -> list[str]:
         for name, option in {**(password if "auth_type" in options else {}), **options}.items():
             found.append(f"{section}.{name}")
             found += [f"{old.group or section}.{old.name or name}" for old in option.deprecated_opts]
-            if (project, section) in (("cinder", "backend_defaults"), ("glance", "file")):
+            if (project, section) in (("cinder", "backend_defaults"), ("glance", "file"), ("glance", "rbd")):
                 found.append(f"*.{name}")
     return found
 
