@@ -36,6 +36,7 @@ class Cli:
     stack: str
     folder: Path
     settings: Mapping[str, str] = field(default_factory=dict)
+    timeout: int = LIMIT
 
     @property
     def workspace(self) -> Workspace:
@@ -53,7 +54,7 @@ class Cli:
     def run(self, *arguments: str, code: int = 0) -> str:
         """The command's output; with a `code` other than 0, its errors too."""
         began = time.monotonic()
-        done = children.ask([ROOT / "halab", *arguments], env=self.environment, timeout=LIMIT)
+        done = children.ask([ROOT / "halab", *arguments], env=self.environment, timeout=self.timeout)
         print(f"[lab] {self.stack}: {' '.join(arguments)}: {time.monotonic() - began:.1f} s", flush=True)
         assert done.returncode == code, f"{done.stderr[-6000:]}\n{done.stdout[-6000:]}"
         return done.stdout + (done.stderr if code else "")
