@@ -70,6 +70,11 @@ def test_snapshots_are_claimed_only_where_cinder_makes_them(stack: str, snapshot
     assert told(example(stack))["volume-feature-enabled"]["snapshot"] == snapshots
 
 
+@pytest.mark.parametrize(("enforced", "said"), [(True, "true"), (False, "false")])
+def test_a_format_check_is_claimed_only_where_glance_makes_it(collapsed: Topology, enforced: bool, said: str) -> None:
+    assert told(collapsed, formats_enforced=enforced)["image-feature-enabled"]["image_format_enforcement"] == said
+
+
 def test_no_test_downloads_from_the_internet(collapsed: Topology) -> None:
     assert (told(collapsed)["image"]["http_image"], told(collapsed)["image"]["http_qcow2_image"]) == ("", "")
 
