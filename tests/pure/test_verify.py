@@ -180,10 +180,10 @@ def test_a_question_that_a_busy_guest_missed_is_asked_again_and_a_wrong_answer_i
 
 
 @pytest.mark.parametrize(
-    ("emulated", "order"), [(True, "first first second second"), (False, "first second first second")]
+    ("emulated", "cores", "order"), [(True, 8, "ccaabb"), (False, 1, "cacabb"), (False, 3, "cabcab")]
 )
-def test_checks_that_create_resources_come_last_and_on_emulated_nodes_one_at_a_time(
-    topology: Topology, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, emulated: bool, order: str
+def test_checks_that_create_resources_come_last_and_take_turns_with_the_longest_first(
+    topology: Topology, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, emulated: bool, cores: int, order: str
 ) -> None:
     events: list[str] = []
 
@@ -196,11 +196,13 @@ def test_checks_that_create_resources_come_last_and_on_emulated_nodes_one_at_a_t
 
         return question
 
-    first, second, looks = asking("first"), asking("second"), asking("looks")
-    monkeypatch.setattr(checks, "CREATING", (first, second))
-    report = asyncio.run(run(replace(context(topology, tmp_path), emulated=emulated), (first, looks, second)))
-    assert events == ["looks", "looks", *order.split()]
-    assert [finding.check for finding in report.findings] == ["first", "looks", "second"]
+    a, b, c, looks = map(asking, ["a", "b", "c", "looks"])
+    monkeypatch.setattr(checks, "CREATING", (a, b, c))
+    monkeypatch.setattr(checks, "LONGEST", c)
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: range(cores))
+    report = asyncio.run(run(replace(context(topology, tmp_path), emulated=emulated), (a, looks, b, c)))
+    assert events == ["looks", "looks", *order]
+    assert [finding.check for finding in report.findings] == ["a", "looks", "b", "c"]
 
 
 def test_a_subject_alone_can_be_asked_about_and_an_unknown_one_is_refused_by_name() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
@@ -48,10 +49,15 @@ class _Run:
             seconds = round(time.monotonic() - start, 2)
             self.record(check, [replace(finding, seconds=seconds) for finding in findings])
 
-    async def together(self, checks: Sequence[Check], hopeless: Callable[[], bool]) -> None:
-        """Run the checks concurrently. Once `hopeless`, pending checks get a grace period, and another to clean up."""
-        start, grace = time.monotonic(), self.context.lag / 4
-        tasks = {asyncio.create_task(self.attempt(check)): check for check in checks}
+    async def together(self, checks: Sequence[Check], at_once: int, hopeless: Callable[[], bool]) -> None:
+        """Start the checks in order. Once `hopeless`, running checks get a grace period, and another to clean up."""
+        start, grace, turns = time.monotonic(), self.context.lag / 4, asyncio.Semaphore(at_once)
+
+        async def in_turn(check: Check) -> None:
+            async with turns:
+                await self.attempt(check)
+
+        tasks = {asyncio.create_task(in_turn(check)): check for check in checks}
         pending = set(tasks)
         try:
             while pending and not hopeless():
@@ -75,7 +81,7 @@ async def run(
 
     The report keeps the order of the checks. Never raises for a broken cloud.
     """
-    from halab.verify.checks import CHECKS, CREATING, health
+    from halab.verify.checks import CHECKS, CREATING, LONGEST, health
 
     asked, logins = tuple(checks if checks is not None else CHECKS), context.logins
     state = _Run(context, on_finding)
@@ -83,11 +89,11 @@ async def run(
     def cause_known() -> bool:
         return bool(logins.rejection) or state.failed(health.HEALTHY)
 
-    await state.together([check for check in asked if check not in CREATING], cause_known)
-    creating = [check for check in asked if check in CREATING]
-    for group in ([check] for check in creating) if context.emulated else [creating]:
-        if not logins.rejection and not state.failed(health.SERVES):
-            await state.together(group, lambda: bool(logins.rejection))
+    await state.together([check for check in asked if check not in CREATING], len(asked), cause_known)
+    if not logins.rejection and not state.failed(health.SERVES):
+        creating = sorted((check for check in asked if check in CREATING), key=lambda check: check is not LONGEST)
+        at_once = 1 if context.emulated else max(2, len(os.sched_getaffinity(0)))
+        await state.together(creating, at_once, lambda: bool(logins.rejection))
     for _ in range(_RETRIES):
         for check in asked:
             if check not in state.answers and not cause_known():

@@ -24,9 +24,11 @@ def _of(subjects: Sequence[str]) -> list[Check]:
     return [check for module in modules for check in getattr(module, "CHECKS", ())]
 
 
-#: The checks of every other module in this folder. They create resources, which saturates an emulated cloud, so
-#: there they run one at a time.
+#: The checks of every other module in this folder. They create resources, which keeps a core busy and saturates an
+#: emulated cloud, so they take turns.
 CREATING: Sequence[Check] = _of(_OTHER)
+#: It starts first, and the others use the processor while it waits.
+(LONGEST,) = _of(["instances"])
 CHECKS: Sequence[Check] = (*_of(_FIRST), *CREATING, *_of(_LAST))
 #: Subjects of `--only` that select more than the module of their name. Quorum, placement and VIPs are part of health.
 _SELECTS = {
