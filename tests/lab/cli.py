@@ -56,7 +56,8 @@ class Cli:
         began = time.monotonic()
         done = children.ask([ROOT / "halab", *arguments], env=self.environment, timeout=self.timeout)
         print(f"[lab] {self.stack}: {' '.join(arguments)}: {time.monotonic() - began:.1f} s", flush=True)
-        assert done.returncode == code, f"{done.stderr[-6000:]}\n{done.stdout[-6000:]}"
+        failed = [line for line in done.stderr.splitlines() if line.startswith("FAILED")]
+        assert done.returncode == code, "\n".join([*failed, done.stderr[-6000:], done.stdout[-6000:]])
         return done.stdout + (done.stderr if code else "")
 
     def json(self, *arguments: str) -> Any:
