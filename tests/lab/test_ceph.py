@@ -6,6 +6,7 @@ import pytest
 
 from halab import Cloud
 from halab.components.variant import Service
+from halab.host.waiting import wait_for
 from halab.verify import volumes
 from halab.verify.command import context
 from tests.lab import tempest
@@ -26,6 +27,8 @@ def test_the_catalog_s_fault_loses_no_synced_block(cloud: Cloud, name: str) -> N
 
 def test_a_stopped_osd_degrades_the_cloud_and_no_other_node_is_replaced_meanwhile(cloud: Cloud) -> None:
     with undone(cloud, "storage-2", "systemctl stop ceph-osd", "systemctl start ceph-osd"):
+        # The placement groups are inactive while they peer, and until the manager's next report.
+        assert wait_for(lambda: status(cloud)["health"] == "degraded", 60)
         report = status(cloud)
         refusal = cli(cloud).run("replace", "storage-1", "--yes", code=2)
     cloud.wait_healthy(300)
