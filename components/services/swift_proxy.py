@@ -32,7 +32,8 @@ _FILTERS = (
 
 def config(topology: Topology, node: Node) -> str:
     """proxy-server.conf. A copy on a node that does not answer costs `conn_timeout`: then another is asked as well."""
-    servers = memcached.used(topology, node)
+    # Also with `cache: local`: a proxy invalidates its record of an account or container only in its own memcached.
+    servers = memcached.places(topology.running(Service.MEMCACHED))
     filters = [name for name in _FILTERS if servers or name != "memcache"]
     sections = {f"filter:{name}": {"use": f"egg:swift#{name}"} for name in filters}
     sections["filter:authtoken"] = {

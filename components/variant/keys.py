@@ -84,7 +84,7 @@ TOP: tuple[Key, ...] = (
     Key(
         "cache",
         Choice.of(CacheScope),
-        "whether an API uses every memcached, or only its own node's",
+        "whether an API uses every memcached, as Swift always does, or only its own node's",
         CacheScope.SHARED,
     ),
     Key(

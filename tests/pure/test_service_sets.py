@@ -9,6 +9,7 @@ import pytest
 
 from halab.admission import new
 from halab.components.plan import plan
+from halab.components.services import keystone, swift_proxy
 from halab.components.topology import derive
 from halab.components.variant import Service, Stack, Variant, load
 from halab.project import ROOT
@@ -75,3 +76,12 @@ def test_the_core_set_can_keep_its_images_on_ceph(project: Path) -> None:
 def test_set_overrides_the_set(project: Path) -> None:
     stack = written(project, Variant.COLLAPSED, "instances", "roles.compute.count=4")
     assert len(derive(stack).running(Service.COMPUTE)) == 4
+
+
+def test_swift_s_proxies_share_their_caches_also_where_the_other_apis_do_not(project: Path) -> None:
+    topology = derive(written(project, Variant.CLONED, "instances"))
+    nodes = topology.running(Service.SWIFT_PROXY)
+    every = ",".join(f"{node.ip}:11211" for node in nodes)
+    for node in nodes:
+        assert f"\nmemcache_servers = {every}\n" in swift_proxy.config(topology, node)
+        assert every not in keystone.config(topology, node)
