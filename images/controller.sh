@@ -23,6 +23,9 @@ rabbitmq=$!
 install -d -m 2750 -o mysql -g adm /var/log/mysql
 # shellcheck source=images/controller/database.sh
 . /tmp/images/controller/database.sh
+# With MariaDB's own default, CONVERT TO CHARACTER SET gives a table another collation on the writer than on Galera's
+# other members. The option comes with the image's schemas, because a foreign key needs one collation on both sides.
+printf "[mariadbd]\ncharacter_set_collations = ''\n" >/etc/mysql/mariadb.conf.d/90-halab-collations.cnf
 rm -rf "${data:?}"/*
 # shellcheck disable=SC2086
 mariadb-install-db $options --auth-root-authentication-method=socket --skip-test-db >/dev/null

@@ -168,6 +168,15 @@ class TestVerify:
         assert f"memcached on {SECOND}" in checks[HEALTHY]["evidence"]
         verify(cloud, "health")
 
+    @pytest.mark.thorough
+    def test_a_table_that_is_converted_to_a_character_set_is_the_same_on_every_member(self, cloud: Cloud) -> None:
+        ddl = "CREATE TABLE mine.t (name VARCHAR(9) PRIMARY KEY); ALTER TABLE mine.t CONVERT TO CHARACTER SET utf8"
+        try:
+            sh(cloud, FIRST, f"mariadb -e 'CREATE DATABASE mine; {ddl}'")
+            verify(cloud, "replication")
+        finally:
+            sh(cloud, FIRST, "mariadb -e 'DROP DATABASE IF EXISTS mine'")
+
     @pytest.mark.long
     def test_a_user_s_own_resource_failure_record_and_ddl_under_way_fail_no_check(self, cloud: Cloud) -> None:
         ddl = "CREATE TABLE mine.t (n INT PRIMARY KEY); CREATE USER me; DROP TABLE mine.t; DROP USER me"
