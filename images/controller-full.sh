@@ -89,6 +89,10 @@ prepare heat - <<-END
 	import heat.cmd.engine, heat.engine.service, heat.engine.resources
 	heat.engine.resources.initialise()
 END
+sync_schema barbican barbican barbican-manage db upgrade --db-url "$(url barbican barbican)"
+prepare barbican - <<-END
+	import barbican.api.app, barbican.api.middleware.context, barbican.cmd.worker, barbican.plugin.crypto.simple_crypto
+END
 in_database glance glance glance-manage --config-file "$conf" db_load_metadefs
 prepare ceilometer - <<-END
 	import ceilometer.gnocchi_client, ceilometer.notification, ceilometer.service, ceilometer.polling.manager
@@ -109,6 +113,6 @@ prepare horizon - <<-END
 END
 
 wait $lane
-for user in glance nova neutron cinder heat aodh octavia gnocchi trove; do mariadb --socket=$socket -e "DROP USER $user@localhost"; done
+for user in glance nova neutron cinder heat barbican aodh octavia gnocchi trove; do mariadb --socket=$socket -e "DROP USER $user@localhost"; done
 
 stop_database
