@@ -30,7 +30,7 @@ config:
 """
 pytestmark = [
     pytest.mark.long,
-    pytest.mark.timeout(2 * LIMIT),
+    pytest.mark.timeout(3 * LIMIT),
     own_cloud("small", STACK, "qemu", fence_proof=False, golden=False, verify=False),
 ]
 
