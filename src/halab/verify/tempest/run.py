@@ -88,6 +88,8 @@ class Run:
         path = f"/images/{(await user.request_json(GLANCE, 'POST', '/images', described))['id']}"
         upload = await user.request(GLANCE, "PUT", f"{path}/file", bytes(1024))
         await user.request_json(GLANCE, "DELETE", path)
+        if upload.status >= 500:
+            raise Refused(f"glance answered {upload.status} to the upload of a trial image")
         return upload.status >= 400
 
     async def _guest(self, user: User, given: Path) -> Guest:
