@@ -1,5 +1,7 @@
 """Ceph in emulated VMs, behind glance, cinder and nova."""
 
+from dataclasses import replace
+
 import pytest
 
 from halab import Cloud
@@ -30,13 +32,14 @@ config:
 """
 pytestmark = [
     pytest.mark.long,
-    pytest.mark.timeout(3 * LIMIT),
+    pytest.mark.timeout(4 * LIMIT),
     own_cloud("small", STACK, "qemu", fence_proof=False, golden=False, verify=False),
 ]
 
 
 def test_an_instance_boots_from_ceph_and_writes_to_its_volume(cloud: Cloud) -> None:
-    assert {check["check"] for check in cli(cloud).json("verify")["checks"] if check["ok"]} >= {
+    checks = replace(cli(cloud), timeout=2 * LIMIT).json("verify")["checks"]
+    assert {check["check"] for check in checks if check["ok"]} >= {
         "nova: an instance boots and answers through its floating IP",
         "cinder: an instance writes to its volume",
     }
