@@ -170,10 +170,29 @@ class TimersArgs(TypedDict, total=False):
     vip_monitor: int
 
 
+class BmcArgs(TypedDict, total=False):
+    address: str
+    user: str
+    password_file: str
+    port: int
+
+
+class HostArgs(TypedDict, total=False):
+    """This machine has no `uri`. `memory` is in MiB."""
+
+    uri: str
+    address: str
+    memory: int
+    bmc: BmcArgs
+
+
 class HypervisorArgs(TypedDict, total=False):
     uri: str
     domain_type: Literal["auto", "kvm", "lxc", "qemu"]
     disk_cache: Literal["unsafe", "writeback", "none", "directsync"]
+    hosts: Mapping[str, HostArgs]
+    mtu: int
+    quorums_apart: bool
 
 
 class CloudArgs(TypedDict, total=False):

@@ -6,19 +6,22 @@ domain (`deleted_with`). Steps on other nodes that list it in `members` are undo
 
 from __future__ import annotations
 
+import base64
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
+from functools import partial
 from typing import Protocol
 
 import pulumi
 from pulumi_command import local, remote
 
-from halab.components import invocation
+from halab.components import bmc, invocation
+from halab.components.cluster import fencing
 from halab.components.recipe import File
 from halab.components.secrets import ENDPOINT_PEM, KEYSTONE_HOSTS, LIBVIRT_PEM, Secrets
 from halab.components.steps import BOOT, Step, StepGraph
 from halab.components.topology import Topology
-from halab.components.variant import Service
+from halab.components.variant import Bmc, Service
 
 SECRETS_FILE = "/etc/halab/secrets.env"
 #: Seconds for a step's undo, which must not hang on a member that is dead.
@@ -67,13 +70,22 @@ def secrets_file(names: Iterable[str], topology: Topology, secrets: Secrets) -> 
     """What `secret` and `put_file` of lib.sh read on a node: a line NAME=value for each name."""
     # A wildcard, so that a new VIP name changes nothing: MariaDB keeps the certificate that it started with.
     hosts = [f"*.{topology.domain}"]
-    named = {
+    named: dict[str, Callable[[], str]] = {
         ENDPOINT_PEM: lambda: secrets.endpoint_pem(hosts, topology.certified),
         LIBVIRT_PEM: lambda: secrets.libvirt_pem(hosts),
         KEYSTONE_HOSTS: lambda: secrets.keystone_hosts(node.name for node in topology.running(Service.KEYSTONE)),
+        **{fencing.password(host): partial(_bmc_password, host.bmc) for host in topology.stack.hosts if host.bmc},
     }
     lines = [f"{name}={named[name]() if name in named else secrets.value(name)}\n" for name in sorted(names)]
     return File(SECRETS_FILE, "".join(lines), mode=0o600)
+
+
+def _bmc_password(given: Bmc) -> str:
+    """Empty in a preview without the file; an update has been refused by now."""
+    try:
+        return base64.b64encode(bmc.password(given).encode()).decode()
+    except ValueError:
+        return ""
 
 
 class Stage(pulumi.ComponentResource):

@@ -39,9 +39,10 @@ def steps(graph: StepGraph, title: str = "steps") -> str:
     return _digraph(title, "rankdir=LR, nodesep=0.15, ranksep=0.6", 'shape=box, style="filled,rounded"', lines)
 
 
-def _label(node: Node) -> str:
+def _label(plan: Topology, node: Node) -> str:
     services = ", ".join(node.services)
-    return "\n".join([node.name, str(node.ip), f"{node.memory} MiB", *([services] if services else [])])
+    name = f"{node.name} on {plan.placement[node.name]}" if plan.placement else node.name
+    return "\n".join([name, str(node.ip), f"{node.memory} MiB", *([services] if services else [])])
 
 
 def _network(network: Network) -> str:
@@ -60,12 +61,12 @@ def topology(plan: Topology) -> str:
         lines.append(f'  label={_quote("Pacemaker cluster " + cluster.name)}; style=rounded; color="#64748b";')
         for node in (*cluster.members, *cluster.remotes):
             remote = ', style="filled,rounded,dashed"' if node in cluster.remotes else ""
-            lines.append(f'  {_quote(node.name)} [label={_quote(_label(node))}, fillcolor="#dbeafe"{remote}];')
+            lines.append(f'  {_quote(node.name)} [label={_quote(_label(plan, node))}, fillcolor="#dbeafe"{remote}];')
             placed.add(node.name)
         lines.append("}")
     for node in plan.nodes:
         if node.name not in placed:
-            lines.append(f'{_quote(node.name)} [label={_quote(_label(node))}, fillcolor="#dcfce7"];')
+            lines.append(f'{_quote(node.name)} [label={_quote(_label(plan, node))}, fillcolor="#dcfce7"];')
     for node in plan.nodes:
         lines += [f"{_quote(node.name)} -> {_quote(nic.network)} [dir=none];" for nic in node.nics]
     for vip in plan.vips:

@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 import pulumi
 from pulumi_command import Provider, local
 
-from halab.components import clients, invocation, naming, plugins
+from halab.components import clients, hosts, invocation, naming, plugins
 from halab.components.bootstrap import Bootstrap
 from halab.components.cluster import fencing
 from halab.components.images import Image, Tree
@@ -85,13 +85,24 @@ class Lab(pulumi.ComponentResource):
         child = pulumi.ResourceOptions(parent=self)
         self._commands = self._command_provider()
         first = [self._commands, self._cleanup(stored)] if self._prefix and stored else [self._commands]
-        self.fabric = Fabric(topology, images, uri, first, child, cloud_id=secrets.cloud_id)
+        fabrics = {
+            host: Fabric(
+                topology, images, host.uri if host else uri, first, child, cloud_id=secrets.cloud_id, host=host
+            )
+            for host in topology.stack.hosts or (None,)
+        }
+        self.fabric = next(iter(fabrics.values()))
         self.machines = {
-            node.name: Machine(self.fabric, node, seed(topology, node, secrets), domain_type, child)
+            node.name: Machine(
+                fabrics[topology.host_of(node.name)], node, seed(topology, node, secrets), domain_type, child
+            )
             for node in topology.nodes
         }
-        fenced = topology.stack.cluster.fencing is Fencing.XVM and topology.clusters
-        after = [self._fence_daemon()] if fenced else []
+        if topology.stack.hosts:
+            after = [self._tunnels({host.name: fabric for host, fabric in fabrics.items() if host})]
+        else:
+            fenced = topology.stack.cluster.fencing is Fencing.XVM and topology.clusters
+            after = [self._fence_daemon()] if fenced else []
         after += [self._egress_router()] if topology.stack.networks.egress else []
         with_provider = pulumi.ResourceOptions(parent=self, providers=[self._commands])
         self.bootstrap = Bootstrap(plan, topology, secrets, self.machines, after, with_provider)
@@ -198,6 +209,39 @@ class Lab(pulumi.ComponentResource):
                 delete_before_replace=True,
                 replace_with=[network],
             ),
+        )
+
+    def _tunnels(self, fabrics: Mapping[str, Fabric]) -> local.Command:
+        """Attach each machine, then test the tunnels. Like the fence daemon, they are deleted before the nodes."""
+        topology, halab = self._topology, invocation.project_halab()
+        domains = [machine.domain for machine in self.machines.values()]
+        attached = []
+        for attachment in hosts.attachments(topology, self._secrets):
+            networks = list(fabrics[attachment.host].networks.values()) if attachment.uri else []
+            attached.append(
+                local.Command(
+                    f"{self._prefix}host.attach@{attachment.host}",
+                    create=f"{halab} host attach --stack {self.name}",
+                    delete=f"{halab} host detach --stack {self.name}",
+                    stdin=pulumi.Output.secret(attachment.json()),
+                    add_previous_output_in_env=False,
+                    logging=local.Logging.STDERR,
+                    opts=pulumi.ResourceOptions(
+                        parent=self,
+                        provider=self._commands,
+                        depends_on=[*networks, *domains],
+                        delete_before_replace=True,
+                        replace_with=[*networks],
+                    ),
+                )
+            )
+        return local.Command(
+            f"{self._prefix}host.tunnels",
+            create=f"{halab} host test --stack {self.name}",
+            triggers=[topology.mtu, *(host.address for host in topology.stack.hosts)],
+            add_previous_output_in_env=False,
+            logging=local.Logging.STDERR,
+            opts=pulumi.ResourceOptions(parent=self, provider=self._commands, depends_on=attached),
         )
 
     def _egress_router(self) -> local.Command:

@@ -12,14 +12,14 @@ from typing import Any
 import pulumi
 import pulumi_libvirt as lv
 
-from halab.components import invocation, plugins
+from halab.components import invocation, naming, plugins
 from halab.components.definition import POOLS, Definition, define, extra_nics
 from halab.components.identity import object_uuid
 from halab.components.images import Image, ImageFile, Tree
 from halab.components.seed import Seed
 from halab.components.stylesheet import stylesheet
 from halab.components.topology import Node, Topology
-from halab.components.variant import Role
+from halab.components.variant import LabHost, Role
 
 _GIB = 1024**3
 #: The provider accepts a change of these properties, but does not apply it to a running domain.
@@ -67,19 +67,24 @@ class Fabric(pulumi.ComponentResource):
         opts: pulumi.ResourceOptions | None = None,
         *,
         cloud_id: str = "",
+        host: LabHost | None = None,
     ) -> None:
-        """`images` has every `Node.image` of the topology. The provider is created after the resources in `after`."""
+        """`images` has every `Node.image` of the topology. The provider is created after the resources in `after`.
+
+        Each lab `host` has a fabric, with the images of its own nodes.
+        """
+        self._host = host
         self.prefix = invocation.prefix(topology.stack.name)
-        super().__init__("halab:libvirt:Fabric", f"{self.prefix}fabric", opts=opts)
         self.topology, self.images, self.cloud_id = topology, images, cloud_id
+        super().__init__("halab:libvirt:Fabric", self._name_of("fabric"), opts=opts)
         version = plugins.version("libvirt", uri)
         self.provider = lv.Provider(
-            f"{self.prefix}libvirt",
+            self._name_of("libvirt"),
             uri=uri,
             opts=pulumi.ResourceOptions(parent=self, depends_on=list(after), version=version),
         )
         self.pool = lv.Pool(
-            f"{self.prefix}pool",
+            self._name_of("pool"),
             name=topology.prefix,
             type="dir",
             target=lv.PoolTargetArgs(path=f"{POOLS}/{topology.prefix}"),
@@ -87,18 +92,25 @@ class Fabric(pulumi.ComponentResource):
             opts=_options(self, self.provider, ["*"]),
         )
         self._volumes: dict[str, lv.Volume] = {}
-        for name in sorted({node.image for node in topology.nodes}):
+        for name in sorted({node.image for node in topology.on(host)}):
             if isinstance(image := images[name], Image):  # containers read their image where it is
                 # A domain names its kernel by a path, and libvirt can always read the paths in its pool.
                 for resource, (file, format_) in image.uploads(name).items():
                     self._upload(resource, file, format_)
+        # libvirt would give each host the network's first address, so other hosts get theirs with their tunnels.
+        remote = host is not None and host.remote
         self.networks = {
-            network.key: self._network(network.key, network.name, network.bridge, [str(network.cidr)])
+            network.key: self._network(
+                network.key, network.name, network.bridge, None if remote else [str(network.cidr)]
+            )
             for network in topology.networks
         }
         if any(isinstance(image, Tree) for image in images.values()):
             self._container_fabric()
         self.register_outputs({"pool": self.pool.name})
+
+    def _name_of(self, resource: str) -> str:
+        return self.prefix + naming.on_host(resource, self.topology, self._host)
 
     def _container_fabric(self) -> None:
         """A shared folder in place of NFS, and bridges in place of the floating IPs' VLAN and the kernel's tunnels."""
@@ -114,7 +126,7 @@ class Fabric(pulumi.ComponentResource):
         """Upload each distinct file once: images share kernels. A changed file becomes a new resource."""
         if file.digest not in self._volumes:
             self._volumes[file.digest] = lv.Volume(
-                f"{self.prefix}{name}",
+                self._name_of(name),
                 name=f"{self.topology.prefix}-{name}.{format_}",
                 pool=self.pool.name,
                 source=str(file.path),
@@ -130,7 +142,7 @@ class Fabric(pulumi.ComponentResource):
     def _network(self, key: str, name: str, bridge: str, addresses: list[str] | None) -> lv.Network:
         uuid = object_uuid(self.cloud_id, name) if self.cloud_id else ""
         return lv.Network(
-            f"{self.prefix}{key}",
+            self._name_of(key),
             name=name,
             mode="none",
             bridge=bridge,

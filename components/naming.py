@@ -10,6 +10,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from halab.components.topology import Topology
+from halab.components.variant import LabHost
+
 CLOUD_TYPE = "halab:lab:Lab"
 
 
@@ -23,6 +26,11 @@ def cloud_name(resource: str, args: Mapping[str, object], stack: str) -> str:
 def prefix(cloud: str, stack: str) -> str:
     """What the names of the cloud's resources begin with."""
     return "" if cloud == stack else f"{cloud}/"
+
+
+def on_host(resource: str, topology: Topology, host: LabHost | None) -> str:
+    """The name of a resource that each lab host has. Those of the first host have the plain name."""
+    return resource if host is None or host == topology.stack.hosts[0] else f"{host.name}.{resource}"
 
 
 def cloud_of(urn: str) -> str:

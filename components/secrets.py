@@ -97,6 +97,8 @@ class Secrets:
         """What stands for the secret in secrets.env: one line, no quotes or blanks. Passwords are 48 hex digits."""
         if name in KEYS:
             return base64.b64encode(self.bytes(name, KEYS[name])).decode()
+        if name.startswith("FENCE_KEY_"):  # of a lab host
+            return base64.b64encode(self.bytes(name, KEYS["FENCE_KEY"])).decode()
         if name in FERNET:
             return base64.urlsafe_b64encode(self.bytes(name, 32)).decode()
         if name.startswith("CEPH_"):

@@ -15,7 +15,7 @@ from typing import Any
 import yaml
 
 from halab.components.secrets import Secrets
-from halab.components.topology import Network, Node, Topology, digest
+from halab.components.topology import ETHERNET, Network, Node, Topology, digest
 from halab.components.variant import Service
 
 #: In this package where pip has installed it, beside it in a checkout.
@@ -89,6 +89,7 @@ def _interface(topology: Topology, node: Node, index: int, network: Network) -> 
         "match": {"macaddress": nic.mac},
         "set-name": f"eth{index}",
         "addresses": [str(nic.address)],
+        **({} if topology.mtu == ETHERNET else {"mtu": topology.mtu}),
     }
     if index == 0 and gateway is not None and node != gateway:
         # cloud-init's eni renderer knows no `to: default`.

@@ -7,12 +7,15 @@ from __future__ import annotations
 
 import hashlib
 import uuid
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
 from functools import cached_property
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 
 from halab.components.variant import PROXIED, TIERS, Membership, Role, Service, Stack, VipLayout, VipManager, image
+from halab.components.variant.hosts import LabHost
+from halab.components.variant.model import TIE_BREAKERS as TIE_BREAKERS
+from halab.components.variant.placement import place
 from halab.components.variant.timers import Timing
 
 #: First host of each role's block in the cloud network; blocks never overlap (variant/keys.py bounds counts).
@@ -31,9 +34,8 @@ _VIP_BLOCK = 16
 #: MiB of translated code that a VM under emulation may keep: at least what a boot of any image needs (200 to 260
 #: measured), since a full cache is thrown away whole. QEMU's own default is 1024, whatever the guest's size.
 _TRANSLATIONS_LEAST = 320
-
-#: Whose quorum a service's one vote is for: only a role's first node runs it.
-TIE_BREAKERS = {Service.GARBD: Service.GALERA, Service.TIEBREAKER: Service.RABBITMQ}
+#: Bytes: Ethernet's MTU, and what VXLAN over IPv4 adds to a packet.
+ETHERNET, TUNNEL_OVERHEAD = 1500, 50
 
 
 def digest(*parts: str) -> bytes:
@@ -146,6 +148,30 @@ class Topology:
     @cached_property
     def _by_name(self) -> dict[str, Node]:
         return {node.name: node for node in self.nodes}
+
+    @cached_property
+    def placement(self) -> Mapping[str, str]:
+        """The name of each node's lab host; empty if all nodes run on this machine."""
+        return place(self.stack)
+
+    def host_of(self, node: str) -> LabHost | None:
+        return next((host for host in self.stack.hosts if host.name == self.placement[node]), None)
+
+    def on(self, host: LabHost | None) -> tuple[Node, ...]:
+        """The nodes of a lab host; all nodes for None."""
+        return tuple(node for node in self.nodes if host is None or self.placement[node.name] == host.name)
+
+    @property
+    def local(self) -> Topology:
+        """The same with only the nodes that this machine runs, to count what they take of it."""
+        if not (hosts := self.stack.hosts):
+            return self
+        return replace(self, nodes=() if hosts[0].remote else self.on(hosts[0]))
+
+    @property
+    def mtu(self) -> int:
+        """Of the nodes' NICs."""
+        return min(ETHERNET, self.stack.hypervisor.mtu - TUNNEL_OVERHEAD) if self.stack.hosts else ETHERNET
 
     @property
     def timing(self) -> Timing:

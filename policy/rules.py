@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from halab.components.topology import Topology
 from halab.components.variant import PROXIED, Membership, Service
+from halab.components.variant.placement import shared_quorums
 
 #: Those in which a majority decides.
 _QUORATE = (Service.GALERA, Service.RABBITMQ, Service.OVN, Service.REDIS)
@@ -56,10 +57,25 @@ def _unfenced(topology: Topology) -> Iterator[str]:
 
 def _one_host(topology: Topology) -> Iterator[str]:
     nodes = topology.running(Service.GALERA)
-    if len(nodes) > 1 and topology.stack.hypervisor.disk_cache == "unsafe":
+    hosts = {topology.placement.get(node.name) for node in nodes}
+    if len(nodes) > 1 and len(hosts) == 1 and topology.stack.hypervisor.disk_cache == "unsafe":
         yield (
             f"The {len(nodes)} nodes of galera are VMs of one host. When it loses power, disk_cache: unsafe has all of "
             "them lose what they confirmed last. Set hypervisor.disk_cache to writeback."
+        )
+
+
+def _together(topology: Topology) -> Iterator[str]:
+    for host, names in shared_quorums(topology.stack, topology.placement).items():
+        yield f"When host {host} is lost, {', '.join(names)} lose their quorum. Use three hosts with enough memory."
+
+
+def _no_bmc(topology: Topology) -> Iterator[str]:
+    members = {topology.placement.get(node.name) for cluster in topology.clusters for node in cluster.members}
+    if names := [host.name for host in topology.stack.hypervisor.hosts if host.name in members and not host.bmc]:
+        yield (
+            f"When one of the hosts {', '.join(names)} is lost, no VIP moves until somebody runs ./halab recover "
+            "--confirm-off. Set bmc for each host that runs nothing else."
         )
 
 
@@ -87,6 +103,8 @@ RULES = (
     Rule("no-single-node", "What clients need runs on more than one node.", _single),
     Rule("fencing", "Nodes that take over from each other are fenced.", _unfenced),
     Rule("voters-on-one-host", "What all voters have confirmed outlives their host's loss of power.", _one_host),
+    Rule("quorums-apart", "No host of several holds half of a quorum's votes.", _together),
+    Rule("host-fencing", "A lost host is fenced without a person.", _no_bmc),
     Rule("managed-quorum", "Pacemaker starts what needs its nodes in the right order.", _unmanaged),
     Rule("evacuation", "Instances of a lost compute have somewhere to go.", _nowhere),
 )

@@ -87,20 +87,39 @@ def _primitive(
     _operations(element, id_, operations)
 
 
-def _fence_devices(parent: ET.Element, topology: Topology, cluster: Cluster) -> None:
+def _fence_device(parent: ET.Element, topology: Topology, device: fencing.Device) -> None:
     """`retrans`: tenths of a second until the agent repeats a lost request, or tries its busy port again."""
     prompt = {"pcmk_reboot_action": "off", "retrans": "2"} if topology.timing.prompt_fencing else {}
-    for id_ in fencing.devices(topology):
-        parameters = {
-            "key_file": fencing.KEY_FILE,
-            "ipport": str(fencing.port(topology)),
-            "timeout": "20",
-            "pcmk_host_map": fencing.host_map(topology, cluster),
-            "pcmk_host_check": "static-list",
-            "pcmk_action_limit": "-1",
-            **prompt,
-        }
-        _primitive(parent, id_, "stonith:fence_xvm", parameters, [Operation("monitor", 120, 60)])
+    parameters = {
+        "key_file": fencing.key_file(device.host),
+        "ipport": str(fencing.port(topology, device.host)),
+        "timeout": "20",
+        "pcmk_host_map": ";".join(f"{node.name}:{node.domain}" for node in device.nodes),
+        "pcmk_host_check": "static-list",
+        "pcmk_action_limit": "-1",
+        **prompt,
+    }
+    _primitive(parent, device.id, "stonith:fence_xvm", parameters, [Operation("monitor", 120, 60)])
+
+
+def _bmc_device(parent: ET.Element, topology: Topology, device: fencing.Device) -> None:
+    """It never powers the host on: one node's reboot would undo the fencing of the host's other nodes."""
+    assert device.host is not None
+    assert device.host.bmc is not None
+    parameters = {
+        "ip": device.host.bmc.address,
+        "ipport": str(fencing.relay_port(topology, device.host)),
+        "username": device.host.bmc.user,
+        "lanplus": "1",
+        "ipmitool_path": fencing.ipmitool(device.host),
+        "pcmk_host_list": " ".join(node.name for node in device.nodes),
+        "pcmk_host_check": "static-list",
+        "pcmk_host_argument": "none",
+        "pcmk_reboot_action": "off",
+        "pcmk_on_action": "status",
+    }
+    operations = [Operation("start", timeout=_SLOW), Operation("monitor", 600, _SLOW)]
+    _primitive(parent, device.id, "stonith:fence_ipmilan", parameters, operations)
 
 
 def _remote(parent: ET.Element, topology: Topology, node: Node) -> None:
@@ -211,7 +230,8 @@ def configuration(topology: Topology, cluster: Cluster, managed: Iterable[Resour
     _properties(root, properties(topology, cluster))
     ET.SubElement(root, "nodes")
     section = ET.SubElement(root, "resources")
-    _fence_devices(section, topology, cluster)
+    for device in fencing.devices(topology, cluster):
+        (_fence_device if device.level == 1 else _bmc_device)(section, topology, device)
     for node in cluster.remotes:
         _remote(section, topology, node)
     for vip in vips:
@@ -225,10 +245,11 @@ def configuration(topology: Topology, cluster: Cluster, managed: Iterable[Resour
     _vip_constraints(constraints, cluster, vips, next((r for r in resources if r.service == Service.HAPROXY), None))
     if vips:
         _not_on_draining(constraints, vips)
-    levels, devices = ET.SubElement(root, "fencing-topology"), ",".join(fencing.devices(topology))
-    for node in fencing.targets(topology, cluster):
-        values = {"id": f"level-{node.name}", "target": node.name, "index": "1", "devices": devices}
-        ET.SubElement(levels, "fencing-level", values)
+    levels = ET.SubElement(root, "fencing-topology")
+    for target, by_level in fencing.levels(topology, cluster).items():
+        for level, ids in by_level.items():
+            id_ = f"level-{target}" if level == 1 else f"bmc-level-{target}"
+            ET.SubElement(levels, "fencing-level", id=id_, target=target, index=str(level), devices=",".join(ids))
     defaults = {"resource-stickiness": "100", "migration-threshold": "10", "failure-timeout": "120s"}
     _set(ET.SubElement(root, "rsc_defaults"), "meta_attributes", "rsc-defaults", defaults)
     _set(ET.SubElement(root, "op_defaults"), "meta_attributes", "op-defaults", {"timeout": "120s"})

@@ -6,20 +6,48 @@ by both and then on by both. Prompt fencing has one device that only powers off,
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
 from halab.components.topology import Cluster, Node, Topology, digest
-from halab.components.variant import Service
+from halab.components.variant import LabHost, Service
 from halab.components.variant.timers import Silence
 
 KEY, KEY_FILE = "FENCE_KEY", "/etc/cluster/fence_xvm.key"
-#: The fence device that every cluster has.
-FIRST = "fence-a"
 #: Below the ports that the kernel hands out, and none of a service's: a node listens on the same for the answer.
 PORTS = range(12000, 15000)
+#: The first of the ports at which each lab host relays IPMI from the members to the BMCs.
+_RELAYS = 18000
 
 
-def devices(topology: Topology) -> tuple[str, ...]:
-    """The ids of the fence devices of each cluster."""
-    return (FIRST,) if topology.timing.prompt_fencing else (FIRST, "fence-b")
+@dataclass(frozen=True, slots=True)
+class Device:
+    """A fence device. Level 1 asks the daemon of the nodes' host, and level 2 powers that host off by its BMC."""
+
+    id: str
+    level: int
+    host: LabHost | None
+    nodes: tuple[Node, ...]
+
+
+def devices(topology: Topology, cluster: Cluster) -> tuple[Device, ...]:
+    names = ("fence-a",) if topology.timing.prompt_fencing else ("fence-a", "fence-b")
+    if not topology.stack.hosts:
+        return tuple(Device(name, 1, None, targets(topology, cluster)) for name in names)
+    found: list[Device] = []
+    for host in topology.stack.hosts:
+        if nodes := targets(topology, cluster, host):
+            found += [Device(f"{name}-{host.name}", 1, host, nodes) for name in names]
+            found += [Device(f"fence-bmc-{host.name}", 2, host, nodes)] if host.bmc else []
+    return tuple(found)
+
+
+def levels(topology: Topology, cluster: Cluster) -> dict[str, dict[int, list[str]]]:
+    """The ids of each target's devices, by level. All devices of a level must succeed."""
+    found: dict[str, dict[int, list[str]]] = {node.name: {} for node in targets(topology, cluster)}
+    for device in devices(topology, cluster):
+        for node in device.nodes:
+            found[node.name].setdefault(device.level, []).append(device.id)
+    return found
 
 
 def silence(topology: Topology) -> Silence:
@@ -30,22 +58,55 @@ def silence(topology: Topology) -> Silence:
     return topology.timing.silence if servers <= fenced or len(servers) == 1 else topology.timing.unfenced
 
 
-def port(topology: Topology) -> int:
-    """The fence daemon's. It binds on all of the host's addresses, so each cloud there needs another."""
-    return PORTS[int.from_bytes(digest("fencing", str(topology.cloud.cidr))) % len(PORTS)]
+def port(topology: Topology, host: LabHost | None = None) -> int:
+    """A fence daemon's. It binds on all of its host's addresses, so each cloud there needs another.
+
+    Each lab host needs another too: on a shared port the first daemon to answer would call the others' nodes off.
+    """
+    return PORTS[(int.from_bytes(digest("fencing", str(topology.cloud.cidr))) + _slot(topology, host)) % len(PORTS)]
 
 
-def targets(topology: Topology, cluster: Cluster) -> tuple[Node, ...]:
+def relay_port(topology: Topology, host: LabHost) -> int:
+    """Where a member reaches this host's BMC, at its own host's address on the bridge."""
+    return _RELAYS + _slot(topology, host)
+
+
+def _slot(topology: Topology, host: LabHost | None) -> int:
+    return [one.name for one in topology.stack.hosts].index(host.name) if host else 0
+
+
+def _upper(host: LabHost) -> str:
+    return host.name.upper().replace("-", "_")
+
+
+def key(host: LabHost) -> str:
+    """The name of the secret that the host's daemon shares with the members."""
+    return f"{KEY}_{_upper(host)}"
+
+
+def key_file(host: LabHost | None) -> str:
+    return f"/etc/cluster/fence_xvm.{host.name}.key" if host else KEY_FILE
+
+
+def password(host: LabHost) -> str:
+    """The name of the secret with its BMC's password."""
+    return f"BMC_{_upper(host)}"
+
+
+def password_file(host: LabHost) -> str:
+    return f"/etc/cluster/bmc.{host.name}.password"
+
+
+def ipmitool(host: LabHost) -> str:
+    """The program on a member that reaches the host's BMC (hosts.py)."""
+    return f"/usr/local/lib/halab/ipmitool.{host.name}"
+
+
+def targets(topology: Topology, cluster: Cluster, host: LabHost | None = None) -> tuple[Node, ...]:
     """Whom a cluster may fence: its members and remotes; the first cluster also the nodes that are in none.
 
     A member that is alone is spared: it would turn itself off, and nobody would turn it on.
     """
     mine = (*(cluster.members if len(cluster.members) > 1 else ()), *cluster.remotes)
-    return (
-        (*mine, *(node for node in topology.nodes if node.cluster is None)) if cluster is topology.clusters[0] else mine
-    )
-
-
-def host_map(topology: Topology, cluster: Cluster) -> str:
-    """pcmk_host_map (pacemaker-fenced(7)): node name to libvirt domain."""
-    return ";".join(f"{node.name}:{node.domain}" for node in targets(topology, cluster))
+    mine += tuple(node for node in topology.nodes if node.cluster is None) if cluster is topology.clusters[0] else ()
+    return tuple(node for node in mine if host is None or topology.placement[node.name] == host.name)

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components.cluster import cib, corosync, remote, survivors
+from halab.components.cluster import cib, corosync, hosts, remote, survivors
 from halab.components.parts import Resource
 from halab.components.recipe import File, Recipe
 from halab.components.steps import Step, memberships, on
@@ -64,6 +64,7 @@ def _push(topology: Topology, cluster: Cluster, resources: tuple[Resource, ...])
     waits = configured | {on(remote.RECIPE, "configure", node.name) for node in cluster.remotes}
     waits |= {on(corosync.RECIPE, "start", node.name) for node in cluster.members}
     waits |= {on(survivors.RECIPE, "configure", node.name) for node in cluster.members}
+    waits |= {on(hosts.RECIPE, "configure", node.name) for node in cluster.members if topology.stack.hosts}
     return Step(
         name=on(RECIPE, "push", first.name),
         node=first.name,

@@ -30,6 +30,7 @@ def config(topology: Topology, node: Node) -> str:
                 "use_stderr": "true",
                 "host": node.name,
                 "core_plugin": "ml2",
+                **({"global_physnet_mtu": str(topology.mtu)} if topology.stack.hosts else {}),
                 "service_plugins": "ovn-router,qos,trunk,port_forwarding",
                 "transport_url": messaging.url(topology, messaging.NEUTRON),
                 "dhcp_agent_notification": "false",

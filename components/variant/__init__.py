@@ -4,6 +4,7 @@
 `parse` and `load` report every mistake of a file at once, one line each: line, key, value, rule, what would be right.
 """
 
+from halab.components.variant.hosts import Bmc, LabHost
 from halab.components.variant.loading import load, load_deployed, stack_file, warnings
 from halab.components.variant.model import (
     CARRIES,
@@ -41,10 +42,12 @@ __all__ = [
     "PROXIED",
     "SINGLETONS",
     "TIERS",
+    "Bmc",
     "CacheScope",
     "Evacuees",
     "Fencing",
     "Hypervisor",
+    "LabHost",
     "Membership",
     "Networks",
     "Role",

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from halab.components.variant.hosts import Hosts
 from halab.components.variant.model import (
     MANAGEABLE,
     OPENABLE,
@@ -48,7 +49,8 @@ _PACKAGE = Text(
 )
 _URI = re.compile(
     r"auto|embedded|system"
-    r"|qemu(\+(unix|ssh|tls|libssh2?))?://([A-Za-z0-9_.-]+@)?(localhost|127\.0\.0\.1)?(:[0-9]{1,5})?/system"
+    r"|qemu(\+(unix|ssh|tls|libssh2?))?://([A-Za-z0-9_][A-Za-z0-9_.-]*@)?([A-Za-z0-9][A-Za-z0-9.-]*)?"
+    r"(:[0-9]{1,4}|:[1-5][0-9]{4}|:6[0-4][0-9]{3})?/system"
     r"(\?(?!.*(no_verify|known_hosts_verify|no_sanity|command))[A-Za-z0-9_.=&/,:-]+)?"
 )
 
@@ -65,8 +67,6 @@ class Key:
 
 
 def _uri_hint(text: str) -> str:
-    if re.search(r"://([^/@]*@)?(?!localhost|127\.0\.0\.1)[^/@]+/", text):
-        return "steps and fencing cannot reach the bridges of another host: run halab there"
     if re.search(r"://[^/@]*:[^/@]*@", text):
         return "without the password: log in with a key or an agent"
     if "verify" in text:
@@ -206,7 +206,7 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
             "uri": (
                 Text(
                     _URI,
-                    "auto, embedded, system or the URI of a libvirtd on this host, like qemu:///system,",
+                    "auto, embedded, system or a libvirt URI like qemu+ssh://root@lab/system",
                     _uri_hint,
                 ),
                 "the libvirtd that runs the nodes",
@@ -219,6 +219,9 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
                 Choice(DISK_CACHES),
                 "QEMU's disk cache mode; unsafe loses data only if the host crashes",
             ),
+            "hosts": (Hosts(), "[several lab hosts](hosts.md) instead of `uri`"),
+            "mtu": (Whole(1330, 9000, "bytes"), "the MTU of the paths to other hosts"),
+            "quorums_apart": (Flag(), "refuses a host with half of a quorum's votes"),
         },
     ),
 }

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import stat
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 from halab.components.variant import document
@@ -26,6 +29,8 @@ _NAMESPACE, _, _STACK = CONFIG_KEY.partition(":")
 #: How alike a namespace must be to halab's to be that one misspelt, and none of another project's.
 _ALIKE = 0.8
 _NOTE = re.compile(rf"^# The timer profile in effect: ({'|'.join(PROFILES)})\n", re.MULTILINE)
+_PLACED = "# The nodes' hosts, format 1: "
+_PLACEMENT = re.compile(rf"^{_PLACED}(.*)\n", re.MULTILINE)
 #: A stack file's name, given for the stack's.
 _FILE = re.compile(rf"(?:.*/)?(?:Pulumi\.)?({STACK_NAME.pattern})\.ya?ml")
 #: In the project of an installed halab, `stacks` links to the user's folder and `shipped` to the package's.
@@ -98,7 +103,21 @@ def load_deployed(name: str, file: Path) -> Stack | None:
         stack = recall(name, document.tree(data)["config"][CONFIG_KEY])
     except (OSError, ValueError, KeyError, TypeError):
         return None
-    return stack.with_auto(_noted_profile(data.decode(errors="replace"))) if stack.roles else None
+    text = data.decode(errors="replace")
+    return replace(stack.with_auto(_noted_profile(text)), placed=_noted_placement(text)) if stack.roles else None
+
+
+def noting_placement(text: str, placement: Mapping[str, str]) -> str:
+    """A stack file's text with a line that records each node's lab host."""
+    plain = _PLACEMENT.sub("", text).removesuffix("\n") + "\n"
+    return f"{plain}{_PLACED}{json.dumps(placement)}\n" if placement else plain
+
+
+def _noted_placement(text: str) -> tuple[tuple[str, str], ...]:
+    with suppress(ValueError, AttributeError):
+        if found := _PLACEMENT.search(text):
+            return tuple(json.loads(found[1]).items())
+    return ()
 
 
 def noting_profile(text: str, stack: Stack) -> str:

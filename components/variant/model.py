@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from ipaddress import IPv4Network
 
+from halab.components.variant.hosts import LabHost, is_remote
 from halab.components.variant.own import Contents, Setting
 from halab.components.variant.service import Service as Service
 from halab.components.variant.timers import Profile
@@ -125,6 +126,8 @@ def image(role: Role, services: Iterable[Service]) -> str:
     return next((one for one in IMAGES[role] if wanted <= CARRIES[one]), IMAGES[role][-1])
 
 
+#: Whose quorum a service's one vote is for: only a role's first node runs it.
+TIE_BREAKERS = {Service.GARBD: Service.GALERA, Service.TIEBREAKER: Service.RABBITMQ}
 MANAGEABLE = tuple(service for service in Service if service.facts.managed)
 SINGLETONS = frozenset(service for service in Service if service.facts.singleton)
 PROXIED = tuple(service for service in Service if service.facts.proxied)
@@ -207,12 +210,15 @@ class Hypervisor:
     """`uri`: a libvirt URI, "system" (qemu:///system), "embedded", or "auto"; `domain_type`: kvm, lxc, qemu or auto.
 
     `disk_cache`: QEMU's cache mode of the nodes' disks. "unsafe" is fast and forgets unflushed writes only when the
-    hypervisor itself dies; a test of that needs "none" or "writeback".
+    hypervisor itself dies; a test of that needs "none" or "writeback". `mtu` is that of the paths between `hosts`.
     """
 
     uri: str = "auto"
     domain_type: str = "auto"
     disk_cache: str = "unsafe"
+    hosts: tuple[LabHost, ...] = ()
+    mtu: int = 1500
+    quorums_apart: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,6 +226,7 @@ class Stack:
     """One cloud as asked for. `trial`: one controller is enough.
 
     `contents` is None until the user's files are read. Only commands that plan a change read them.
+    `placed`: the nodes that exist, each with its lab host.
     """
 
     name: str
@@ -238,6 +245,13 @@ class Stack:
     settings: tuple[Setting, ...] = ()
     code: tuple[str, ...] = ()
     contents: Contents | None = None
+    placed: tuple[tuple[str, str], ...] = ()
+
+    @property
+    def hosts(self) -> tuple[LabHost, ...]:
+        """The lab hosts that run the nodes; none if they all run on this machine."""
+        uri = self.hypervisor.uri
+        return self.hypervisor.hosts or ((LabHost("remote", uri),) if is_remote(uri) else ())
 
     @property
     def cloud(self) -> str:

@@ -33,7 +33,8 @@ def places(name: str, value: object = None, here: Path = ()) -> tuple[Path, ...]
 
 def holds_keys(path: Path) -> bool:
     """Whether the value there is a mapping."""
-    return (path[0] in (*SECTIONS, "settings") and len(path) == 1) or (path[0] == "roles" and len(path) < 3)
+    top = path[0] in (*SECTIONS, "settings") and len(path) == 1
+    return top or (path[0] == "roles" and len(path) < 3) or path == ("hypervisor", "hosts")
 
 
 def meant(name: str) -> str:

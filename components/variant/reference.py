@@ -20,7 +20,7 @@ def _default(key: Key) -> str:
         return "required"
     if isinstance(key.default, bool):
         return str(key.default).lower()
-    if key.default is None or key.name == "settings":
+    if key.default is None or key.name in ("settings", "hosts"):
         return "auto" if str(key.rule).startswith("auto") else "none"
     if isinstance(key.default, tuple | frozenset):
         return f"[{', '.join(key.default)}]"

@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from halab.components.variant import own
+from halab.components.variant import hosts, own
 from halab.components.variant.keys import SECTIONS, TOP, Key, role_keys
 from halab.components.variant.loading import PULUMI_KEYS
 from halab.components.variant.model import Role
@@ -62,7 +62,7 @@ def _keys(keys: Iterable[Key]) -> dict[str, Schema]:
     return found
 
 
-def _rule(rule: Rule) -> Schema:
+def _rule(rule: Rule | hosts.Fields) -> Schema:
     match rule:
         case Whole():
             return {"type": "integer", "minimum": rule.low, "maximum": rule.high}
@@ -78,6 +78,11 @@ def _rule(rule: Rule) -> Schema:
             return {"type": "array", "items": _rule(rule.each), "uniqueItems": True}
         case Cidr():
             return _matching(f"auto|{_PRIVATE}/({'|'.join(map(str, range(rule.shortest, rule.longest + 1)))})")
+        case hosts.Hosts():
+            return _named(hosts.NAME.pattern.pattern, _rule(hosts.HOST)) | {"type": ["object", "null"]}
+        case hosts.Fields():
+            fields = {**rule.required, **rule.optional}
+            return _mapping({name: _rule(field) for name, field in fields.items()}, list(rule.required))
         case own.Settings():
             sectioned = {name: _named(own.SECTION_NAMES[name][0], _options(name)) for name in own.SECTIONED}
             return _mapping(sectioned | {name: _options(name) for name in own.FLAT})

@@ -16,11 +16,14 @@ from tests.lab.cli import cli
 from tests.lab.cloud import sh
 
 _COLLAPSED = derive(load(ROOT, "collapsed"))
-#: Each fault is in exactly one of these: test_faults.py, test_ceph.py, test_lost_compute.py, test_emulated.py.
+#: Each fault is in exactly one of these: test_faults.py, test_ceph.py, test_lost_compute.py, test_emulated.py,
+#: test_hosts_cloud.py.
+ON_HOSTS = ["host-off", "host-cut"]
+_ELSEWHERE = [entry for entry in FAULTS if entry.name not in ON_HOSTS]
 IN_CONTAINERS = [entry.name for entry in FAULTS if not entry.why_not(_COLLAPSED, "lxc")]
-WITH_CEPH = [entry.name for entry in FAULTS if entry.lacking(derive(load(ROOT, "instances")))]
-WITH_INSTANCES = [entry.name for entry in FAULTS if entry.lacking(_COLLAPSED) and entry.name not in WITH_CEPH]
-ON_VMS = [entry.name for entry in FAULTS if entry.name not in IN_CONTAINERS + WITH_CEPH + WITH_INSTANCES]
+WITH_CEPH = [entry.name for entry in _ELSEWHERE if entry.lacking(derive(load(ROOT, "instances")))]
+WITH_INSTANCES = [entry.name for entry in _ELSEWHERE if entry.lacking(_COLLAPSED) and entry.name not in WITH_CEPH]
+ON_VMS = [entry.name for entry in _ELSEWHERE if entry.name not in IN_CONTAINERS + WITH_CEPH + WITH_INSTANCES]
 _LEFT_BEHIND = (
     "{ systemctl list-units --all; ls /run /var/lib; cibadmin --query --scope configuration; } 2>&1 |"
     " grep -E 'halab-fault|halab-rpc|stonith-action|value=.Stopped'; :"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -17,14 +17,14 @@ END_LIMIT = 60.0
 
 
 @contextmanager
-def system_libvirtd(folder: Path, *, kvm: bool) -> Iterator[tuple[str, ...]]:
+def system_libvirtd(folder: Path, *, kvm: bool, hidden: Sequence[Path] = ()) -> Iterator[tuple[str, ...]]:
     """What to put before a command for it to run where that libvirtd is the system's: network, mount and process
     namespaces, whose init dies with this process. `folder` gets what libvirt keeps.
     """
     unshare = ["unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child", "--", str(INIT)]
     with subprocess.Popen(
         ["setpriv", "--pdeathsig", "KILL", "--", *unshare],
-        env={**os.environ, "FOLDER": str(folder), "KVM": "yes" if kvm else "no"},
+        env={**os.environ, "FOLDER": str(folder), "KVM": "yes" if kvm else "no", "HIDDEN": " ".join(map(str, hidden))},
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

@@ -20,6 +20,14 @@ if [[ $KVM = no && -e /dev/kvm ]]; then
     mount --bind "$FOLDER/no-kvm" /dev/kvm
     mount -o remount,bind,ro /dev/kvm
 fi
+# A lab host among others (hosts/rack.py) has its own SSH settings, and sees none of the folders in HIDDEN.
+if [[ -d $FOLDER/etc/ssh ]]; then
+    mount --bind "$FOLDER/etc/ssh" /etc/ssh
+    for hidden in $HIDDEN; do mount -t tmpfs -o mode=0755 tmpfs "$hidden"; done
+    mkdir /run/sshd
+    ip link set lo up
+    /usr/sbin/sshd
+fi
 # what packages bring and libvirt does not make
 mkdir -p /var/log/libvirt/qemu /var/lib/libvirt/images
 chmod 0711 /var/lib/libvirt/images

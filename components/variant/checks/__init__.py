@@ -5,7 +5,7 @@ A finding that rests on a key that is itself wrong is left out; all others are t
 
 from __future__ import annotations
 
-from halab.components.variant.checks import cluster, own, room, services
+from halab.components.variant.checks import cluster, hosts, own, room, services
 from halab.components.variant.checks.finding import Check
 
 CHECKS: tuple[Check, ...] = (
@@ -24,5 +24,7 @@ CHECKS: tuple[Check, ...] = (
     room.networks,
     room.memory,
     room.fork,
+    hosts.hosts,
+    hosts.placement,
     own.settings,
 )

@@ -119,7 +119,7 @@ def fencing(stack: Stack) -> Iterator[Finding]:
         rule = "a Pacemaker cluster without fencing loses data; use xvm, or leave the key out"
         yield Finding("cluster.fencing", "none", rule, ("roles.*.cluster",))
     host = stack.hypervisor.uri.partition("://")[2].partition("/")[0]
-    if host:
+    if host and not stack.hosts:
         rule = (
             "the fence daemon listens on a bridge of the host that runs halab: run halab on that host, with uri: system"
         )

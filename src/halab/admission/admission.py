@@ -11,7 +11,7 @@ from pathlib import Path
 
 import yaml
 
-from halab.admission import routes, tags
+from halab.admission import moves, routes, tags
 from halab.admission.known import Known, known
 from halab.admission.machines import Running, running
 from halab.components.topology import Topology
@@ -98,6 +98,7 @@ def refuse(
     Let pass are shortages and the host's routes with `overcommit`, and of a stack whose networks are there already all
     clashes but with strangers. `deployed`: the state of a plain `pulumi up`.
     """
+    moves.require(workspace)
     egress.require(workspace, at)
     try:
         found = look(workspace, at, emulated, deployed)
@@ -288,7 +289,7 @@ def _memory(
     of_stacks = {machine.pid for one in others for machine in one.machines}
     foreign = [one for one in processes if one.domain and one.pid not in of_stacks]
     uses.append(Use("other VMs", sum(map(_machine, foreign))))
-    need = budget.memory(workspace.topology, emulated)
+    need = budget.memory(workspace.topology.local, emulated)
     if (line := budget.short_of_memory(need, uses, capacity.memory())) is not None:
         yield line
 
@@ -300,7 +301,9 @@ def _called(one: Known, workspace: Workspace) -> str:
 def _takes(stack: Known, emulated: bool) -> int:
     """MiB: of the VMs that run; of all that it is to have while it is being built."""
     now = sum(_machine(one) for one in stack.machines if one.domain)
-    return max(now, budget.memory(stack.topology, emulated) if stack.busy and stack.is_up and stack.topology else 0)
+    return max(
+        now, budget.memory(stack.topology.local, emulated) if stack.busy and stack.is_up and stack.topology else 0
+    )
 
 
 def _machine(one: Running) -> int:
@@ -331,7 +334,7 @@ def pool_folder(topology: Topology, at: str, embedded: Path) -> Path:
 def _to_write(topology: Topology, pool: Path) -> int:
     """Bytes that the stack will still write there: its images and every node's allowance, less what is there."""
     images = sum(_image(name) for name in pinned.names(topology))
-    return max(0, images + sum(map(budget.allowance, topology.nodes)) - occupied(pool))
+    return max(0, images + sum(map(budget.allowance, topology.local.nodes)) - occupied(pool))
 
 
 def _image(name: str) -> int:

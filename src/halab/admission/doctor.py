@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from rich.console import Console, RenderableType
 from rich.text import Text
 
-from halab.admission import admission, needs, sharing
+from halab.admission import admission, hosts, needs, sharing
 from halab.embedded.hypervisor import INSIDE_POOL
 from halab.errors import DONE, REFUSED, RefusedError
 from halab.host import budget, pulumi_cli
@@ -39,6 +39,7 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
     supported = not host.failed(about_host[:1])
     danger = starved.check(workspace.topology)
     about_stack = [*needs.rows(workspace), *_beside_others(workspace), *filter(None, [danger])] if supported else []
+    about_stack += hosts.checks(workspace) if supported else []
     bad = host.failed([*about_host, *about_stack])
     if as_json:
         rows = [
@@ -104,10 +105,10 @@ def _beside_others(workspace: Workspace) -> list[Check]:
 
 def demand(workspace: Workspace, embedded: bool) -> Demand:
     """What the stack asks of the host. A disk's size is its upper limit; the allowance is what a node writes."""
-    nodes = workspace.topology.nodes
+    nodes = workspace.topology.local.nodes
     images = 2 * len({node.image for node in nodes})
     return Demand(
-        memory=budget.memory(workspace.topology, admission.emulates(workspace)),
+        memory=budget.memory(workspace.topology.local, admission.emulates(workspace)),
         disk=images + budget.gib(sum(map(budget.allowance, nodes))),
         embedded=embedded,
         state=workspace.state,

@@ -190,5 +190,6 @@ def ports(topology: Topology) -> Check:
         outside = next((nic.ip for nic in node.nics if nic.network == topology.outer.key), node.ip)
         seen.append(f"TCP {', '.join(map(str, gateway.ports(topology))) or 'none'} on {outside} ({node.name})")
     if topology.clusters:
-        seen.append(f"UDP {fencing.port(topology)} to {MULTICAST} on bridge {topology.cloud.bridge} (fencing)")
+        numbers = ", ".join(str(fencing.port(topology, host)) for host in topology.stack.hosts or (None,))
+        seen.append(f"UDP {numbers} to {MULTICAST} on bridge {topology.cloud.bridge} (fencing)")
     return Check("ports", Verdict.OK, "; ".join(seen) or "none")

@@ -25,7 +25,7 @@ def checks(workspace: Workspace, uri: str, engine: str) -> Iterator[Check]:
     node = topology.clusters[0].members[0] if port else topology.nodes[0]
     address = next(nic.address for nic in node.nics if nic.network == topology.cloud.key)
     yield firewall.check(firewall.Traffic(topology.cloud.bridge, topology.cloud.host, address, MULTICAST, port))
-    if port and _is_bound(port) and not Fence(workspace.paths).listening():
+    if port and not topology.stack.hosts and _is_bound(port) and not Fence(workspace.paths).listening():
         fix = "change networks.cloud, which determines the port"
         yield Check("fence port", Verdict.FAIL, f"UDP {port} is in use (ss -ulpn names the process)", fix)
     whole, modular = (Path(one).exists() for one in hypervisors.SOCKETS)

@@ -164,12 +164,15 @@ class Cloud(AbstractContextManager["Cloud"]):
         return up.run(self._desired(), UpOptions(**options), self._reporter, self._claim).require()
 
     @translated()
-    def down(self, *, verbose: bool = False) -> DownResult:
-        """Remove the cloud; its snapshots stay. Raises DownError if anything else is left."""
+    def down(self, *, verbose: bool = False, forget: Sequence[str] = ()) -> DownResult:
+        """Remove the cloud; its snapshots stay. Raises DownError if anything else is left.
+
+        `forget`: lab hosts that will not return.
+        """
         from halab.up import down
 
         self.close()
-        if (result := down.take_down(self._deployed(), self._reporter, verbose=verbose)).left:
+        if (result := down.take_down(self._deployed(), self._reporter, verbose=verbose, forget=forget)).left:
             raise down.DownError(result)
         return result
 
@@ -345,10 +348,16 @@ class Cloud(AbstractContextManager["Cloud"]):
         return replace.run(self._desired(), str(node), options, self._reporter, discard_data, ask).require()
 
     @translated()
-    def recover(self, *, trust: Node | str | None = None, dry_run: bool = False) -> Recovery:
-        """Restart the database and the queue after all members stopped. `trust`: whose data wins if they disagree."""
+    def recover(self, *, trust: Node | str | None = None, dry_run: bool = False, confirm_off: str = "") -> Recovery:
+        """Restart the database and the queue after all members stopped. `trust`: whose data wins if they disagree.
+
+        With `confirm_off`, tell the clusters instead that this lab host is off.
+        """
         from halab.recover import command
 
+        if confirm_off:
+            host = command.check_host(self._deployed(), confirm_off, str(trust or ""))
+            return command.confirm_off(self._connect(), self._reporter, host, dry_run=dry_run)
         command.check(self._deployed(), str(trust or ""))
         return command.run(self._connect(), self._reporter, trust=str(trust or ""), dry_run=dry_run)
 

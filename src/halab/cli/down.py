@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Annotated
+
+import typer
 
 from halab.cli import options
 from halab.errors import DONE, FAILED
@@ -32,9 +35,12 @@ processes, keys. Anything left is listed and the exit code is 1."""
 def down(
     stack: options.Stack = options.DEFAULT_STACK,
     verbose: options.Verbose = False,
+    forget: Annotated[
+        list[str] | None, typer.Option(metavar="HOST", help="Finish without this lab host, which will not return.")
+    ] = None,
     as_json: options.Json = False,
 ) -> int:
-    result = take_down(options.deployed(stack), verbose=verbose, as_json=as_json)
+    result = take_down(options.deployed(stack), verbose=verbose, as_json=as_json, forget=forget or ())
     if as_json:
         kept = [snapshot.name for snapshot in result.kept]
         document = {"stack": stack, "left": result.left, "not_ours": result.not_ours, "kept": kept}
@@ -42,11 +48,13 @@ def down(
     return FAILED if result.left else DONE
 
 
-def take_down(workspace: Workspace, *, verbose: bool = False, as_json: bool = False) -> DownResult:
+def take_down(
+    workspace: Workspace, *, verbose: bool = False, as_json: bool = False, forget: Sequence[str] = ()
+) -> DownResult:
     from halab.up.down import DownError, show
 
     try:
-        result = options.cloud(workspace, as_json).down(verbose=verbose)
+        result = options.cloud(workspace, as_json).down(verbose=verbose, forget=forget)
     except DownError as error:
         result = error.result
     if not as_json:

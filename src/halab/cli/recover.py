@@ -21,7 +21,10 @@ If the positions do not decide it (different histories, several last members, a 
 nothing until --trust names a member. It lists the data that the other members lose.
 
 Under Pacemaker its agents choose the first member, so --trust is refused. There recover clears the records of failed
-actions, waits for the services, and names the members that the agents still wait for."""
+actions, waits for the services, and names the members that the agents still wait for.
+
+A lab host that does not answer cannot confirm the fencing of its nodes, so nothing that they held moves. When you have
+made sure that the host is off, --confirm-off tells the clusters. If its nodes still run, that can corrupt data."""
 )
 
 EPILOG = """Examples:
@@ -31,6 +34,8 @@ EPILOG = """Examples:
 ./halab recover --stack keepalived
 
 ./halab recover --stack keepalived --trust controller-2
+
+./halab recover --stack three-hosts --confirm-off lab-2
 
 Exit code 1 when a member did not start, nothing could be decided, or the cloud does not serve afterwards."""
 
@@ -43,10 +48,13 @@ def recover(
     dry_run: Annotated[
         bool, typer.Option("--dry-run", help="Show the positions and the decision; change nothing.")
     ] = False,
+    confirm_off: Annotated[
+        str, typer.Option(metavar="HOST", help="Confirm that this lab host is off, so that its nodes count as fenced.")
+    ] = "",
     as_json: options.Json = False,
 ) -> int:
     with options.cloud(options.deployed(stack), as_json) as cloud:
-        done = cloud.recover(trust=trust, dry_run=dry_run)
+        done = cloud.recover(trust=trust, dry_run=dry_run, confirm_off=confirm_off)
     if as_json:
         document = {
             "stack": stack,

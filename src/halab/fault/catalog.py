@@ -15,7 +15,7 @@ from halab.components.services import ceph, messaging, openstack, rbd
 from halab.components.topology import Topology
 from halab.components.variant import PROXIED, Membership, Role, Service
 from halab.errors import RefusedError
-from halab.fault import faults
+from halab.fault import faults, hosts
 from halab.fault.injection import Fault, Together
 from halab.fault.targets import Targets, running
 from halab.stack.nodes import CONTAINERS
@@ -84,6 +84,27 @@ def control_plane(topology: Topology) -> list[str]:
 def _lose_node(targets: Targets, chance: random.Random) -> Fault:
     victim = targets.cloud.node(targets.chosen) if targets.chosen else targets.writer
     return faults.PowerOff(victim, stay_off=True)
+
+
+def _on_other_hosts(topology: Topology) -> list[str]:
+    first = topology.stack.hosts[0].name if topology.stack.hypervisor.hosts else ""
+    return [node for node, host in topology.placement.items() if first and host != first]
+
+
+def _host_victim(targets: Targets) -> Node:
+    """On the other host with the most VIPs and writers, and then with the most nodes."""
+    cloud = targets.cloud
+    candidates, placement = _on_other_hosts(cloud.topology), cloud.topology.placement
+
+    def weight(node: str) -> tuple[int, int]:
+        beside = [cloud.node(name) for name in candidates if placement[name] == placement[node]]
+        return sum(len(targets.roles(other)) for other in beside), len(beside)
+
+    return cloud.node(targets.chosen or max(candidates, key=weight))
+
+
+def _needs_hosts(topology: Topology) -> str:
+    return "" if _on_other_hosts(topology) else "no node runs on a second of hypervisor.hosts"
 
 
 def _all_off(targets: Targets, chance: random.Random, *, synced: bool = False) -> Fault:
@@ -462,6 +483,24 @@ FAULTS = (
         lacking=_needs_ceph,
         lifecycles=False,
         logins=False,
+    ),
+    Entry(
+        "host-off",
+        "another lab host, or that of --node, is cut off, and its nodes lose power",
+        f"no VIP moves until its BMC powers it off, or an operator confirms it after {hosts.UNATTENDED:.0f} s",
+        lambda targets, _: faults.HostOff(targets.cloud, _host_victim(targets)),
+        _goals(well=900),
+        lacking=_needs_hosts,
+        victims=_on_other_hosts,
+    ),
+    Entry(
+        "host-cut",
+        f"the same host is cut off for {hosts.UNATTENDED:.0f} s, or until its BMC has powered it off",
+        "its nodes lose their quorum, and are not taken for off while they run; no write is lost",
+        lambda targets, _: faults.HostCut(targets.cloud, _host_victim(targets)),
+        _goals(well=900),
+        lacking=_needs_hosts,
+        victims=_on_other_hosts,
     ),
 )
 

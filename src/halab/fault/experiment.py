@@ -15,7 +15,7 @@ from halab.api.cloud import Cloud
 from halab.components.variant import Service
 from halab.components.variant.problems import shown
 from halab.errors import HalabError, RefusedError
-from halab.fault import catalog, checkers, display, faults, result, workloads
+from halab.fault import catalog, checkers, display, faults, hosts, result, workloads
 from halab.fault.catalog import Entry
 from halab.fault.checkers import named
 from halab.fault.history import History, Kind
@@ -157,7 +157,9 @@ def play(scenario: Scenario, entry: Entry, fault: Fault, timeout: float) -> None
         if entry.without_fencing:
             scenario.sleep(entry.without_fencing)
             disabled.undo()
-        if entry.lasts is not None:
+        if isinstance(fault, hosts.HostCut):
+            hosts.attend(scenario, fault, deadline)
+        elif entry.lasts is not None:
             scenario.sleep(entry.lasts)
             scenario.wait(lambda: not scenario.failing(), entry.until_steady - entry.lasts)
         else:

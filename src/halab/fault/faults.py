@@ -12,6 +12,7 @@ from halab.components.cluster import fencing
 from halab.components.variant import Service, VipManager
 from halab.errors import RefusedError
 from halab.fault import bridge
+from halab.fault.hosts import HostCut, HostOff
 from halab.fault.injection import Fault, Injection, Together
 from halab.fault.targets import fencing_cluster
 from halab.stack.nodes import CONTAINERS
@@ -23,6 +24,8 @@ __all__ = [
     "DisableFencing",
     "FillDisk",
     "Hang",
+    "HostCut",
+    "HostOff",
     "Kill",
     "LinkDown",
     "MoveVip",
@@ -267,7 +270,8 @@ class DisableFencing(Fault):
 
     def inject(self, injection: Injection) -> None:
         for member in _fencers(injection, self.nodes):
-            devices = fencing.devices(injection.cloud.topology)
+            cluster = fencing_cluster(injection.cloud, member)
+            devices = [one.id for one in fencing.devices(injection.cloud.topology, cluster)] if cluster else []
             _call(injection, member, ["stop_devices", *devices], ["start_devices", *devices], persistent=True)
 
 

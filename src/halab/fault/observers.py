@@ -39,6 +39,8 @@ class PowerStates(Workload):
 
     def invoke(self, n: int) -> dict[str, str]:
         runs = self._look()
+        # A lab host that has rebooted hands out the same ids again.
+        self._runs |= {node: "" for node, run in runs.items() if not run}
         for node, run in runs.items():
             if run and self._runs.setdefault(node, run) != run:
                 self._runs[node] = run
@@ -46,7 +48,8 @@ class PowerStates(Workload):
         return runs
 
     def _look(self) -> dict[str, str]:
-        return {node: vm.id for node, vm in self._cloud.connection.power.vms().items() if vm.state != "absent"}
+        vms = self._cloud.connection.power.vms()
+        return {node: vm.id for node, vm in vms.items() if vm.known and vm.state != "absent"}
 
 
 class VipOwners(Workload):

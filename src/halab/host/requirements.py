@@ -155,6 +155,12 @@ REQUIREMENTS: tuple[Requirement, ...] = (
     Requirement(
         "swift", "builds the rings", ("/usr/lib/python3/dist-packages/swift",), ("python3-swift",), Need.ALL_TESTS
     ),
+    Requirement("ping", "measures the paths between lab hosts", ("ping",), ("iputils-ping",), Need.ALL_TESTS),
+    Requirement("socat", "relays IPMI on lab hosts", ("socat",), ("socat",), Need.ALL_TESTS),
+    Requirement("ipmitool", "asks the BMCs of lab hosts", ("ipmitool",), ("ipmitool",), Need.ALL_TESTS),
+    Requirement(
+        "pyghmi", "simulates a BMC", ("/usr/lib/python3/dist-packages/pyghmi",), ("python3-pyghmi",), Need.ALL_TESTS
+    ),
     Requirement("rsync", "copies files to a node in tests", ("rsync",), ("rsync",), Need.ALL_TESTS),
     Requirement("go", "builds the Pulumi CLI", ("go",), ("golang-go",), Need.ALL_TESTS, backports=_OLD),
 )

@@ -64,6 +64,7 @@ def take(topology: Topology, described: object, preview: bool) -> Host:
 def _retime(topology: Topology, timed: Topology) -> None:
     """Released programs plan from their own topology, so it must get the cloud's timer profile in place."""
     object.__setattr__(topology, "stack", timed.stack)
+    vars(topology).pop("placement", None)
 
 
 @contextmanager

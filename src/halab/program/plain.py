@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from halab import image
-from halab.admission import admission, impact, sharing
+from halab.admission import admission, hosts, impact, sharing
 from halab.components import definition, invocation, naming
 from halab.components.variant import load, stack_file
 from halab.embedded.engine.errors import LockedError
@@ -106,6 +106,8 @@ class Update:
         self.check()
         for line in pinned.outdated(self.workspace, self.images) if self.deployed.disks else ():
             invocation.info(line)
+        if self.workspace.topology.stack.hosts:
+            return
         if self.deployed.domains and not hypervisors.answers(self.choice.uri):
             invocation.warn("the stack's hypervisor is not running; the update starts it, the nodes and fencing")
         elif stopped := self._stopped():
@@ -149,6 +151,7 @@ class Update:
         """Raises RefusedError for problems that would otherwise show only after the VMs were created."""
         if self.choice.embedded:
             return
+        hosts.require(self.workspace, overcommit=invocation.flag("overcommit"), deployed=self.deployed)
         sharing.require(self.workspace, self.choice.uri, "cli")
         if (agent := os.environ.get("SSH_AUTH_SOCK")) and not os.path.exists(agent):
             raise RefusedError(f"SSH_AUTH_SOCK: {agent!r}: Pulumi would use this agent, which is gone; unset it")

@@ -10,9 +10,9 @@ from functools import partial
 
 from halab import recover
 from halab.admission import admission
-from halab.components.variant import Service
+from halab.components.variant import LabHost, Service
 from halab.errors import HalabError, RefusedError
-from halab.recover import Decision, What, carry_out
+from halab.recover import Decision, What, carry_out, host
 from halab.recover.display import awaited, decision_lines, seen_table
 from halab.screen import text
 from halab.screen.progress import Reporter
@@ -50,6 +50,29 @@ def check(workspace: Workspace, trust: str) -> None:
             f"--trust: {trust!r}: Pacemaker's agents choose the first member in stack {workspace.stack}; "
             "without --trust, recover names the members that they wait for"
         )
+
+
+def check_host(workspace: Workspace, name: str, trust: str) -> LabHost:
+    """Raises RefusedError for a host that cannot be confirmed."""
+    if trust:
+        raise RefusedError(f"--trust: {trust!r}: not with --confirm-off; confirm the host first")
+    return host.find(workspace.topology, name)
+
+
+def confirm_off(connection: Connection, reporter: Reporter, lost: LabHost, *, dry_run: bool) -> Recovery:
+    """Tell the clusters that a lab host is off, and wait until the cloud serves without it."""
+    with nullcontext() if dry_run else admission.locked(connection.workspace):
+        connection.wait(host.require_silence(connection, lost))
+        if dry_run:
+            reporter.say(f"no node of host {lost.name} is seen to run; that does not prove that it is off")
+        else:
+            connection.workspace.mark_touched()
+            names = ", ".join(connection.wait(host.confirm(connection, lost))) or "no node of a cluster"
+            reporter.say(f"confirmed as off with host {lost.name}: {names}")
+        report = connection.wait(waiting.look(connection) if dry_run else waiting.serving(connection))
+    advice = f"./halab up --stack {report.stack} (when the host runs again)" if report.serves else ""
+    reporter.say(waiting.summary(connection.topology, report, advice))
+    return Recovery(report.serves or dry_run, (), (), {}, "", report)
 
 
 def run(connection: Connection, reporter: Reporter, *, trust: str, dry_run: bool) -> Recovery:

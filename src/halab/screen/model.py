@@ -25,13 +25,13 @@ def table(*columns: str, right: tuple[str, ...] = ()) -> Table:
 
 def topology(found: Topology) -> RenderableType:
     """VMs, networks and VIPs."""
-    nodes = table(
-        "node", "address", "vCPUs", "MiB", "GiB", "image", "cluster", "services", right=("vCPUs", "MiB", "GiB")
-    )
+    sizes, host = ("vCPUs", "MiB", "GiB"), ["host"] if found.placement else []
+    nodes = table("node", *host, "address", *sizes, "image", "cluster", "services", right=sizes)
     for node in found.nodes:
         membership = "" if node.membership is Membership.NONE else f"{node.cluster} ({node.membership})"
         nodes.add_row(
             node.name,
+            *([found.placement[node.name]] if host else []),
             str(node.ip),
             str(node.vcpus),
             str(node.memory),

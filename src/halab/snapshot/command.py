@@ -16,7 +16,7 @@ from halab.snapshot import golden, store
 from halab.snapshot.restore import checked, settle
 from halab.snapshot.restore import restore as restore_cloud
 from halab.snapshot.save import save as save_cloud
-from halab.snapshot.site import Site
+from halab.snapshot.site import Site, refuse_hosts
 from halab.snapshot.store import Snapshot
 from halab.stack import hypervisors, nodes
 from halab.stack.connection import refuse_stopped
@@ -36,6 +36,7 @@ class SnapshotResult:
 
 
 def save(workspace: Workspace, name: str, reporter: Reporter, *, as_it_is: bool) -> SnapshotResult:
+    refuse_hosts(workspace)
     began, snapshot = time.monotonic(), store.named(workspace.state, workspace.stack, name)
     if workspace.record() is None:
         raise RefusedError(f"{workspace.stack}: not up; ./halab up --stack {workspace.stack}")
@@ -52,6 +53,7 @@ def save(workspace: Workspace, name: str, reporter: Reporter, *, as_it_is: bool)
 
 def find(workspace: Workspace, name: str) -> Snapshot:
     """The stack's snapshot of that name; "golden" is the one that `up` would restore. Raises RefusedError."""
+    refuse_hosts(workspace)
     kind = "embedded" if name == store.GOLDEN and hypervisors.choose(workspace).embedded else "system"
     key = golden.known_key(workspace, kind) if name == store.GOLDEN else ""
     return store.find(workspace.state, workspace.stack, name, key)

@@ -17,6 +17,7 @@ from halab.host import owner
 from halab.screen.progress import Reporter
 from halab.snapshot import command, store
 from halab.snapshot.command import SnapshotResult
+from halab.snapshot.site import refuse_hosts
 from halab.snapshot.store import Snapshot
 from halab.stack import hypervisors, intent
 from halab.stack.intent import Intent, Phase
@@ -45,6 +46,7 @@ def plan(origin: Workspace, name: str, source: str, *, file: bool) -> tuple[Work
     """The fork `name` of the snapshot `source`; `file` gives it a stack file in the project. Raises RefusedError."""
     if STACK_NAME.fullmatch(name) is None:
         raise RefusedError(f"stack: {name!r}: {STACK_NAME_RULE}")
+    refuse_hosts(origin)
     if not (choice := hypervisors.choose(origin)).embedded:
         raise RefusedError(
             f"{origin.stack}: on {choice.uri} the addresses of a fork would clash with the original's; "

@@ -17,6 +17,13 @@ from halab.stack import hypervisors, nodes
 from halab.stack.workspace import Workspace
 
 
+def refuse_hosts(workspace: Workspace) -> None:
+    if workspace.topology.stack.hosts:
+        raise RefusedError(
+            f"{workspace.stack}: it has nodes on other hosts; snapshots and forks need all on this machine"
+        )
+
+
 class Site:
     """Raises RefusedError for a hypervisor whose RAM and disks are out of reach. `seconds`: by finished step."""
 
@@ -24,6 +31,7 @@ class Site:
         self, workspace: Workspace, choice: hypervisors.Choice, reporter: Reporter, *, containers: bool = False
     ) -> None:
         """`containers`: whether a stack that is down will get containers."""
+        refuse_hosts(workspace)
         self.workspace, self.name, self.kind = workspace, choice.name, "embedded" if choice.embedded else "system"
         self._reporter, self.warn, self.seconds = reporter, reporter.warn, dict[str, float]()
         self.containers = containers or nodes.contained(workspace)

@@ -22,7 +22,7 @@ from halab.stack import destroyed, nodes
 from halab.stack.claims import EMBEDDED
 from halab.stack.keys import Keys
 from halab.stack.power import Power
-from halab.stack.record import STOPPED
+from halab.stack.record import LEAVING, STOPPED
 from halab.stack.workspace import Record, Workspace
 
 _T = TypeVar("_T")
@@ -38,6 +38,10 @@ def running(workspace: Workspace) -> Hypervisor | None:
     if record is None or not record.hypervisor:
         raise RefusedError(f"{stack}: not up (nothing recorded in {workspace.record_file}); run ./halab up")
     refuse_stopped(workspace)
+    if os.path.exists(workspace.paths.root / LEAVING):
+        raise RefusedError(
+            f"{stack}: down except on hosts that were absent; ./halab down --stack {stack} finishes that"
+        )
     if record.hypervisor != EMBEDDED:
         return None
     if os.geteuid() != 0:

@@ -14,7 +14,7 @@ from halab.errors import HalabError, RefusedError
 from halab.image import cache
 from halab.stack import intent, pinned
 from halab.stack.deployed import DOMAIN, VOLUME
-from halab.stack.hypervisors import opened
+from halab.stack.hypervisors import every, opened
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 
@@ -104,13 +104,14 @@ def differs(workspace: Workspace, uri: str, domains: Mapping[str, str]) -> bool:
     found = expected(workspace)
     if found is None:
         return False
-    volumes = _volumes(workspace, uri)
-    _refuse_truncated_images(workspace, volumes)
+    pools = [_volumes(workspace, at) for at in every(workspace.topology, uri)]
+    for pool in pools:
+        _refuse_truncated_images(workspace, pool)
     off = (
         domains[node.name] not in ("running", "idle", "in shutdown") and node.domain in found.domains
         for node in workspace.topology.nodes
     )
-    return found.unfinished or any(off) or not found.volumes <= volumes.keys()
+    return found.unfinished or any(off) or not found.volumes <= set().union(*pools)
 
 
 def _volumes(workspace: Workspace, uri: str) -> Mapping[str, int]:

@@ -10,9 +10,11 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from halab.components.topology import Node
-from halab.errors import DONE, RefusedError
+from halab.embedded.providers.libvirt.host import dialled
+from halab.errors import DONE, HalabError, RefusedError
 from halab.stack import hypervisors, ssh
 from halab.stack.connection import Connection
+from halab.stack.hosts import shell
 from halab.stack.workspace import Workspace
 
 #: The console logs of a system libvirtd.
@@ -33,7 +35,8 @@ def run(workspace: Workspace, name: str | None, *, log: bool, lines: int, force:
     if shutil.which("virsh") is None:
         raise RefusedError("virsh is not installed; run ./halab doctor")
     with Connection(workspace) as connection:
-        uri, state = connection.uri, connection.power.states()[node.name]
+        state = connection.power.states()[node.name]
+        uri = dialled(hypervisors.of_node(workspace.topology, node.name, connection.uri))
     if state != "running":
         raise RefusedError(f"{node.name}: it is {state}; ./halab up starts it; --log shows its console log")
     workspace.mark_touched()
@@ -44,7 +47,7 @@ def run(workspace: Workspace, name: str | None, *, log: bool, lines: int, force:
 def log_file(workspace: Workspace, node: Node) -> Path | None:
     """The log of the node's serial console; None if it is on another host."""
     record = workspace.record()
-    at = record.hypervisor if record else ""
+    at = hypervisors.of_node(workspace.topology, node.name, record.hypervisor if record else "")
     if at in ("", hypervisors.EMBEDDED):
         folder = workspace.paths.log / "qemu"
     elif urlsplit(at).hostname:
@@ -54,7 +57,19 @@ def log_file(workspace: Workspace, node: Node) -> Path | None:
     return folder / f"{node.domain}-console.log"
 
 
+def remote_log(workspace: Workspace, node: Node) -> str | None:
+    """The end of that log for a node on another lab host, otherwise None. Raises HalabError."""
+    if (host := workspace.topology.host_of(node.name)) is None or not host.remote:
+        return None
+    try:
+        return shell.run(host.uri, "console_log", DOMAIN=node.domain)
+    except HalabError as error:
+        raise HalabError(f"{node.name}: its console log on host {host.name} cannot be read: {error}") from None
+
+
 def _read(workspace: Workspace, node: Node) -> str:
+    if (text := remote_log(workspace, node)) is not None:
+        return text
     path = log_file(workspace, node)
     if path is None:
         raise RefusedError(f"{node.name}: its console log is on the hypervisor's host, in {SYSTEM_LOGS}")

@@ -10,7 +10,7 @@ from typing import Any
 from halab import children
 from halab.errors import RefusedError
 from halab.labels import name_of
-from halab.stack.record import resources_in
+from halab.stack.record import is_first_provider, resources_in
 from halab.stack.workspace import Workspace
 
 DOMAIN, NETWORK, POOL, VOLUME = (
@@ -49,8 +49,13 @@ class Deployed:
     @property
     def uri(self) -> str:
         """The libvirt that the cloud is on; empty if nothing is deployed there."""
-        providers = self._named("pulumi:providers:libvirt").values() if self.ids(POOL) else ()
+        providers = filter(is_first_provider, self.resources) if self.ids(POOL) else ()
         return next((str(properties(provider).get("uri", "")) for provider in providers), "")
+
+    def at(self, uri: str) -> Deployed:
+        """The resources at one libvirt of several."""
+        providers = tuple(f"{item['urn']}::" for item in self.resources if properties(item).get("uri") == uri)
+        return Deployed([item for item in self.resources if str(item.get("provider", "")).startswith(providers)])
 
     @property
     def domains(self) -> dict[str, Mapping[str, Any]]:

@@ -12,6 +12,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from halab import children
+from halab.components.topology import Topology
+from halab.components.variant.hosts import SYSTEM as SYSTEM
 from halab.embedded.hypervisor.hypervisor import Hypervisor
 from halab.errors import RefusedError, again
 from halab.provider import ProviderError
@@ -22,7 +24,6 @@ from halab.stack.workspace import Record, Workspace
 if TYPE_CHECKING:
     from halab.embedded.providers.libvirt.host import Host
 
-SYSTEM = "qemu:///system"
 #: Environment of the program, set by ./halab: the libvirt URI and the domain type that it runs the stack on.
 URI, DOMAIN_TYPE = "HALAB_LIBVIRT_URI", "HALAB_DOMAIN_TYPE"
 SOCKETS = ("/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock")
@@ -59,15 +60,28 @@ def opened(uri: str, action: str = "") -> Iterator[Host]:
 
 def answers(uri: str, timeout: float = 10.0) -> bool:
     """Whether a libvirtd answers there within `timeout` seconds."""
+    from halab.embedded.providers.libvirt.host import dialled
+
     virsh = shutil.which("virsh")
     if virsh is None:
         return False
     try:
         # Not `version`, for which a new libvirtd first probes QEMU.
-        done = children.ask([virsh, "--quiet", "-c", uri, "uri"], timeout=timeout)
+        done = children.ask([virsh, "--quiet", "-c", dialled(uri), "uri"], timeout=timeout)
     except subprocess.TimeoutExpired:
         return False
     return done.returncode == 0
+
+
+def of_node(topology: Topology, node: str, first: str) -> str:
+    """The URI of the libvirt that runs a node. `first` is the stack's own."""
+    host = topology.host_of(node)
+    return host.uri if host else first
+
+
+def every(topology: Topology, first: str) -> list[str]:
+    """The URIs of all libvirts of a stack."""
+    return [host.uri for host in topology.stack.hosts] or [first]
 
 
 def choose(workspace: Workspace, *, containers: bool = True) -> Choice:
@@ -76,6 +90,8 @@ def choose(workspace: Workspace, *, containers: bool = True) -> Choice:
     `containers`: whether its nodes may be containers, which need the embedded hypervisor.
     """
     recorded = (workspace.record() or Record()).hypervisor
+    if (hosts := workspace.topology.stack.hypervisor.hosts) and recorded in ("", hosts[0].uri):
+        return Choice(False, hosts[0].uri, f"the first of the hosts {', '.join(host.name for host in hosts)}")
     if (at := recorded or workspace.topology.stack.hypervisor.uri) != "auto":
         why = "the stack is up on it" if recorded else "the stack file says so"
         return _embedded(workspace, why) if at == EMBEDDED else Choice(False, SYSTEM if at == "system" else at, why)

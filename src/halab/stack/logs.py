@@ -7,13 +7,16 @@ import json
 import os
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
+from halab.components.variant import LabHost
 from halab.errors import HalabError
 from halab.screen.progress import Reporter
 from halab.stack import masking
 from halab.stack.connection import Connection, connected
-from halab.stack.console import log_file
+from halab.stack.console import log_file, remote_log
+from halab.stack.hosts import shell
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 
@@ -81,6 +84,20 @@ def _parts(workspace: Workspace, answers: Mapping[str, str | BaseException]) -> 
             yield f"nodes/{name}.log", f"{answers[name]}\n".encode()
         if console is not None and os.access(console, os.R_OK):
             yield f"nodes/{name}.console.log", _end(console)
+    yield from (
+        part for parts in shell.each(partial(_of_host, workspace), workspace.topology.stack.hosts) for part in parts
+    )
+
+
+def _of_host(workspace: Workspace, host: LabHost) -> list[tuple[str, bytes]]:
+    """The console logs on another lab host. The first failure ends it, since an absent host takes long to time out."""
+    found = []
+    for node in workspace.topology.on(host) if host.remote and workspace.record() else ():
+        try:
+            found.append((f"nodes/{node.name}.console.log", (remote_log(workspace, node) or "").encode()))
+        except HalabError as error:
+            return [*found, (f"nodes/{node.name}.console.log", f"{error}\n".encode())]
+    return found
 
 
 def _end(path: Path, size: int = 4 << 20) -> bytes:

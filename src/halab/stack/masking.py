@@ -37,7 +37,9 @@ class Mask:
         for name in names - NAMED:
             value = secrets.value(name)
             # keys are files: part of their base64, and no more, may stand on a line
-            pieces = [value[at : at + 60] for at in range(0, len(value), 60)] if name in KEYS else [value]
+            pieces = (
+                [value[at : at + 60] for at in range(0, len(value), 60)] if name.startswith(tuple(KEYS)) else [value]
+            )
             values.update(piece.encode() for piece in pieces)
             values.update(base64.b64encode(piece.encode()) for piece in pieces)
         values.update(line.encode() for line in secrets.ssh_private("client").splitlines()[1:-1])

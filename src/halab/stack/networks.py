@@ -11,6 +11,7 @@ from typing import Any
 from lxml import etree
 
 from halab import children
+from halab.components.variant import LabHost
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.embedded.hypervisor.links import links
 from halab.embedded.providers.libvirt.host import Host, api, find
@@ -20,6 +21,7 @@ from halab.errors import HalabError, RefusedError
 from halab.stack import egress
 from halab.stack.claims import on_this_host
 from halab.stack.deployed import DOMAIN, NETWORK, Deployed
+from halab.stack.hosts import attachment, shell
 from halab.stack.hypervisors import Choice, opened
 from halab.stack.workspace import Workspace
 
@@ -29,6 +31,8 @@ def repair(workspace: Workspace, choice: Choice, deployed: Deployed) -> list[str
 
     Returns a line for each repair. Raises RefusedError if a foreign network has one of the names.
     """
+    if hosts := workspace.topology.stack.hosts:
+        return _repair_hosts(workspace, hosts, deployed)
     prefix: Sequence[str] | None = None
     if choice.embedded:
         prefix = Hypervisor(workspace.stack, workspace.state).inside()
@@ -43,6 +47,19 @@ def repair(workspace: Workspace, choice: Choice, deployed: Deployed) -> list[str
     if found:
         workspace.note(verified="")
     return list(found.values())
+
+
+def _repair_hosts(workspace: Workspace, hosts: Iterable[LabHost], deployed: Deployed) -> list[str]:
+    def on(host: LabHost) -> list[str]:
+        found = restore(deployed.at(host.uri).resources, host.uri, None if host.remote else ())
+        return [f"{line} on host {host.name}" for line in found.values()]
+
+    lines = [line for found in shell.each(on, hosts) for line in found]
+    attachment.resume(workspace.paths)
+    egress.resume(workspace, workspace.topology.stack.hosts[0].uri)
+    if lines:
+        workspace.note(verified="")
+    return lines
 
 
 def restore(state: Sequence[Mapping[str, Any]], uri: str, prefix: Sequence[str] | None) -> dict[str, str]:

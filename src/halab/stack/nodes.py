@@ -42,6 +42,8 @@ def choose(workspace: Workspace, *, containers: bool = True) -> Kind:
         raise RefusedError(f"{stack}: hypervisor.domain_type: lxc: no containers here: {lacking}; use auto")
     if asked != "auto":
         return Kind(asked, "the stack file says so")
+    if workspace.topology.stack.hosts:
+        return Kind(KVM, "the default on other hosts")
     probe = virt_type(workspace.state)
     if probe.kvm or workspace.made:
         return Kind(probe.domain_type, why if workspace.made else probe.seen)
@@ -82,7 +84,7 @@ def expected(workspace: Workspace) -> str:
         return asked
     if contained(workspace):
         return CONTAINERS
-    if _untried(workspace) or virt_type(workspace.state).kvm:
+    if workspace.topology.stack.hosts or _untried(workspace) or virt_type(workspace.state).kvm:
         return KVM
     return EMULATED if workspace.made or _lacking(workspace) else CONTAINERS
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, TypeVar
@@ -10,12 +10,14 @@ from typing import Any, TypeVar
 from lxml import etree
 
 from halab import children
-from halab.components.topology import Topology
+from halab.components.topology import Node, Topology
+from halab.components.variant import LabHost
 from halab.embedded.providers.libvirt.domain import switch_off
 from halab.embedded.providers.libvirt.domain_live import paused, set_paused
 from halab.embedded.providers.libvirt.host import api, find
 from halab.errors import HalabError
-from halab.stack.hypervisors import opened
+from halab.stack.hosts import link, shell
+from halab.stack.hypervisors import of_node, opened
 
 _T = TypeVar("_T")
 _TIMEOUT = 30.0
@@ -25,7 +27,10 @@ _STATES = ("no state", "running", "idle", "paused", "in shutdown", "shut off", "
 
 @dataclass(frozen=True, slots=True)
 class PowerState:
-    """`id` changes whenever the node is powered on, and is "" while it is off. `state` is virsh's word, or "absent"."""
+    """`id` changes whenever the node is powered on, and is "" while it is off. `state` is virsh's word, or "absent".
+
+    Both are "unknown" while the node's lab host does not answer.
+    """
 
     id: str
     state: str
@@ -33,6 +38,13 @@ class PowerState:
     @property
     def runs(self) -> bool:
         return self.state == "running"
+
+    @property
+    def known(self) -> bool:
+        return self != UNKNOWN
+
+
+UNKNOWN = PowerState("unknown", "unknown")
 
 
 class Power:
@@ -81,36 +93,44 @@ class Power:
 
     def vms(self) -> Mapping[str, PowerState]:
         """By node."""
+        topology = self._topology
+        if not topology.stack.hosts:
+            return self._call(self._uri, "listing the nodes", partial(_read_all, topology.nodes))
 
-        def read(libvirt: Any, name: str) -> PowerState:
-            domain = libvirt.lookupByName(name)
-            state = "paused" if paused(domain) else _STATES[domain.state()[0]]
-            return PowerState(str(domain.ID()) if domain.ID() > 0 else "", state)
+        def on(host: LabHost) -> Mapping[str, PowerState]:
+            return link.to(host.uri).read(partial(_read_all, topology.on(host))) or {}
 
-        def read_all(libvirt: Any) -> dict[str, PowerState]:
-            found = {n.name: find(partial(read, libvirt, n.domain), "VIR_ERR_NO_DOMAIN") for n in self._topology.nodes}
-            return {node: state or PowerState("", "absent") for node, state in found.items()}
-
-        return self._call("listing the nodes", read_all)
+        found = {node: vm for vms in shell.each(on, topology.stack.hosts) for node, vm in vms.items()}
+        return {node.name: found.get(node.name, UNKNOWN) for node in topology.nodes}
 
     def states(self) -> dict[str, str]:
         return {node: vm.state for node, vm in self.vms().items()}
 
     def _change(self, verb: str, node: str, work: Callable[[Any], _T]) -> _T:
-        name = self._topology.node(node).domain
-        return self._call(f"{verb} {node}", lambda libvirt: work(libvirt.lookupByName(name)))
+        name, uri = self._topology.node(node).domain, of_node(self._topology, node, self._uri)
+        return self._call(uri, f"{verb} {node}", lambda libvirt: work(libvirt.lookupByName(name)))
 
-    def _call(self, action: str, work: Callable[[Any], _T]) -> _T:
+    def _call(self, uri: str, action: str, work: Callable[[Any], _T]) -> _T:
         """libvirt's calls have no timeout, so they run in a thread that can be abandoned."""
 
         def call() -> _T:
-            with opened(self._uri, action) as host:
+            with opened(uri, action) as host:
                 return work(host.connection())
 
         try:
             return children.in_thread(call).result(_TIMEOUT)
         except TimeoutError:
-            raise HalabError(f"{action}: libvirt at {self._uri} did not answer within {_TIMEOUT:.0f} s") from None
+            raise HalabError(f"{action}: libvirt at {uri} did not answer within {_TIMEOUT:.0f} s") from None
+
+
+def _read_all(nodes: Iterable[Node], libvirt: Any) -> dict[str, PowerState]:
+    def read(name: str) -> PowerState:
+        domain = libvirt.lookupByName(name)
+        state = "paused" if paused(domain) else _STATES[domain.state()[0]]
+        return PowerState(str(domain.ID()) if domain.ID() > 0 else "", state)
+
+    found = {node.name: find(partial(read, node.domain), "VIR_ERR_NO_DOMAIN") for node in nodes}
+    return {node: state or PowerState("", "absent") for node, state in found.items()}
 
 
 def _nics(domain: Any) -> dict[str, Any]:

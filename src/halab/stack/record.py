@@ -24,6 +24,8 @@ UNTOUCHED = f".{FILE}.untouched"
 CREATOR = f".{FILE}.creator"
 #: Exists from `halab stop` until the nodes are started again. `down` deletes it too.
 STOPPED = f".{FILE}.stopped"
+#: Exists from the first `down` of a stack on lab hosts, and names those that are clean.
+LEAVING = f".{FILE}.leaving"
 #: The newest version of each file that halab keeps of a stack. A file without a number has version 1.
 VERSIONS: Mapping[str, int] = {FILE: 1, "keys/seed.json": 2, "snapshot.json": 1, IMAGES: 1}
 #: The last version of Pulumi's checkpoints that the embedded engine reads (its checkpoint.py, which costs an import).
@@ -115,10 +117,15 @@ def outputs_in(file: Path) -> dict[str, Any]:
     return {}
 
 
+def is_first_provider(resource: Mapping[str, Any]) -> bool:
+    """Whether it is the stack's libvirt provider. Those of further lab hosts are named HOST.libvirt."""
+    return resource.get("type") == _PROVIDER and not str(resource.get("urn")).endswith(".libvirt")
+
+
 def _from_state(state: Path, stack: str) -> Record | None:
     """A record that is derived from the state's libvirt provider."""
     file = checkpoint(state, stack)
-    provider = next((resource for resource in resources_in(file) or [] if resource["type"] == _PROVIDER), None)
+    provider = next(filter(is_first_provider, resources_in(file) or []), None)
     if provider is None or not (uri := (provider.get("inputs") or {}).get("uri")):
         return None
     own = Paths(stack, state / "stacks" / stack).serve(str(uri))

@@ -9,7 +9,9 @@ from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.embedded.providers.libvirt.host import api
 from halab.provider import ProviderError
 from halab.stack import egress, nodes
-from halab.stack.hypervisors import Choice, opened
+from halab.stack.claims import on_this_host
+from halab.stack.hosts import attachment
+from halab.stack.hypervisors import Choice, every, opened
 from halab.stack.workspace import Workspace
 
 #: libvirt notes each VM's MAC address in this folder, but makes the folder only when it first starts a dnsmasq.
@@ -19,14 +21,16 @@ _MAC_POOL = f"""<pool type="dir"><name>halab.dnsmasq</name>
 
 
 def hypervisor(workspace: Workspace, choice: Choice, domain_type: str) -> Hypervisor | None:
-    """Start and return the embedded hypervisor; on another, restart the stack's fence daemon if it has died."""
+    """Start and return the embedded hypervisor; on another, restart the stack's fence daemons and tunnels."""
     if choice.embedded:
         kvm, containers = domain_type == nodes.KVM, domain_type == nodes.CONTAINERS
         embedded = Hypervisor(workspace.stack, workspace.state, kvm, containers=containers)
         embedded.start()
         egress.resume(workspace, embedded.uri)
         return embedded
-    provide_mac_folder(choice.uri)
+    for uri in every(workspace.topology, choice.uri):
+        provide_mac_folder(uri)
+    attachment.resume(workspace.paths)
     fence = Fence(workspace.paths, choice.uri)
     there = Path("/sys/class/net", fence.setting("interface") or "").exists()
     if fence.config_file.exists() and there and not fence.held and not fence.listening():
@@ -41,6 +45,6 @@ def provide_mac_folder(uri: str) -> None:
     A failure is left to the start of the first VM to report: another user's halab may be doing the same just now.
     """
     with suppress(OSError, ProviderError):
-        if not _MAC_FOLDER.exists():
+        if not (on_this_host(uri) and _MAC_FOLDER.exists()):
             with opened(uri) as host:
                 host.connection().storagePoolCreateXML(_MAC_POOL, api().VIR_STORAGE_POOL_CREATE_WITH_BUILD).destroy()

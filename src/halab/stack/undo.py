@@ -24,6 +24,7 @@ from pathlib import Path
 from halab import children
 from halab.errors import HalabError, NewerError, RefusedError
 from halab.stack.connection import Connection, network, running
+from halab.stack.hosts.revival import revive
 from halab.stack.nodes import EMULATED
 from halab.stack.remote import RemoteError
 from halab.stack.workspace import Workspace, write_json
@@ -35,7 +36,7 @@ _TIMEOUT, _EMULATED_TIMEOUT = 120.0, 900.0
 
 
 class Action(StrEnum):
-    """Scripts run on the node, or for HOST in the cloud's network namespace."""
+    """Scripts run on the node, or for HOST in the cloud's network namespace. REVIVE names a lab host as its node."""
 
     POWER_ON = auto()
     RESUME = auto()
@@ -43,6 +44,7 @@ class Action(StrEnum):
     SCRIPT = auto()
     PERSISTENT = auto()
     HOST = auto()
+    REVIVE = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,8 +196,13 @@ def _take(connection: Connection, undo: Undo) -> str:
             if undo.action is Action.HOST:
                 if (done := children.ask(["/bin/sh", "-c", undo.script])).returncode:
                     raise HalabError(done.stderr.strip())
+            elif undo.action is Action.REVIVE:
+                hosts = (host for host in connection.topology.stack.hosts if host.name == undo.node)
+                return "".join(revive(connection.workspace, host, power) for host in hosts)
             elif (vm := power.vms().get(undo.node)) is None:
                 pass  # The stack no longer has the node.
+            elif not vm.known:
+                raise HalabError("the node's host does not answer")
             elif undo.action is Action.POWER_ON and not vm.id:
                 power.on(undo.node)
                 return f"{undo.node} powered on"

@@ -16,7 +16,7 @@ from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
 from halab.components.variant import StackError, load, load_deployed, stack_file
 from halab.components.variant.keys import STACK_NAME
-from halab.components.variant.loading import described, noting_profile
+from halab.components.variant.loading import described, noting_placement, noting_profile
 from halab.components.variant.timers import Profile
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import RefusedError
@@ -71,13 +71,17 @@ class Workspace:
 
     def timed(self, domain_type: str = "") -> Workspace:
         """The same with the timer profile `auto` resolved: an existing cloud keeps its profile, and a new one gets the
-        profile that suits its kind of node. Only plans give `domain_type`, and they get `with_contents` too."""
+        profile that suits its kind of node. Its nodes also keep their lab hosts.
+
+        Only plans give `domain_type`, and they get `with_contents` too.
+        """
         stack = (self.with_contents() if domain_type else self).topology.stack
         if self.record() is None or emptied(self.checkpoint):
             profile = Profile.PATIENT if (domain_type or stack.hypervisor.domain_type) == "qemu" else Profile.FAST
         else:
             deployed = load_deployed(self.stack, self.description)
             profile = deployed.timers.timing.profile if deployed else Profile.PATIENT
+            stack = replace(stack, placed=deployed.placed if deployed else ())
         return replace(self, topology=replace(self.topology, stack=stack.with_auto(profile)))
 
     def with_contents(self, project: Path | None = None) -> Workspace:
@@ -109,9 +113,8 @@ class Workspace:
     def describe(self, text: str = "") -> None:
         """Keep the stack file's content, or `text`, as the description."""
         stack, text = self.topology.stack, text or self.text or self.file.read_text()
-        write_text(
-            self.description, noting_profile(note.noting(text, stack.contents) if stack.contents else text, stack)
-        )
+        text = noting_placement(note.noting(text, stack.contents) if stack.contents else text, self.topology.placement)
+        write_text(self.description, noting_profile(text, stack))
 
     @property
     def up_lock(self) -> Path:

@@ -28,6 +28,10 @@ def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, st
     member = next((line.name for line in report.nodes if line.name in peers and not line.problem), node)
     in_cluster = f"ssh {member} --"
     match cause.reason:
+        case Reason.HOST_UNREACHABLE:
+            confirm = f"; if it is off, and only then: recover --confirm-off {topology.placement[node]}"
+            waits = not report.serves and topology.clusters and topology.host_of(node) != topology.stack.hosts[0]
+            return "doctor", f"says why the host does not answer{confirm if waits else ''}"
         case Reason.NODE_OFF:
             return "up", "starts the nodes that are off"
         case Reason.NODE_PAUSED:

@@ -7,7 +7,10 @@ from dataclasses import dataclass, field
 
 from halab.status.model import Health, Reason, Trouble
 
-_UNKNOWN = (Reason.TIMEOUT, Reason.NOT_CHECKED, Reason.LOGIN_REFUSED, Reason.NODE_UNREACHABLE)
+#: Why a node that may be running gives no answer.
+UNREACHABLE = (Reason.HOST_UNREACHABLE, Reason.NODE_UNREACHABLE)
+_UNKNOWN = (Reason.TIMEOUT, Reason.NOT_CHECKED, Reason.LOGIN_REFUSED, *UNREACHABLE)
+_SILENCES = {"running": Reason.NODE_UNREACHABLE, "paused": Reason.NODE_PAUSED, "unknown": Reason.HOST_UNREACHABLE}
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +46,7 @@ class NodeAnswer:
         """Why the script did not run, if it did not."""
         if not self.problem:
             return None
-        return {"running": Reason.NODE_UNREACHABLE, "paused": Reason.NODE_PAUSED}.get(self.vm, Reason.NODE_OFF)
+        return _SILENCES.get(self.vm, Reason.NODE_OFF)
 
     def pairs(self, section: str) -> dict[str, str]:
         """A section whose lines are a name and a value."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 
 from halab.components.topology import Topology
 from halab.components.variant import Service
@@ -28,7 +29,11 @@ def report(
     return Report(
         stack=topology.stack.name,
         nodes=tuple(
-            clusters.node_line(one, answers[one.name], states.get(one.cluster or "")) for one in topology.nodes
+            replace(
+                clusters.node_line(one, answers[one.name], states.get(one.cluster or "")),
+                host=topology.placement.get(one.name, ""),
+            )
+            for one in topology.nodes
         ),
         vips=tuple(proxies.vip_line(vip, answers, cloud) for vip in topology.vips),
         services=tuple(

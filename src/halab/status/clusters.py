@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 
 from halab.components.cluster import fencing
 from halab.components.topology import Cluster, Node, Topology
 from halab.components.variant import Membership
 from halab.status import crm
-from halab.status.answers import NodeAnswer
+from halab.status.answers import UNREACHABLE, NodeAnswer
 from halab.status.model import FenceLine, Health, NodeLine, Reason, Trouble
 
 _HELD = {"standby": Reason.STANDBY, "maintenance": Reason.MAINTENANCE}
@@ -43,7 +43,7 @@ def node_line(node: Node, answer: NodeAnswer, state: crm.ClusterState | None) ->
     failed = tuple(answer.pairs("failed"))
     health, reason = Health.DEGRADED, None
     if answer.silence:
-        health, reason = Health.UNKNOWN if answer.vm == "running" else Health.FAILED, answer.silence
+        health, reason = Health.UNKNOWN if answer.silence in UNREACHABLE else Health.FAILED, answer.silence
     elif answer.timed_out("crm"):
         cluster, health, reason = "unknown", Health.UNKNOWN, Reason.CLUSTER_TIMEOUT
     elif node.membership is Membership.FULL and _view(answer) is None:
@@ -69,7 +69,8 @@ def own_resources(topology: Topology, cluster: Cluster) -> frozenset[str]:
     members = {node.name for node in cluster.members}
     vips = (vip.resource for vip in topology.vips if set(vip.nodes) <= members)
     services = (service for node in cluster.members for service in node.services if topology.managed(service))
-    return frozenset((*fencing.devices(topology), *vips, *services, *(node.name for node in cluster.remotes)))
+    devices = (device.id for device in fencing.devices(topology, cluster))
+    return frozenset((*devices, *vips, *services, *(node.name for node in cluster.remotes)))
 
 
 def problems(topology: Topology, cluster: Cluster, state: crm.ClusterState | None) -> Iterator[Trouble]:
@@ -83,7 +84,7 @@ def problems(topology: Topology, cluster: Cluster, state: crm.ClusterState | Non
         yield Trouble(f"{name}: no quorum", Reason.NO_QUORUM, node, cluster.name)
     if not state.fencing:
         yield Trouble(f"{name}: fencing is off (stonith-enabled=false)", Reason.FENCING_OFF, node, cluster.name)
-    elif not _devices_started(topology, state):
+    elif not _started(state, (device.id for device in fencing.devices(topology, cluster))):
         yield Trouble(f"{name}: its fence devices are not started", Reason.RESOURCE_STOPPED, node, cluster.name)
     if state.stopped:
         yield Trouble(f"{name}: stop-all-resources=true", Reason.DISABLED, node, cluster.name)
@@ -130,21 +131,21 @@ def outdated(topology: Topology, cluster: Cluster, state: crm.ClusterState) -> l
     return [record for record in own_failures(topology, cluster, state) if runs_again(*record)]
 
 
-def _devices_started(topology: Topology, state: crm.ClusterState) -> bool:
-    return all(len(state.where(device)) == 1 for device in fencing.devices(topology))
+def _started(state: crm.ClusterState, devices: Iterable[str]) -> bool:
+    return all(len(state.where(device)) == 1 for device in devices)
 
 
 def fence_lines(
     topology: Topology, cluster: Cluster, state: crm.ClusterState | None, proofs: Mapping[str, float]
 ) -> Iterator[FenceLine]:
-    started = state is not None and _devices_started(topology, state)
-    verdict: tuple[Health, Reason | None, str] = (Health.HEALTHY, None, "started")
-    if state is None:
-        verdict = (Health.UNKNOWN, Reason.NOT_CHECKED, "unknown")
-    elif not state.fencing:
-        verdict = (Health.FAILED, Reason.FENCING_OFF, "off")
-    elif not started:
-        verdict = (Health.FAILED, Reason.RESOURCE_STOPPED, "not started")
-    devices = len(fencing.devices(topology))
-    for node in fencing.targets(topology, cluster):
-        yield FenceLine(node.name, devices, started, proofs.get(node.name), *verdict)
+    for node, levels in fencing.levels(topology, cluster).items():
+        devices = [device for ids in levels.values() for device in ids]
+        started = state is not None and _started(state, devices)
+        verdict: tuple[Health, Reason | None, str] = (Health.HEALTHY, None, "started")
+        if state is None:
+            verdict = (Health.UNKNOWN, Reason.NOT_CHECKED, "unknown")
+        elif not state.fencing:
+            verdict = (Health.FAILED, Reason.FENCING_OFF, "off")
+        elif not started:
+            verdict = (Health.FAILED, Reason.RESOURCE_STOPPED, "not started")
+        yield FenceLine(node, len(devices), started, proofs.get(node), *verdict)

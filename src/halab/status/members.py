@@ -9,7 +9,7 @@ from halab.components.services import cinder_volume, ovn
 from halab.components.topology import Node, Topology
 from halab.components.variant import Membership, Service
 from halab.status import ceph, crm, proxies
-from halab.status.answers import CloudAnswer, NodeAnswer, Reply
+from halab.status.answers import UNREACHABLE, CloudAnswer, NodeAnswer, Reply
 from halab.status.model import Health, Member, Reason
 from halab.status.script import PROGRAMS, UNITS, mounts
 
@@ -44,7 +44,7 @@ class Evidence:
     def member(self) -> Member:
         """The first finding counts: causes come before their effects."""
         if silence := self.answer.silence:
-            unknown = silence is Reason.NODE_UNREACHABLE
+            unknown = silence in UNREACHABLE
             return self._is(*(("unknown", Health.UNKNOWN) if unknown else (self.answer.vm, Health.FAILED)), silence)
         if self.service is Service.NFS and "shared" in self.answer.said:
             return Member(self.node.name, "a shared folder")

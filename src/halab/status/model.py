@@ -25,6 +25,7 @@ class Health(StrEnum):
 class Reason(StrEnum):
     """Why something is not healthy. Causes come before their effects: the first reason found is the first to repair."""
 
+    HOST_UNREACHABLE = auto()
     NODE_OFF = auto()
     NODE_PAUSED = auto()
     NODE_UNREACHABLE = auto()
@@ -78,7 +79,10 @@ class Trouble:
 
 @dataclass(frozen=True, slots=True)
 class NodeLine:
-    """`vm` is libvirt's state and `cluster` Pacemaker's ("" outside a cluster); `problem`: why it did not answer."""
+    """`vm` is libvirt's state and `cluster` Pacemaker's ("" outside a cluster); `problem`: why it did not answer.
+
+    `host` is its lab host, or "" in a stack without any.
+    """
 
     name: str
     vm: str
@@ -88,6 +92,7 @@ class NodeLine:
     problem: str
     health: Health = Health.HEALTHY
     reason: Reason | None = None
+    host: str = ""
 
     @property
     def state(self) -> str:

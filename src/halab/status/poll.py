@@ -102,6 +102,8 @@ class Poll:
     async def _script(self, node: Node) -> NodeAnswer:
         await asyncio.sleep(self.spacing * self.topology.nodes.index(node))
         vm, began = self.vms.get(node.name, "absent"), time.monotonic()
+        if vm == "unknown":
+            return NodeAnswer(vm, problem=f"its host {self.topology.placement[node.name]} does not answer")
         if vm != "running":
             return NodeAnswer(vm, problem=vm)
         limit = self.timeout + _SCRIPT + _EACH_NODE * len(self.vms)

@@ -14,8 +14,10 @@ from halab.status import command as status
 from halab.status.advice import next_command
 from halab.status.poll import gentle_spacing
 
-#: A fault's recovery may end the last three; nothing does after a start.
-_LASTING = frozenset({*status.LASTING, Reason.NODE_OFF, Reason.NODE_PAUSED, Reason.PROCESS_FROZEN})
+#: A fault's recovery may end the last four; nothing does after a start.
+_LASTING = frozenset(
+    {*status.LASTING, Reason.HOST_UNREACHABLE, Reason.NODE_OFF, Reason.NODE_PAUSED, Reason.PROCESS_FROZEN}
+)
 #: Seconds without a change that end the wait: with a lasting cause, and without. The longer one exceeds the interval of
 #: Galera's monitor, which starts the members.
 _SHORT, _LONG = 15.0, 120.0
@@ -31,6 +33,14 @@ async def look(connection: Connection, *, wait: bool = False, gently: bool = Fal
     poll = partial(status.poll, connection, gentle_spacing(len(os.sched_getaffinity(0))) if gently else 0.0)
     slowdown = _EMULATED_SLOWDOWN if connection.domain_type == EMULATED else 1
     return await (settled(poll, slowdown) if wait else pacing.confirmed(poll))
+
+
+async def serving(connection: Connection) -> Report:
+    """The first report of a cloud that serves, or the last one before the timeout."""
+    polls = pacing.rounds(partial(status.poll, connection), _TIMEOUT)
+    while not ((poll := await anext(polls)).report.serves or poll.expired):
+        pass
+    return poll.report
 
 
 def health(workspace: Workspace, *, wait: bool = False) -> Report:

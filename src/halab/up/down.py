@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -27,7 +27,7 @@ from halab.stack.destroyed import is_destroyed
 from halab.stack.objects import Owner
 from halab.stack.record import FILE, IMAGES
 from halab.stack.workspace import DESCRIPTION, Workspace
-from halab.up import traces
+from halab.up import down_hosts, traces
 from halab.up.display import RunDisplay
 from halab.up.progress import Progress
 
@@ -73,23 +73,35 @@ class DownError(HalabError):
         super().__init__(f"{result.stack} was not fully removed; left: {'; '.join(result.left)}")
 
 
-def take_down(workspace: Workspace, reporter: Reporter, *, verbose: bool = False) -> DownResult:
-    """Raises LockedError while another command changes the stack, ProviderError if its libvirt does not answer."""
+def take_down(
+    workspace: Workspace, reporter: Reporter, *, verbose: bool = False, forget: Collection[str] = ()
+) -> DownResult:
+    """Raises LockedError while another command changes the stack, ProviderError if its libvirt does not answer.
+
+    `forget`: lab hosts that will not return.
+    """
     began = time.monotonic()
+    down_hosts.check(workspace, forget)
     uri = _where(workspace)
     record = workspace.record()
     owner = Owner.of(workspace)
     by_cli = record is not None and record.engine == "cli"
     elsewhere = by_cli and not workspace.checkpoint.exists() and not is_destroyed(workspace)
+    strangers: list[str] = []
     with admission.locked(workspace):
-        problems = _take_down(workspace, uri, owner, reporter, verbose)
+        if workspace.topology.stack.hosts:
+            problems, strangers = _leave_hosts(workspace, owner, forget, reporter)
+            if problems:
+                return DownResult(workspace.stack, tuple(problems), tuple(strangers), (), time.monotonic() - began)
+        else:
+            problems = _take_down(workspace, uri, owner, reporter, verbose)
     if elsewhere:
-        forget = f"pulumi stack rm --force --preserve-config {workspace.stack}"
-        forget = "run pulumi destroy in its program" if workspace.file == workspace.description else forget
-        reporter.say(f"its state is in another Pulumi backend than halab's, and is now out of date: {forget}")
-    named = _with_its_names(workspace, uri, owner)
+        advice = f"pulumi stack rm --force --preserve-config {workspace.stack}"
+        advice = "run pulumi destroy in its program" if workspace.file == workspace.description else advice
+        reporter.say(f"its state is in another Pulumi backend than halab's, and is now out of date: {advice}")
+    named = [] if workspace.topology.stack.hosts else _with_its_names(workspace, uri, owner)
     left = sorted({*problems, *leftovers(workspace, named)})
-    strangers = sorted(str(item) for item in named if item.stranger)
+    strangers += sorted(str(item) for item in named if item.stranger)
     kept = store.of_stack(workspace.state, workspace.stack, workspace.topology.stack.cloud)
     return DownResult(workspace.stack, tuple(left), tuple(strangers), kept, time.monotonic() - began)
 
@@ -143,6 +155,22 @@ def _take_down(workspace: Workspace, uri: str, owner: Owner, reporter: Reporter,
     if unfinished and not problems:
         Path(unfinished).unlink(missing_ok=True)
     return problems
+
+
+def _leave_hosts(
+    workspace: Workspace, owner: Owner, forget: Collection[str], reporter: Reporter
+) -> tuple[list[str], list[str]]:
+    """Returns what is left and what is foreign. The keys and the state stay while anything is left."""
+    with suppress(HalabError):
+        undo.discard(workspace)
+    with locked(workspace.checkpoint, reporter.say):
+        left, strangers = down_hosts.remove(workspace, owner, forget)
+    for name in forget:
+        reporter.warn(f"host {name} is forgotten: whatever it has of the stack stays there")
+    if not left:
+        _forget(workspace)
+        left = Hypervisor(workspace.stack, workspace.state).remove()
+    return left, strangers
 
 
 def _destroy(workspace: Workspace, engine: str, uri: str, reporter: Reporter, verbose: bool) -> None:
@@ -239,6 +267,11 @@ def show(result: DownResult, reporter: Reporter) -> None:
     for line in result.left:
         reporter.say(f"left: {line}", "error")
     unchecked = () if os.geteuid() == 0 else _OF_ROOT
+    if absent := [line.split()[1].rstrip(":") for line in result.left if line.startswith("host ")]:
+        again = f"./halab down --stack {result.stack}"
+        advice = f"; when {', '.join(absent)} can be reached, run {again}; for a host that is gone, add --forget HOST"
+        reporter.say(advice, "error", f"{result.stack} is not gone")
+        return
     dirty = {kind for kind, words in KINDS.items() if any(line.startswith(words) for line in result.left)}
     if unchecked:
         reporter.say(f"not checked, because only root can remove them: libvirt's {' and '.join(unchecked)}")

@@ -149,7 +149,7 @@ class _Prover:
     ) -> None:
         self._topology, self._cluster, self._run, self._timeout = topology, cluster, run, timeout
         self._slots, self._disposable, self._done = slots, disposable, done
-        self._device = "+".join(fencing.devices(topology))
+        self._devices = {node: "+".join(levels[1]) for node, levels in fencing.levels(topology, cluster).items()}
 
     async def prove(self, chosen: frozenset[str]) -> list[Proof]:
         """A round begins when the one before has all it had in the cluster, and those before that are wholly back.
@@ -192,7 +192,9 @@ class _Prover:
         proofs = [await task for one in tasks for task in one]
         reason = f"not tried: {', '.join(failed)} did not come back"
         return proofs + [
-            Proof(node.name, self._device, None, None, reason) for one in order[len(tasks) :] for node in one
+            Proof(node.name, self._devices[node.name], None, None, reason)
+            for one in order[len(tasks) :]
+            for node in one
         ]
 
     async def _fence(
@@ -217,9 +219,9 @@ class _Prover:
             fenced = time.monotonic() - start
             marks.fired.set()
             await self._returned(node, old, witness, before, start, marks)
-            return Proof(node.name, self._device, fenced, time.monotonic() - start)
+            return Proof(node.name, self._devices[node.name], fenced, time.monotonic() - start)
         except _ERRORS as error:
-            return Proof(node.name, self._device, fenced, None, str(error) or type(error).__name__)
+            return Proof(node.name, self._devices[node.name], fenced, None, str(error) or type(error).__name__)
         finally:
             marks.fired.set()
             marks.whole.set()

@@ -10,7 +10,7 @@ from typing import Any
 from rich.console import Console
 from rich.text import Text
 
-from halab.admission import admission, impact
+from halab.admission import admission, impact, moves
 from halab.admission.admission import Obstacles
 from halab.embedded.engine.events import Diagnostic, Event, Summary
 from halab.errors import RefusedError
@@ -51,10 +51,12 @@ def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> bool:
 
 
 def obstacles(workspace: Workspace) -> list[str]:
-    """What would stand against an up on this host now, a line each; another host is not asked."""
+    """What would stand against an up on this host now, a line each; no lab host is asked."""
     try:
+        moves.require(workspace)
         at = hypervisors.choose(workspace).name
-        found = admission.look(workspace, at, admission.emulates(workspace)) if on_this_host(at) else Obstacles()
+        here = on_this_host(at) and not workspace.topology.stack.hosts
+        found = admission.look(workspace, at, admission.emulates(workspace)) if here else Obstacles()
     except (RefusedError, ProviderError) as error:
         return [str(error)]
     return [*found.clashes, *found.shortages]
@@ -127,6 +129,7 @@ def document(workspace: Workspace, summary: Summary | None) -> dict[str, Any]:
             {
                 "node": node.name,
                 "domain": node.domain,
+                "host": topology.placement.get(node.name),
                 "address": str(node.ip),
                 "memory_mib": node.memory,
                 "vcpus": node.vcpus,

@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from halab.admission import impact
+from halab.components import naming
 from halab.components.cluster import fencing
 from halab.components.images import Image
 from halab.components.topology import TIE_BREAKERS, Node, Topology
@@ -119,5 +120,6 @@ def scope(workspace: Workspace, node: Node) -> tuple[str, ...]:
         # A cloud of halab 0.1.0: the daemon and all clusters must take the new port together.
         steps |= {"fencing", *(name for name in workspace.plan.by_name if name.startswith("pacemaker.push@"))}
     image = pinned.recorded(workspace).get(node.image)
-    uploads = image.uploads(node.image) if isinstance(image, Image) else ()  # new after ./halab image update
+    uploads = [*image.uploads(node.image)] if isinstance(image, Image) else []  # new after ./halab image update
+    uploads = [naming.on_host(name, workspace.topology, workspace.topology.host_of(node.name)) for name in uploads]
     return (*uploads, *(f"{node.name}-{part}" for part in ("root", "seed", "domain")), *sorted(steps))

@@ -18,6 +18,7 @@ from halab.screen.progress import Reporter
 from halab.snapshot import golden, guests
 from halab.stack import destroyed, hypervisors, nodes, startup, undo
 from halab.stack.connection import Connection, network
+from halab.stack.hosts import attachment
 from halab.stack.power import Power
 from halab.stack.record import STOPPED
 from halab.stack.workspace import Workspace, write_text
@@ -80,6 +81,7 @@ def _power_off(workspace: Workspace, choice: hypervisors.Choice, reporter: Repor
                 reporter.warn(f"{node} does not answer: what it has not yet written to its disk is lost")
         write_text(mark, "" if serves else resume.NOT_SERVING)
     Fence(workspace.paths, choice.uri).stop()
+    attachment.stop_fencing(attachment.stored(workspace.paths))
     states = power.states()
     with network(embedded), ThreadPoolExecutor(len(states)) as at_once:
         list(at_once.map(power.pause, [node for node, state in states.items() if state == "running"]))

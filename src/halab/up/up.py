@@ -7,7 +7,8 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from halab.admission import admission, doctor, impact, sharing
+from halab.admission import admission, doctor, hosts, impact, moves, sharing
+from halab.components.hosts import machines
 from halab.components.variant import stack_file
 from halab.components.variant.problems import did_you_mean, shown
 from halab.embedded.engine.events import Event, Summary
@@ -55,6 +56,8 @@ def run(
     hypervisor = hypervisors.choose(workspace, containers=containers)
     consistency.require(workspace, embedded=hypervisor.embedded)
     with parts.timed("host"):
+        moves.require(workspace)
+        hosts.require(workspace, overcommit=options.overcommit)
         room = admission.refuse(
             workspace, hypervisor.name, admission.emulates(workspace), overcommit=options.overcommit
         )
@@ -92,7 +95,9 @@ def _targets(workspace: Workspace, until: tuple[str, ...]) -> tuple[str, ...]:
     needed = {*until, *(before for name in until for before in plan.ancestors(name))}
     stages = {plan.by_name[name].stage for name in needed}
     router = ["egress-router"] if workspace.topology.stack.networks.egress else []
-    return (*sorted(needed | stages), "bootstrap", "fencing", *router, workspace.stack, "urn:pulumi:**libvirt:**")
+    attached = [f"host.attach@{machine.name}" for machine in machines(workspace.topology)]
+    attached += ["host.tunnels"] if attached else ["fencing"]
+    return (*sorted(needed | stages), "bootstrap", *attached, *router, workspace.stack, "urn:pulumi:**libvirt:**")
 
 
 @dataclass

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from halab.components.cluster.fencing import FIRST, targets
+from halab.components.cluster.fencing import devices, key_file, targets
 from halab.components.topology import Cluster
 from halab.verify.context import Context, converging
 from halab.verify.report import Finding, all_of
@@ -48,15 +48,17 @@ async def _configuration(context: Context, cluster: Cluster) -> list[Finding]:
 
 
 async def fencing(context: Context) -> list[Finding]:
-    """Every member reaches the fence daemon, and sees exactly the nodes that its cluster may fence."""
+    """Every member reaches each fence daemon, and sees exactly the nodes that its cluster may fence."""
     return await _each(context, _fencing)
 
 
 async def _fencing(context: Context, cluster: Cluster) -> list[Finding]:
     # Pacemaker tries twice too: a busy emulated member may miss the answer to the first.
-    ask = 'listed=$(fence_xvm -o list -t 20 ${port:+-p "$port"} 2>&1)'
-    listing = f"port=$(crm_resource --resource {FIRST} --get-parameter ipport 2>/dev/null) || true\n"
-    listing += f'{ask} || {ask} || true\necho "$listed"\n'
+    listing = ""
+    for device in {one.host: one for one in reversed(devices(context.topology, cluster)) if one.level == 1}.values():
+        ask = f'listed=$(fence_xvm -o list -t 20 -k {key_file(device.host)} ${{port:+-p "$port"}} 2>&1)'
+        listing += f"port=$(crm_resource --resource {device.id} --get-parameter ipport 2>/dev/null) || true\n"
+        listing += f'{ask} || {ask} || true\necho "$listed"\n'
     expected = {node.domain for node in targets(context.topology, cluster)}
     answers = await context.everywhere(tuple(node.name for node in cluster.members), listing)
     problems = []

@@ -9,11 +9,14 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any, TypeVar
+from urllib.parse import quote
 
 from halab.provider import Call, ProviderError
 
 REFRESH_LIMIT = 120.0
+SSH = Path(__file__).with_name("ssh.sh")
 
 T = TypeVar("T")
 _CHILD = re.compile(
@@ -24,6 +27,11 @@ _CHILD = re.compile(
 def api() -> Any:
     """The libvirt module, imported on first use so that a preview needs neither the library nor a daemon."""
     return importlib.import_module("libvirt")
+
+
+def dialled(uri: str) -> str:
+    """The URI to give to libvirt, which otherwise waits minutes for a silent host."""
+    return f"{uri}{'&' if '?' in uri else '?'}command={quote(str(SSH))}" if "+ssh://" in uri else uri
 
 
 class Host:
@@ -44,7 +52,7 @@ class Host:
                 return self._connection
             libvirt.registerErrorHandler(lambda _context, _error: None, None)
             try:
-                self._connection = libvirt.open(self.uri)
+                self._connection = libvirt.open(dialled(self.uri))
             except libvirt.libvirtError as error:
                 raise ProviderError(
                     f"libvirt at {self.uri} does not answer: {error.get_error_message()}: run ./halab doctor"

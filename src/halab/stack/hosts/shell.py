@@ -1,0 +1,62 @@
+"""Runs an action of host.sh as root on a lab host: directly on this machine, and elsewhere by SSH."""
+
+from __future__ import annotations
+
+import shlex
+import subprocess
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import TypeVar
+from urllib.parse import parse_qs, urlsplit
+
+from halab import children
+from halab.components.variant.hosts import is_remote
+from halab.embedded.providers.libvirt.host import SSH
+from halab.errors import HalabError
+
+_T = TypeVar("_T")
+_R = TypeVar("_R")
+_SCRIPT = Path(__file__).with_name("host.sh")
+_AS_ROOT = 'if [ "$(id -u)" = 0 ]; then exec bash -s; else exec sudo -n bash -s; fi'
+#: ssh's exit status for its own failures.
+_NO_LOGIN = 255
+_TIMEOUT = 120.0
+
+
+class UnreachableError(HalabError):
+    """No login to the host was possible. That says nothing about its nodes."""
+
+
+def login(uri: str) -> list[str]:
+    """ssh's arguments for the host of a libvirt URI."""
+    url = urlsplit(uri)
+    key = [word for file in parse_qs(url.query).get("keyfile", ()) for word in ("-i", file)]
+    port = ["-p", str(url.port)] if url.port and "ssh" in url.scheme else []
+    return [*key, *port, f"{url.username}@{url.hostname}" if url.username else str(url.hostname)]
+
+
+def command(uri: str, line: str, stdin: str = "") -> str:
+    """The output of a shell command. Raises HalabError with the last line of its errors."""
+    words = [str(SSH), *login(uri), line] if is_remote(uri) else ["sh", "-c", line]
+    try:
+        done = children.ask(words, stdin=None, input=stdin, timeout=_TIMEOUT)
+    except subprocess.TimeoutExpired:
+        raise UnreachableError(f"no answer within {_TIMEOUT:.0f} s") from None
+    if done.returncode:
+        said = (done.stderr.strip() or f"exit status {done.returncode}").splitlines()[-1]
+        raise (UnreachableError if done.returncode == _NO_LOGIN else HalabError)(said)
+    return done.stdout
+
+
+def run(uri: str, action: str, **variables: object) -> str:
+    """The variables travel on stdin, so they may be secrets. Raises HalabError."""
+    values = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
+    return command(uri, _AS_ROOT, f"{values}{_SCRIPT.read_text()}\n{action} </dev/null\n")
+
+
+def each(work: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:
+    """All at once, so that the timeouts of absent hosts do not add up."""
+    given = list(items)
+    with ThreadPoolExecutor(len(given) or 1) as pool:
+        return list(pool.map(work, given))

@@ -1,0 +1,210 @@
+"""A cloud of emulated VMs with a controller on each of three lab hosts. lab-3 has a BMC. One story, in order."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import tempfile
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+from time import sleep
+from typing import Any
+
+import pytest
+
+from halab import children
+from halab.components.variant import Service
+from halab.host.waiting import wait_for
+from halab.image import build as build_images
+from halab.image import spec
+from halab.project import ROOT
+from halab.status import crm
+from tests.engine.cli import build, home
+from tests.engine.example_project import changes
+from tests.engine.private_libvirt import needs_libvirt
+from tests.lab.catalog import ON_HOSTS
+from tests.lab.cli import LIMIT
+from tests.lab.hosts.rack import Host, Rack, rack
+from tests.lab.isolated import Isolated
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT), needs_libvirt, *build.needed()]
+STACK = """
+config:
+  halab:stack:
+    variant: collapsed
+    roles:
+      controller:
+        count: 3
+        memory: 1536
+        cluster: core
+        membership: full
+        services: [galera, rabbitmq, memcached, haproxy, keystone]
+    cluster:
+      manages: [galera, rabbitmq, memcached, haproxy]
+"""
+#: Seconds that outlast the detection of a lost node and a request to its host's fence daemon.
+UNATTENDED = 90
+
+
+@pytest.fixture(scope="module")
+def lab() -> Iterator[Rack]:
+    build_images([spec.disk("controller")])  # no mirror can be reached from the rack
+    with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as folder, rack(Path(folder)) as made:
+        yield made
+
+
+@pytest.fixture(scope="module")
+def cloud(lab: Rack) -> Isolated:
+    return lab.project("spread", STACK, hosts=lab.described(2048, with_bmc=["lab-3"]))
+
+
+def status(cloud: Isolated) -> Any:
+    return json.loads(children.ask([*cloud.host, ROOT / "halab", "status", "--json"], env=cloud.environment).stdout)
+
+
+def cluster(cloud: Isolated) -> crm.ClusterState:
+    return crm.parse(cloud.ssh("controller-1", crm.COMMAND))
+
+
+def health(cloud: Isolated, node: str) -> str:
+    return next(one.health for one in cluster(cloud).nodes if one.name == node)
+
+
+def move_vip(cloud: Isolated, node: str) -> str:
+    """Returns the address of the database's VIP, which that node then holds."""
+    if cluster(cloud).where("vip-galera") != (node,):
+        cloud.ssh("controller-1", f"crm_resource --resource vip-galera --move --node {node} --wait")
+        cloud.ssh("controller-1", "crm_resource --resource vip-galera --clear")
+    assert list(cluster(cloud).where("vip-galera")) == [node]
+    return str(cloud.workspace.topology.vip(Service.GALERA).ip)
+
+
+def reaches(host: Host, address: str) -> bool:
+    return children.ask([*host.inside, "ping", "-c1", "-w3", address]).returncode == 0
+
+
+@contextmanager
+def watched(cloud: Isolated) -> Iterator[Callable[[str], str]]:
+    """The block runs under `fault watch`, which must pass. Only the function that it gets may change the stack."""
+    requests, replies = cloud.folder / "requests", cloud.folder / "replies"
+    for pipe in (requests, replies):
+        pipe.unlink(missing_ok=True)
+        os.mkfifo(pipe)
+    serve = f"while read -r line <{requests}; do {ROOT}/halab $line >{replies} 2>&1; done; :"
+
+    def halab(line: str) -> str:
+        requests.write_text(f"{line}\n")
+        return replies.read_text()
+
+    with ThreadPoolExecutor(1) as pool:
+        watch = pool.submit(cloud.run, "fault", "watch", "--json", "--limit", "1400", "--", "sh", "-c", serve)
+        assert "halab" in halab("--version")
+        try:
+            yield halab
+        finally:
+            requests.write_text("")
+    result = json.loads(watch.result())
+    print(f"[lab] {result['acknowledged']} writes; outages: { {k: v['outage'] for k, v in result['probes'].items()} }")
+    assert (result["verdict"], result["lost"]) == ("pass", 0)
+    assert {check["check"]: check["ok"] for check in result["checks"]}["no VIP has two owners"]
+
+
+def test_it_comes_up_verified_with_the_fence_proof_across_hosts(cloud: Isolated) -> None:
+    print(cloud.run("up", "--overcommit"))
+    record, report = cloud.workspace.record(), status(cloud)
+    assert record.verified
+    assert sorted(record.fenced) == ["controller-1", "controller-2", "controller-3"]
+    assert [(node["host"], node["health"]) for node in report["nodes"]] == [(f"lab-{n}", "healthy") for n in (1, 2, 3)]
+    assert "mtu 1450" in cloud.ssh("controller-2", "ip link show eth0")
+
+
+def test_logs_and_consoles_come_from_the_other_hosts_without_a_bmc_s_password(lab: Rack, cloud: Isolated) -> None:
+    assert "controller-2" in cloud.run("console", "controller-2", "--log", "--lines", "200")
+    assert "corosync" in cloud.run("logs", "controller-3")
+    password = lab.password_file.read_text().split()[-1]
+    assert password not in cloud.ssh("controller-1", "cibadmin --query") + cloud.workspace.checkpoint.read_text()
+
+
+def test_a_lost_host_counts_as_off_only_after_a_person_has_confirmed_it(lab: Rack, cloud: Isolated) -> None:
+    vip, host = move_vip(cloud, "controller-2"), lab.hosts[1]
+    with watched(cloud) as halab:
+        assert "it still runs controller-2" in halab("recover --confirm-off lab-2")
+        for event in (host.cut, host.kill):
+            event()
+            sleep(UNATTENDED)
+            assert health(cloud, "controller-2") == "UNCLEAN"
+            assert not [one.name for one in lab.hosts if one.inside and reaches(one, vip)]
+        report = status(cloud)
+        assert (report["reason"], report["nodes"][1]["vm"]) == ("host_unreachable", "unknown")
+        assert re.search("confirmed as off.*controller-2\n.* but serves", halab("recover --confirm-off lab-2"))
+        assert reaches(lab.hosts[0], vip)
+        host.boot()
+        print(halab("up --overcommit --no-verify"))
+
+
+def test_a_host_that_is_cut_off_is_powered_off_by_its_bmc_before_its_vip_moves(lab: Rack, cloud: Isolated) -> None:
+    vip, host = move_vip(cloud, "controller-3"), lab.hosts[2]
+    with watched(cloud) as halab:
+        host.cut()
+        assert wait_for(lambda: health(cloud, "controller-3") == "OFFLINE", 600)
+        assert not host.inside
+        assert wait_for(lambda: reaches(lab.hosts[0], vip) and status(cloud)["health"] == "degraded", 600)
+        host.boot()
+        print(halab("up --overcommit --no-verify"))
+
+
+@pytest.mark.parametrize(("name", "node"), zip(ON_HOSTS, ("controller-2", "controller-3"), strict=True))
+def test_the_catalog_s_fault_is_survived(cloud: Isolated, name: str, node: str) -> None:
+    result = cloud.json("fault", "run", name, "--node", node, "--no-restore", "--limit", "1200")
+    print(f"[lab] {result['events']}")
+    assert (result["verdict"], result["lost"], list(result["fenced"])) == ("pass", 0, [node])
+    assert bool(result["hands"]) == (name == "host-off")
+
+
+def test_a_node_on_another_host_is_replaced(cloud: Isolated) -> None:
+    cloud.ssh("controller-2", "touch /root/old")
+    cloud.run("replace", "controller-2", "--yes", "--overcommit")
+    assert cloud.ssh("controller-2", "ls /root") == ""
+
+
+def test_down_with_a_host_absent_and_again_after_its_return_leaves_nothing(lab: Rack, cloud: Isolated) -> None:
+    lab.hosts[1].kill()
+    assert "when lab-2 can be reached" in cloud.run("down", code=1)
+    lab.hosts[1].boot()
+    assert list(lab.remnants()) == ["lab-2"]
+    cloud.down()
+    assert lab.remnants() == {}
+
+
+def test_plain_pulumi_builds_and_destroys_it(lab: Rack) -> None:
+    cloud = lab.project("plain", STACK, hosts=lab.described(2048))
+    (backend := cloud.folder / "s/pulumi").mkdir(parents=True)
+    settings = {
+        "PULUMI_HOME": str(home.make(cloud.folder / "pulumi")),
+        "PULUMI_BACKEND_URL": f"file://{backend}",
+        "PULUMI_CONFIG_PASSPHRASE": "correct horse",
+        "PULUMI_SKIP_UPDATE_CHECK": "true",
+    }
+    cloud = replace(cloud, settings=settings)
+
+    def pulumi(line: str) -> str:
+        program = f"{settings['PULUMI_HOME']}/bin/pulumi"
+        return cloud.program(
+            "env", "-C", cloud.folder / "p", program, *line.split(), "--non-interactive", "--color=never"
+        )
+
+    pulumi("stack init plain")
+    pulumi("config set overcommit true")
+    assert changes(pulumi("up --yes --parallel 64")) == {"created"}
+    assert changes(pulumi("up --yes")) == set()
+    # This verifies the cloud and fences each node.
+    assert json.loads(cloud.run("up", "--overcommit", "--json"))["times"] is None
+    assert (bool(cloud.workspace.record().verified), len(cloud.workspace.record().fenced)) == (True, 3)
+    pulumi("destroy --yes")
+    assert [line for lines in lab.remnants().values() for line in lines if not line.startswith("/var/log/")] == []
+    cloud.down()
+    assert lab.remnants() == {}
