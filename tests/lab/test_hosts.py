@@ -81,10 +81,9 @@ def test_a_path_with_a_small_mtu_is_named_before_anything_is_created(lab: Rack, 
         found, refusal = failures(stack), stack.run(*UP, code=2)
     finally:
         sh(lab.switch, f"ip link set {lab.hosts[2].port} mtu 1500")
-    # A bridge port leaves room for a VLAN tag.
-    seen = "its MTU is 1404 bytes, and the tunnels need 1500; raise its MTU, or set hypervisor.mtu: 1404"
+    seen = "its MTU is 1400 bytes, and the tunnels need 1500; raise its MTU, or set hypervisor.mtu: 1400"
     assert found == {"path lab-1 to lab-3": seen, "path lab-2 to lab-3": seen}
-    assert "path lab-2 to lab-3: its MTU is 1404 bytes" in refusal
+    assert "path lab-2 to lab-3: its MTU is 1400 bytes" in refusal
     assert (lab.remnants(), stack.workspace.record()) == ({}, None)
 
 
@@ -110,7 +109,7 @@ def test_up_attaches_every_host_and_a_second_up_changes_nothing(lab: Rack, stack
     for host in lab.hosts:
         host.sh("cmp /bin/sh /var/lib/libvirt/images/halab-spread/halab-spread-small.raw")
     assert failures(stack) == {}
-    for refused in ("snapshot save one", "snapshot restore one", "fork other"):
+    for refused in ("snapshot save one", "snapshot restore one", "fork golden other"):
         assert stack.run(*refused.split(), code=2).endswith("snapshots and forks need all on this machine\n")
 
 

@@ -27,5 +27,5 @@ class Simulated(Bmc):
 
 if __name__ == "__main__":
     simulated = Simulated({"admin": Path(sys.argv[2]).read_text().strip()}, address=f"::ffff:{sys.argv[1]}")
-    request("status")
+    print("ready", flush=True)
     simulated.listen()

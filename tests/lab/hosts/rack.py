@@ -186,7 +186,7 @@ def rack(folder: Path) -> Iterator[Rack]:
             command = [*switch, "/usr/bin/python3", Path(__file__).with_name("bmc.py"), host.bmc, made.password_file]
             bmc = children.start([*_DIES_WITH_US, *command], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
             server = threading.Thread(target=host.serve_bmc, args=[bmc], daemon=True)
-            stack.enter_context(bmc)
+            assert stack.enter_context(bmc).stdout.readline() == "ready\n"
             stack.callback(server.join)
             stack.callback(bmc.kill)
             server.start()

@@ -28,13 +28,13 @@ inspect() {
     ss -Hlun | awk '{ sub(".*:", "", $4); print "port=" $4 }'
 }
 
-passes() { # ADDRESS BYTES
-    ping -q -c 1 -i 0.2 -w 2 -M 'do' -s $(($2 - 28)) "$1" >/dev/null 2>&1
+passes() { # ADDRESS BYTES [SECONDS]
+    ping -q -c 1 -i 0.2 -w "${3:-1}" -M 'do' -s $(($2 - 28)) "$1" >/dev/null 2>&1
 }
 
 largest() { # ADDRESS: prints it with the largest packet of up to SIZE bytes that is answered, or 0
     local low=84 high=$SIZE middle
-    if passes "$1" "$high"; then
+    if passes "$1" "$high" 3; then
         low=$high
     elif ! passes "$1" $low; then
         low=0 high=0
