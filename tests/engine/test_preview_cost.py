@@ -42,6 +42,12 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
     for computes in (100, 488):
         roles["compute"]["count"] = computes
         (made / "stacks" / f"Pulumi.computes-{computes}.yaml").write_text(yaml.safe_dump(document))
+    roles["compute"]["count"] = 283
+    hosts = {f"lab-{n}": {"address": f"192.0.2.{n}", "memory": 131072} for n in range(1, 11)}
+    for name in list(hosts)[1:]:
+        hosts[name]["uri"] = f"qemu+ssh://{name}.invalid/system"
+    document["config"]["halab:stack"]["hypervisor"] = {"hosts": hosts}
+    (made / "stacks" / "Pulumi.ten-hosts.yaml").write_text(yaml.safe_dump(document))
     return made
 
 
@@ -78,6 +84,7 @@ def run(project: Path, command: list[str], environment: Mapping[str, str]) -> tu
         pytest.param("per-service", 55, 15, 250, marks=pytest.mark.long),
         ("large", 117, 20, 250),
         pytest.param("computes-100", 117, 30, 350, marks=pytest.mark.long),
+        pytest.param("ten-hosts", 300, 45, 512, marks=pytest.mark.long),
         pytest.param("computes-488", 505, 100, 900, marks=pytest.mark.long),
     ],
 )

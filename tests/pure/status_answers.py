@@ -58,7 +58,7 @@ def crm_mon(topology: Topology, *, index: int = 0, offline: str = "", quorum: bo
         f'<clone id="{service}-clone" disabled="false">{instances(service)}</clone>' for service in managed
     )
     vips = [vip.resource for vip in topology.vips if set(vip.nodes) <= {one.name for one in cluster.members}]
-    primitives = [resource(device, "stonith:fence_xvm", members[0].name) for device in fencing.devices(topology)]
+    primitives = [resource(one.id, "stonith:fence_xvm", members[0].name) for one in fencing.devices(topology, cluster)]
     primitives += [resource(id_, "x:x", members[0].name) for id_ in (*vips, *(one.name for one in cluster.remotes))]
     return (
         f'<pacemaker-result><summary><current_dc name="{members[0].name}" with_quorum="{str(quorum).lower()}"/>'

@@ -8,8 +8,9 @@ from typing import Any, Literal, get_type_hints
 import pytest
 
 from halab.components import naming
-from halab.components.arguments import CloudArgs, RoleArgs, RolesArgs, describe
+from halab.components.arguments import CloudArgs, HostArgs, RoleArgs, RolesArgs, describe
 from halab.components.variant import Role, Service, StackError, Variant, keys, load, parse
+from halab.components.variant.hosts import Hosts
 from halab.components.variant.own import Settings
 from halab.components.variant.values import Choice, Choices, Flag, Texts, Whole
 from halab.project import ROOT
@@ -25,6 +26,7 @@ def types(of: Iterable[keys.Key]) -> dict[str, object]:
             found[key.name] = {
                 Whole: int,
                 Flag: bool,
+                Hosts: Mapping[str, HostArgs],
                 Texts: Sequence[str],
                 Settings: Mapping[str, Mapping[str, Any]],
             }.get(type(key.rule), str)

@@ -409,7 +409,16 @@ def test_a_stranded_instance_is_on_the_screen_however_much_else_is_wrong(instanc
 @pytest.mark.parametrize("reason", list(Reason))
 def test_every_reason_has_a_command(topology: Topology, reason: Reason) -> None:
     report = Report("collapsed", (), (), (), (), (), (Trouble("text", reason),))
-    assert next_command(topology, report).split()[1] in {"up", "recover", "logs", "ssh", "console", "status", "env"}
+    assert next_command(topology, report).split()[1] in {
+        "up",
+        "recover",
+        "logs",
+        "ssh",
+        "console",
+        "status",
+        "env",
+        "doctor",
+    }
 
 
 def test_the_json_keeps_well_beside_health_and_reason(topology: Topology, answers: Answers) -> None:

@@ -88,7 +88,7 @@ def test_a_fenced_node_is_powered_on_by_a_second_device_or_by_the_alert(profile:
     root = cib.configuration(topology, topology.clusters[0], managed(topology))
     by_alert = root.find("alerts//nvpair[@name='pause']") is not None
     only_off = root.find("resources//nvpair[@name='pcmk_reboot_action']") is not None
-    assert by_alert == only_off == (len(fencing.devices(topology)) == 1)
+    assert by_alert == only_off == (len(fencing.devices(topology, topology.clusters[0])) == 1)
     assert (root.find("alerts") is None) == (profile is Profile.UPSTREAM)
 
 

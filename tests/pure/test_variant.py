@@ -11,7 +11,6 @@ import pytest
 import yaml
 
 from halab.components.cluster import cib
-from halab.components.cluster.fencing import FIRST
 from halab.components.plan import managed
 from halab.components.services import PARTS
 from halab.components.topology import Topology, derive
@@ -78,7 +77,7 @@ def test_every_rule_takes_its_own_default() -> None:
         if key.default is None or key.required:
             continue
         raw = [str(one) for one in key.default] if isinstance(key.default, tuple | frozenset) else key.default
-        raw = {} if key.name == "settings" else raw
+        raw = {} if key.name in ("settings", "hosts") else raw
         assert key.rule.read(str(raw) if isinstance(raw, str) else raw) == key.default, key.name
 
 
@@ -94,7 +93,7 @@ def test_what_the_rules_know_of_services_and_images_is_so() -> None:
 def test_the_rules_know_the_fence_agent_s_own_limit(collapsed: Topology) -> None:
     (cluster,) = collapsed.clusters
     tree = ElementTree.fromstring(cib.document(collapsed, cluster, managed(collapsed)))
-    device = tree.find(f".//primitive[@id='{FIRST}']/instance_attributes/nvpair[@name='timeout']")
+    device = tree.find(".//primitive[@id='fence-a']/instance_attributes/nvpair[@name='timeout']")
     assert device is not None
     assert int(device.attrib["value"]) == AGENT_LIMIT
 

@@ -135,8 +135,8 @@ def test_every_resource_starts_at_once_and_where_it_belongs(
             (owner,) = starts[vip.resource]
             assert owner in starts["haproxy"]
             assert vip.prefers in (None, owner)
-    for device in fencing.devices(topology):
-        assert set(starts[device]) <= members
+    for device in fencing.devices(topology, cluster):
+        assert set(starts[device.id]) <= members
     for node in cluster.remotes:
         assert set(starts[node.name]) <= members
 
@@ -148,7 +148,7 @@ def test_every_node_of_a_cluster_can_be_fenced(topology: Topology, cluster: Clus
     devices = {p.get("id"): p for p in root.iter("primitive") if p.get("class") == "stonith"}
     members = cluster.members if len(cluster.members) > 1 else ()  # one that is alone has nobody to turn it on again
     for node in (*members, *cluster.remotes):
-        assert levels[node.name] == list(fencing.devices(topology))
+        assert levels[node.name] == [one.id for one in fencing.devices(topology, cluster) if node in one.nodes]
         for device in levels[node.name]:
             maps = devices[device].find(".//nvpair[@name='pcmk_host_map']")
             assert maps is not None

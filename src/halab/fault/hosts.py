@@ -71,7 +71,7 @@ def attend(scenario: Scenario, fault: HostCut, deadline: float) -> None:
     if host.bmc:
         while not _all_off(cloud, host):
             if scenario.clock() > deadline:
-                scenario.note(Kind.TIMEOUT, f"waited in vain for the BMC of host {host.name} to power it off")
+                scenario.note(Kind.TIMEOUT, f"timed out waiting for the BMC of host {host.name} to power it off")
                 return
             scenario.sleep(_LOOK)
     else:

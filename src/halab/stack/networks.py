@@ -55,9 +55,9 @@ def _repair_hosts(workspace: Workspace, hosts: Iterable[LabHost], deployed: Depl
         return [f"{line} on host {host.name}" for line in found.values()]
 
     lines = [line for found in shell.each(on, hosts) for line in found]
-    attachment.resume(workspace.paths)
-    egress.resume(workspace, workspace.topology.stack.hosts[0].uri)
     if lines:
+        attachment.resume(workspace.paths)
+        egress.resume(workspace, workspace.topology.stack.hosts[0].uri)
         workspace.note(verified="")
     return lines
 

@@ -29,9 +29,10 @@ def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, st
     in_cluster = f"ssh {member} --"
     match cause.reason:
         case Reason.HOST_UNREACHABLE:
-            confirm = f"; if it is off, and only then: recover --confirm-off {topology.placement[node]}"
-            waits = not report.serves and topology.clusters and topology.host_of(node) != topology.stack.hosts[0]
-            return "doctor", f"says why the host does not answer{confirm if waits else ''}"
+            host = topology.host_of(node)
+            if host and host in topology.stack.hosts[1:] and topology.clusters and not report.serves:
+                return "doctor", f"says why the host is silent; only if it is off: recover --confirm-off {host.name}"
+            return "doctor", "says why the host is silent"
         case Reason.NODE_OFF:
             return "up", "starts the nodes that are off"
         case Reason.NODE_PAUSED:
