@@ -165,6 +165,12 @@ def test_the_catalog_s_fault_is_survived(cloud: Isolated, name: str, node: str) 
     assert bool(result["hands"]) == (name == "host-off")
 
 
+def test_a_partition_is_made_on_every_host_and_undone(lab: Rack, cloud: Isolated) -> None:
+    result = cloud.json("fault", "run", "partition", "--no-restore", "--limit", "1200")
+    assert (result["verdict"], list(result["fenced"])) == ("pass", result["victims"])
+    assert not [host.name for host in lab.hosts if "halab" in host.sh("ebtables-nft -L")]
+
+
 def test_a_node_on_another_host_is_replaced(cloud: Isolated) -> None:
     cloud.ssh("controller-2", "touch /root/old")
     cloud.run("replace", "controller-2", "--yes", "--overcommit")

@@ -11,15 +11,17 @@ import socket
 import struct
 import threading
 import time
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
 from halab import children
 from halab.api.cloud import Cloud
 from halab.api.node import Node
+from halab.components.variant import LabHost
 from halab.errors import HalabError, RefusedError
 from halab.fault.injection import Injection
+from halab.stack.hosts import shell
 from halab.stack.undo import Action, Undo
 
 #: linux/if_tun.h and linux/if_packet.h. Both ends keep a frame's virtio header, or its checksum would never be made.
@@ -33,17 +35,20 @@ ebtables-nft -F {0} && ebtables-nft -X {0}"""
 
 def partition(injection: Injection, side: Sequence[Node], other: Sequence[Node], *, one_way: bool) -> None:
     """Drop frames from `side` to `other`, and unless `one_way` also back."""
-    cloud = injection.cloud
-    back = () if one_way else _between(cloud, other, side)
-    _drop(injection, [f"{'-p ! ARP ' * one_way}{rule}" for rule in (*_between(cloud, side, other), *back)])
+    cloud, matches = injection.cloud, defaultdict[LabHost | None, list[str]](list)
+    for senders, receivers in ((side, other),) if one_way else ((side, other), (other, side)):
+        for receiver in receivers:
+            rules = _between(cloud, senders, receiver)
+            matches[cloud.topology.host_of(receiver.name)] += (f"{'-p ! ARP ' * one_way}{rule}" for rule in rules)
+    for host, found in matches.items():
+        _drop(injection, found, host)
 
 
-def _between(cloud: Cloud, senders: Sequence[Node], receivers: Sequence[Node]) -> Iterator[str]:
+def _between(cloud: Cloud, senders: Sequence[Node], receiver: Node) -> Iterator[str]:
     """Only the port selects one receiver of a broadcast, and only the MAC address outlasts the receiver's restart."""
-    for receiver in receivers:
-        port = [f"-o {cloud.connection.power.port(receiver.name)}"] if receiver.power_state().id else []
-        for target in (f"-d {_mac(cloud, receiver)}", *port):
-            yield from (f"-s {_mac(cloud, sender)} {target}" for sender in senders)
+    port = [f"-o {cloud.connection.power.port(receiver.name)}"] if receiver.power_state().id else []
+    for target in (f"-d {_mac(cloud, receiver)}", *port):
+        yield from (f"-s {_mac(cloud, sender)} {target}" for sender in senders)
 
 
 def _mac(cloud: Cloud, node: Node) -> str:
@@ -57,17 +62,22 @@ def silence(injection: Injection, node: Node) -> None:
 
 def isolate(injection: Injection, node: Node) -> None:
     """Drop all that the node sends, also after it has restarted."""
-    _drop(injection, [f"-s {nic.mac}" for nic in injection.cloud.topology.node(node.name).nics])
+    topology = injection.cloud.topology
+    _drop(injection, [f"-s {nic.mac}" for nic in topology.node(node.name).nics], topology.host_of(node.name))
 
 
-def _drop(injection: Injection, matches: Sequence[str]) -> None:
-    if os.geteuid() != 0:
+def _drop(injection: Injection, matches: Sequence[str], host: LabHost | None = None) -> None:
+    """`host`: the lab host whose bridge filters the frames."""
+    if host is None and os.geteuid() != 0:
         raise RefusedError("a partition needs root, because it filters frames on the cloud's bridge")
     chain = f"halab-{secrets.token_hex(4)}"
-    injection.journal(Undo(Action.HOST, script=_REMOVE_CHAIN.format(chain)))
+    injection.journal(Undo(Action.HOST, host.name if host else "", _REMOVE_CHAIN.format(chain)))
     jumps = (f"-A {hook} -j {chain}" for hook in ("FORWARD", "INPUT"))
     rules = ["*filter", f":{chain} RETURN", *(f"-A {chain} {match} -j DROP" for match in matches), *jumps, ""]
-    _on_host(injection, "ebtables-nft-restore", "--noflush", given="\n".join(rules))
+    if host:
+        shell.as_root(host.uri, "\n".join(["ebtables-nft-restore --noflush <<'END'", *rules[:-1], "END", ""]))
+    else:
+        _on_host(injection, "ebtables-nft-restore", "--noflush", given="\n".join(rules))
 
 
 def _on_host(injection: Injection, *command: str, given: str = "") -> None:

@@ -22,8 +22,9 @@ from enum import StrEnum, auto
 from pathlib import Path
 
 from halab import children
-from halab.errors import HalabError, NewerError, RefusedError
+from halab.errors import HalabError, NewerError
 from halab.stack.connection import Connection, network, running
+from halab.stack.hosts import shell
 from halab.stack.hosts.revival import revive
 from halab.stack.nodes import EMULATED
 from halab.stack.remote import RemoteError
@@ -36,7 +37,10 @@ _TIMEOUT, _EMULATED_TIMEOUT = 120.0, 900.0
 
 
 class Action(StrEnum):
-    """Scripts run on the node, or for HOST in the cloud's network namespace. REVIVE names a lab host as its node."""
+    """Scripts run on the node, or for HOST in the cloud's network namespace.
+
+    The `node` of REVIVE is a lab host, and so is that of HOST in a stack that has any.
+    """
 
     POWER_ON = auto()
     RESUME = auto()
@@ -139,8 +143,8 @@ def discard(workspace: Workspace) -> None:
     steps = [undo for file in _folder(workspace).rglob("*.json") for undo in _load(file) if undo.action is Action.HOST]
     for undo in steps:
         # An embedded hypervisor that has ended took its bridges and their filters with it.
-        with suppress(RefusedError), network(running(workspace)):
-            children.ask(["/bin/sh", "-c", undo.script])
+        with suppress(HalabError), network(None if undo.node else running(workspace)):
+            _run_on_host(workspace, undo)
     shutil.rmtree(_folder(workspace) / _HELD, ignore_errors=True)
 
 
@@ -194,8 +198,7 @@ def _take(connection: Connection, undo: Undo) -> str:
     try:
         with connection.inside():
             if undo.action is Action.HOST:
-                if (done := children.ask(["/bin/sh", "-c", undo.script])).returncode:
-                    raise HalabError(done.stderr.strip())
+                _run_on_host(connection.workspace, undo)
             elif undo.action is Action.REVIVE:
                 hosts = (host for host in connection.topology.stack.hosts if host.name == undo.node)
                 return "".join(revive(connection.workspace, host, power) for host in hosts)
@@ -221,6 +224,13 @@ def _take(connection: Connection, undo: Undo) -> str:
         where = undo.node or "the bridge"
         raise HalabError(f"a fault on {where} was not undone: {error}; run ./halab up --stack {stack}") from None
     return ""
+
+
+def _run_on_host(workspace: Workspace, undo: Undo) -> None:
+    if host := next((host for host in workspace.topology.stack.hosts if host.name == undo.node), None):
+        shell.as_root(host.uri, undo.script)
+    elif (done := children.ask(["/bin/sh", "-c", undo.script])).returncode:
+        raise HalabError(done.stderr.strip())
 
 
 def _run(connection: Connection, undo: Undo) -> None:

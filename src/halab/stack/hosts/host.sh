@@ -1,7 +1,6 @@
 # shellcheck shell=bash
 # On a lab host, as root; shell.py appends the call of one action. CLOUD names the cloud. Nothing here outlasts a reboot.
 set -euo pipefail
-PATH=$PATH:/usr/sbin:/sbin
 export LC_ALL=C.UTF-8
 folder=/run/halab/${CLOUD:-}
 table=halab-${CLOUD:-}

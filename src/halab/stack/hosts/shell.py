@@ -52,7 +52,12 @@ def command(uri: str, line: str, stdin: str = "") -> str:
 def run(uri: str, action: str, **variables: object) -> str:
     """The variables travel on stdin, so they may be secrets. Raises HalabError."""
     values = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
-    return command(uri, _AS_ROOT, f"{values}{_SCRIPT.read_text()}\n{action} </dev/null\n")
+    return as_root(uri, f"{values}{_SCRIPT.read_text()}\n{action} </dev/null\n")
+
+
+def as_root(uri: str, script: str) -> str:
+    """Raises HalabError."""
+    return command(uri, _AS_ROOT, f"PATH=$PATH:/usr/sbin:/sbin\n{script}")
 
 
 def each(work: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:
