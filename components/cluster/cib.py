@@ -114,7 +114,6 @@ def _bmc_device(parent: ET.Element, topology: Topology, device: fencing.Device) 
         "ipmitool_path": fencing.ipmitool(device.host),
         "pcmk_host_list": " ".join(node.name for node in device.nodes),
         "pcmk_host_check": "static-list",
-        "pcmk_host_argument": "none",
         "pcmk_reboot_action": "off",
         "pcmk_on_action": "status",
     }

@@ -76,7 +76,7 @@ def health(cloud: Isolated, node: str) -> str:
 
 def move_vip(cloud: Isolated, node: str) -> str:
     """Returns the address of the database's VIP, which that node then holds."""
-    if cluster(cloud).where("vip-galera") != (node,):
+    if node not in cluster(cloud).where("vip-galera"):
         cloud.ssh("controller-1", f"crm_resource --resource vip-galera --move --node {node} --wait")
         cloud.ssh("controller-1", "crm_resource --resource vip-galera --clear")
     assert list(cluster(cloud).where("vip-galera")) == [node]
@@ -88,13 +88,14 @@ def reaches(host: Host, address: str) -> bool:
 
 
 @contextmanager
-def watched(cloud: Isolated) -> Iterator[Callable[[str], str]]:
+def watched(cloud: Isolated, victim: str) -> Iterator[Callable[[str], str]]:
     """The block runs under `fault watch`, which must pass. Only the function that it gets may change the stack."""
     requests, replies = cloud.folder / "requests", cloud.folder / "replies"
     for pipe in (requests, replies):
         pipe.unlink(missing_ok=True)
         os.mkfifo(pipe)
-    serve = f"while read -r line <{requests}; do {ROOT}/halab $line >{replies} 2>&1; done; :"
+    # No probe runs on a node that the command names.
+    serve = f"while read -r line <{requests}; do {ROOT}/halab $line >{replies} 2>&1; done; : {victim}"
 
     def halab(line: str) -> str:
         requests.write_text(f"{line}\n")
@@ -131,7 +132,7 @@ def test_logs_and_consoles_come_from_the_other_hosts_without_a_bmc_s_password(la
 
 def test_a_lost_host_counts_as_off_only_after_a_person_has_confirmed_it(lab: Rack, cloud: Isolated) -> None:
     vip, host = move_vip(cloud, "controller-2"), lab.hosts[1]
-    with watched(cloud) as halab:
+    with watched(cloud, "controller-2") as halab:
         assert "it still runs controller-2" in halab("recover --confirm-off lab-2")
         for event in (host.cut, host.kill):
             event()
@@ -148,7 +149,7 @@ def test_a_lost_host_counts_as_off_only_after_a_person_has_confirmed_it(lab: Rac
 
 def test_a_host_that_is_cut_off_is_powered_off_by_its_bmc_before_its_vip_moves(lab: Rack, cloud: Isolated) -> None:
     vip, host = move_vip(cloud, "controller-3"), lab.hosts[2]
-    with watched(cloud) as halab:
+    with watched(cloud, "controller-3") as halab:
         host.cut()
         assert wait_for(lambda: health(cloud, "controller-3") == "OFFLINE", 600)
         assert not host.inside
@@ -200,7 +201,15 @@ def test_plain_pulumi_builds_and_destroys_it(lab: Rack) -> None:
     def pulumi(line: str) -> str:
         program = f"{settings['PULUMI_HOME']}/bin/pulumi"
         return cloud.program(
-            "env", "-C", cloud.folder / "p", program, *line.split(), "--non-interactive", "--color=never"
+            "env",
+            "-u",
+            "PYTHONPATH",
+            "-C",
+            cloud.folder / "p",
+            program,
+            *line.split(),
+            "--non-interactive",
+            "--color=never",
         )
 
     pulumi("stack init plain")
