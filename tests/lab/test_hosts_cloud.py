@@ -174,7 +174,7 @@ def test_a_partition_is_made_on_every_host_and_undone(lab: Rack, cloud: Isolated
 
 def test_a_node_on_another_host_is_replaced(cloud: Isolated) -> None:
     cloud.ssh("controller-2", "touch /root/old")
-    cloud.run("replace", "controller-2", "--yes", "--overcommit")
+    cloud.run("replace", "controller-2", "--yes")
     assert cloud.ssh("controller-2", "ls /root") == ""
 
 
