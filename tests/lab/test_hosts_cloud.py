@@ -124,7 +124,7 @@ def test_it_comes_up_verified_with_the_fence_proof_across_hosts(cloud: Isolated)
 
 
 def test_logs_and_consoles_come_from_the_other_hosts_without_a_bmc_s_password(lab: Rack, cloud: Isolated) -> None:
-    assert "controller-2" in cloud.run("console", "controller-2", "--log", "--lines", "200")
+    assert "boot stage final" in cloud.run("console", "controller-2", "--log")
     assert "corosync" in cloud.run("logs", "controller-3")
     password = lab.password_file.read_text().split()[-1]
     assert password not in cloud.ssh("controller-1", "cibadmin --query") + cloud.workspace.checkpoint.read_text()

@@ -243,7 +243,8 @@ class _Up:
         with display, boots, display.interruptible(runner):
             summary = runner.up(feed, self.targets, options.replace)
         used, own = cpu.of_domains(uri, domains), cpu.own() - own
-        seconds = CpuTime(spent(vms, used), own) if vms is not None and used is not None else None
+        here = not workspace.topology.stack.hosts
+        seconds = CpuTime(spent(vms, used), own) if here and vms is not None and used is not None else None
         found = RunTimes(tuple(progress.finished), cores, dependencies(Deployed.of(workspace).resources), seconds)
         if found.steps:
             if not options.only:
