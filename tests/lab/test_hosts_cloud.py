@@ -48,6 +48,7 @@ config:
 """
 #: Seconds that outlast the detection of a lost node and a request to its host's fence daemon.
 UNATTENDED = 90
+RESTART = "up --overcommit --no-verify"
 
 
 @pytest.fixture(scope="module")
@@ -95,7 +96,7 @@ def watched(cloud: Isolated, victim: str) -> Iterator[Callable[[str], str]]:
         pipe.unlink(missing_ok=True)
         os.mkfifo(pipe)
     # No probe runs on a node that the command names.
-    serve = f"while read -r line <{requests}; do {ROOT}/halab $line >{replies} 2>&1; done; : {victim}"
+    serve = f"while read -r line <{requests}; do ({ROOT}/halab $line; echo exit $?) >{replies} 2>&1; done; : {victim}"
 
     def halab(line: str) -> str:
         requests.write_text(f"{line}\n")
@@ -144,7 +145,7 @@ def test_a_lost_host_counts_as_off_only_after_a_person_has_confirmed_it(lab: Rac
         assert re.search("confirmed as off.*controller-2\n.* but serves", halab("recover --confirm-off lab-2"))
         assert reaches(lab.hosts[0], vip)
         host.boot()
-        print(halab("up --overcommit --no-verify"))
+        assert (said := halab(RESTART)).endswith("exit 0\n"), said
 
 
 def test_a_host_that_is_cut_off_is_powered_off_by_its_bmc_before_its_vip_moves(lab: Rack, cloud: Isolated) -> None:
@@ -155,7 +156,7 @@ def test_a_host_that_is_cut_off_is_powered_off_by_its_bmc_before_its_vip_moves(l
         assert not host.inside
         assert wait_for(lambda: reaches(lab.hosts[0], vip) and status(cloud)["health"] == "degraded", 600)
         host.boot()
-        print(halab("up --overcommit --no-verify"))
+        assert (said := halab(RESTART)).endswith("exit 0\n"), said
 
 
 @pytest.mark.parametrize(("name", "node"), zip(ON_HOSTS, ("controller-2", "controller-3"), strict=True))
