@@ -177,7 +177,8 @@ def rack(folder: Path) -> Iterator[Rack]:
         made.hosts = tuple(Host(made, number) for number in (1, 2, 3))
         made.password_file.write_text(f"it's {time.time_ns() % 10**9}\r\n")
         _write_keys(made)
-        sh(switch, "ip link add switch up type bridge")
+        # Without a MAC address of its own, the bridge would change the BMCs' whenever a host's port comes or goes.
+        sh(switch, "ip link add switch address 02:00:00:00:01:00 up type bridge")
         for host in made.hosts:
             stack.callback(host.kill)
             host.boot()

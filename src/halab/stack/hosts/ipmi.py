@@ -4,28 +4,16 @@ from __future__ import annotations
 
 import os
 import subprocess
-import time
 
 from halab import children
 from halab.components.variant import Bmc
 from halab.errors import HalabError
 
-_TIMEOUT, _PAUSE = 60.0, 1.0
+_TIMEOUT = 60.0
 
 
 def power(bmc: Bmc, password: str, action: str) -> str:
-    """`action`: status or on. Returns the last word of the answer, such as "off". Raises HalabError.
-
-    A BMC that is busy with a cluster's request may refuse a session, so it is asked twice.
-    """
-    try:
-        return _power(bmc, password, action)
-    except HalabError:
-        time.sleep(_PAUSE)
-        return _power(bmc, password, action)
-
-
-def _power(bmc: Bmc, password: str, action: str) -> str:
+    """`action`: status or on. Returns the last word of the answer, such as "off". Raises HalabError."""
     login = ["-I", "lanplus", "-H", bmc.address, "-p", str(bmc.port), "-U", bmc.user]
     with open(os.memfd_create("password"), "w") as file:
         print(password, file=file, flush=True)
