@@ -269,8 +269,8 @@ class DisableFencing(Fault):
         super().__init__(_several(node), f"no fence device works for {node}")
 
     def inject(self, injection: Injection) -> None:
+        cluster = fencing_cluster(injection.cloud, self.nodes[0])
         for member in _fencers(injection, self.nodes):
-            cluster = fencing_cluster(injection.cloud, member)
             devices = [one.id for one in fencing.devices(injection.cloud.topology, cluster)] if cluster else []
             _call(injection, member, ["stop_devices", *devices], ["start_devices", *devices], persistent=True)
 
