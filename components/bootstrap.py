@@ -9,7 +9,7 @@ from __future__ import annotations
 import base64
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 from typing import Protocol
 
 import pulumi
@@ -66,8 +66,8 @@ def hands_over_secrets(step: Step) -> bool:
     return step.name == f"machine.secrets@{step.node}"
 
 
-def secrets_file(names: Iterable[str], topology: Topology, secrets: Secrets) -> File:
-    """What `secret` and `put_file` of lib.sh read on a node: a line NAME=value for each name."""
+def secret_values(topology: Topology, secrets: Secrets) -> Callable[[str], str]:
+    """Returns `value(name)`, which signs each certificate only once for all nodes."""
     # A wildcard, so that a new VIP name changes nothing: MariaDB keeps the certificate that it started with.
     hosts = [f"*.{topology.domain}"]
     named: dict[str, Callable[[], str]] = {
@@ -76,8 +76,12 @@ def secrets_file(names: Iterable[str], topology: Topology, secrets: Secrets) -> 
         KEYSTONE_HOSTS: lambda: secrets.keystone_hosts(node.name for node in topology.running(Service.KEYSTONE)),
         **{fencing.password(host): partial(_bmc_password, host.bmc) for host in topology.stack.hosts if host.bmc},
     }
-    lines = [f"{name}={named[name]() if name in named else secrets.value(name)}\n" for name in sorted(names)]
-    return File(SECRETS_FILE, "".join(lines), mode=0o600)
+    return cache(lambda name: named[name]() if name in named else secrets.value(name))
+
+
+def secrets_file(names: Iterable[str], value: Callable[[str], str]) -> File:
+    """What `secret` and `put_file` of lib.sh read on a node: a line NAME=value for each name."""
+    return File(SECRETS_FILE, "".join(f"{name}={value(name)}\n" for name in sorted(names)), mode=0o600)
 
 
 def _bmc_password(given: Bmc) -> str:
@@ -110,7 +114,7 @@ class Bootstrap(pulumi.ComponentResource):
         """`machines` by node name. A step without predecessors waits for its domain and for `after`."""
         self._prefix = invocation.prefix(topology.stack.name)
         super().__init__("halab:command:Bootstrap", f"{self._prefix}bootstrap", opts=opts)
-        self._topology, self._secrets, self._machines = topology, secrets, machines
+        self._topology, self._secret, self._machines = topology, secret_values(topology, secrets), machines
         self._connect = connections(topology, secrets)
         held: dict[str, set[str]] = {}
         for step in plan.steps:
@@ -135,7 +139,7 @@ class Bootstrap(pulumi.ComponentResource):
     def _stdin(self, step: Step, held: Iterable[str]) -> pulumi.Input[str]:
         if not hands_over_secrets(step):
             return step.script()
-        file = secrets_file(held, self._topology, self._secrets)
+        file = secrets_file(held, self._secret)
         return pulumi.Output.secret(replace(step, files=(*step.files, file)).script())
 
     def _upload(self, step: Step, stage: Stage, after: Iterable[pulumi.Resource]) -> local.Command:

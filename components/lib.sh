@@ -248,7 +248,7 @@ run_action() {
     printf -- '--- %s %s\n' "$(date -u +%FT%TZ)" "$HALAB_STEP $action"
     # At the step's time limit all get SIGTERM: this shell stays, to say so.
     trap : TERM
-    # Not `( … ) || status=$?`: bash ignores set -e in whatever a condition runs.
+    # Not `( ... ) || status=$?`: bash ignores set -e in whatever a condition runs.
     set +e
     (
         set -e

@@ -150,6 +150,10 @@ class Topology:
         return {node.name: node for node in self.nodes}
 
     @cached_property
+    def _by_service(self) -> Mapping[Service, tuple[Node, ...]]:
+        return {service: tuple(node for node in self.nodes if service in node.services) for service in Service}
+
+    @cached_property
     def placement(self) -> Mapping[str, str]:
         """The name of each node's lab host; empty if all nodes run on this machine."""
         return place(self.stack)
@@ -196,12 +200,12 @@ class Topology:
 
     def running(self, service: Service) -> tuple[Node, ...]:
         """The nodes that run a service; empty if the stack has none."""
-        return tuple(node for node in self.nodes if service in node.services)
+        return self._by_service[service]
 
     def voters(self, service: Service) -> tuple[Node, ...]:
         """The nodes that count for a service's quorum: those that run it, and those that only break ties for it."""
         votes = {service, *(vote for vote, other in TIE_BREAKERS.items() if other is service)}
-        nodes = (node for node in self.nodes if votes & set(node.services))
+        nodes = (node for node in self.nodes if not votes.isdisjoint(node.services))
         return tuple(sorted(nodes, key=lambda node: service not in node.services))
 
     def role(self, role: Role) -> tuple[Node, ...]:

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from cryptography.fernet import Fernet
 
-from halab.components.bootstrap import secrets_file
+from halab.components.bootstrap import secret_values, secrets_file
 from halab.components.plan import plan
 from halab.components.secrets import Secrets
 from halab.components.topology import derive
@@ -46,7 +46,7 @@ class Node(Witness):
         (root / "bin" / "ssh").chmod(0o755)
         (root / "etc").mkdir()
         names = {name for step in plan(TOPOLOGY).steps if step.node == root.name for name in step.secrets}
-        (root / "etc" / "secrets.env").write_text(secrets_file(names, TOPOLOGY, SECRETS).content)
+        (root / "etc" / "secrets.env").write_text(secrets_file(names, secret_values(TOPOLOGY, SECRETS)).content)
 
     def step(self, action: str) -> subprocess.CompletedProcess[str]:
         return self.run(TOPOLOGY, f"keystone.{action}@{self.root.name}", action)

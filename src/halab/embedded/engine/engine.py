@@ -168,7 +168,8 @@ class Engine:
                         "project": self._project.name,
                         "stack": self._stack,
                         "root": str(self._project.root),
-                        "parallel": self._parallel,
+                        # No operation of a preview waits, so more threads would only compete.
+                        "parallel": 2 if dry_run else self._parallel,
                         "dry_run": dry_run,
                         "address": server.address,
                         "config": config,
