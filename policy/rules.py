@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, replace
 
-from halab.components.topology import Topology
-from halab.components.variant import PROXIED, Membership, Service
+from halab.components.topology import Topology, derive
+from halab.components.variant import PROXIED, Membership, Service, Stack
 from halab.components.variant.placement import shared_quorums
 
 #: Those in which a majority decides.
@@ -20,6 +20,13 @@ class Rule:
     name: str
     holds: str
     objections: Callable[[Topology], Iterator[str]]
+
+
+def as_planned(stack: Stack, uris: Mapping[str, object]) -> Topology:
+    """With the nodes on the hosts that the program gave them. `uris`: of each resource's provider, by its name."""
+    domains = {name.removesuffix("-domain"): uri for name, uri in uris.items() if name.endswith("-domain")}
+    placed = tuple((node, host.name) for node, uri in domains.items() for host in stack.hosts if host.uri == uri)
+    return derive(replace(stack, placed=placed))
 
 
 def _even(topology: Topology) -> Iterator[str]:
