@@ -31,9 +31,6 @@ from halab.stack.destroyed import is_destroyed
 from halab.stack.objects import Owner
 from halab.stack.workspace import Workspace, now, write_text
 
-#: Bytes that an image is taken to have before it is built, once in the cache and once in the stack's pool.
-_UNBUILT = 2 * 1024**3
-
 
 @dataclass(frozen=True, slots=True)
 class Obstacles:
@@ -321,7 +318,7 @@ def _disk(workspace: Workspace, at: str, others: Sequence[Known]) -> Iterator[st
                 uses.append(Use(_called(one, workspace), _to_write(one.topology, pool)))
     need = _to_write(workspace.topology, pool_folder(workspace.topology, at, workspace.paths.pool))
     sources = (pinned.source(workspace, name, containers=False) for name in pinned.names(workspace.topology))
-    need += sum(_UNBUILT for source in sources if cache.damage(cache.image_directory(source)))
+    need += sum(budget.IMAGE for source in sources if cache.damage(cache.image_directory(source)))
     if (line := budget.short_of_disk(need, uses, capacity.free(where), str(where))) is not None:
         yield line
 
@@ -339,4 +336,4 @@ def _to_write(topology: Topology, pool: Path) -> int:
 
 def _image(name: str) -> int:
     folder = cache.image_directory(name)
-    return occupied(folder) or _UNBUILT
+    return occupied(folder) or budget.IMAGE

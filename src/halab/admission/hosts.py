@@ -9,12 +9,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Network
 
+from halab.admission import sharing
 from halab.components import bmc, hosts
 from halab.components.hosts import Attachment
 from halab.components.topology import Topology
 from halab.components.variant import LabHost, Service
 from halab.errors import HalabError, RefusedError
-from halab.host import budget
+from halab.host import budget, firewall
 from halab.host.doctor import Check, Verdict, failed
 from halab.provider import ProviderError
 from halab.stack import nodes, objects
@@ -24,8 +25,6 @@ from halab.stack.workspace import Workspace
 
 #: The Debian package of each program that a host needs.
 _PACKAGES = {"nft": "nftables", "ping": "iputils-ping", "fence_virtd": "fence-virtd", "socat": "socat"}
-#: Bytes for each image in a host's pool.
-_IMAGE = 2 * 1024**3
 #: What `--overcommit` lets pass.
 ROOM = "room on "
 
@@ -77,11 +76,13 @@ def _look(workspace: Workspace, machine: Attachment, owner: objects.Owner) -> Se
     found = list(judge(topology, machine, facts))
     if host and host.remote:
         found += _libvirt(workspace, host, facts, owner)
+        found += _firewall(topology, host) if machine.groups else ()
     if host and nodes.expected(workspace) == nodes.KVM and not facts["kvm"]:
         found.append(Check(name, Verdict.FAIL, "it has no /dev/kvm", "enable KVM, or set hypervisor.domain_type: qemu"))
     placed = [node.name for node in topology.on(host)] if host else []
     listed = ", ".join(placed if len(placed) < 7 else [*placed[:5], f"and {len(placed) - 5} more"]) or "no nodes"
-    return Seen(machine, facts, tuple(found) or (Check(name, Verdict.OK, f"{machine.address}: {listed}"),))
+    good = () if failed(found) else (Check(name, Verdict.OK, f"{machine.address}: {listed}"),)
+    return Seen(machine, facts, (*good, *found))
 
 
 def _login_advice(machine: Attachment, error: HalabError) -> str:
@@ -127,7 +128,7 @@ def _libvirt(workspace: Workspace, host: LabHost, facts: Facts, owner: objects.O
     existing = {item.name for item in named if item.kind == "domain"}
     new = replace(topology, nodes=tuple(node for node in topology.on(host) if node.domain not in existing))
     memory = budget.memory(new, nodes.expected(workspace) == nodes.EMULATED)
-    disk = sum(map(budget.allowance, new.nodes)) + _IMAGE * len({node.image for node in new.nodes})
+    disk = sum(map(budget.allowance, new.nodes)) + budget.IMAGE * len({node.image for node in new.nodes})
     for need, free, unit in (
         (memory, int(facts["memory"][0]), "MiB of memory"),
         (disk >> 20, int(facts["disk"][0]) >> 20, "MiB of disk"),
@@ -135,6 +136,18 @@ def _libvirt(workspace: Workspace, host: LabHost, facts: Facts, owner: objects.O
         if need > free:
             seen = f"its new nodes need {need} {unit}, and {free} are free"
             yield Check(f"{ROOM}{host.name}", Verdict.FAIL, seen, "make room there, or overcommit")
+
+
+def _firewall(topology: Topology, host: LabHost) -> Iterator[Check]:
+    """A remote host's rules are tried on this machine."""
+
+    def output(words: Sequence[str]) -> str:
+        return shell.as_root(host.uri, f"{shlex.join(words)} </dev/null || :")
+
+    found = firewall.check(sharing.traffic(topology, host), output)
+    if found.verdict is not Verdict.OK:
+        fix = f"run there: {found.fix}" if found.verdict is Verdict.FAIL else found.fix
+        yield replace(found, name=f"firewall of {host.name}", fix=fix)
 
 
 def _paths(topology: Topology, machines: Sequence[Attachment]) -> Iterator[Check]:
@@ -171,16 +184,14 @@ def _bmcs(topology: Topology) -> list[Check]:
         assert host.bmc is not None
         name = f"BMC of {host.name}"
         try:
-            password = bmc.password(host.bmc)
+            bmc.password(host.bmc)
         except ValueError as error:
             key = f"hypervisor.hosts.{host.name}.bmc.password_file"
             return Check(name, Verdict.FAIL, f"{key}: {host.bmc.password_file!r}: {error}", "correct the file")
         if shutil.which("ipmitool") is None:
             return Check(name, Verdict.FAIL, "this machine lacks ipmitool", "apt-get install ipmitool")
         try:
-            return Check(
-                name, Verdict.OK, f"{host.bmc.address}: the power is {ipmi.power(host.bmc, password, 'status')}"
-            )
+            return Check(name, Verdict.OK, f"{host.bmc.address}: the power is {ipmi.power(host.bmc, 'status')}")
         except HalabError as error:
             fix = "check its address, user and password, and enable IPMI over LAN"
             return Check(name, Verdict.FAIL, f"{host.bmc.address}: {error}", fix)

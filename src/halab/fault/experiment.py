@@ -108,9 +108,10 @@ def _run(
     if not entry.logins:
         del load["token"], load["login"]
     with Scenario(cloud, load, seed=options.seed, progress=commentary, cancel=options.cancel) as scenario:
-        play(scenario, entry, fault, options.timeout)
+        observed = play(scenario, entry, fault, options.timeout)
     history = scenario.history
-    report = Report((*judge(history, standard_checkers(entry, load, tuple(held))).verdicts, *verified(cloud)))
+    judged = judge(history, standard_checkers(entry, load, tuple(held))).verdicts
+    report = Report((*judged, *observed, *verified(cloud)))
     if history.of(Kind.RECOVERED) and cloud.topology.clusters:
         # Pacemaker then probes those resources again, which the next fault must wait for.
         with suppress(HalabError):
@@ -141,9 +142,12 @@ def _run(
     )
 
 
-def play(scenario: Scenario, entry: Entry, fault: Fault, timeout: float) -> None:
-    """Inject the fault, keep it for as long as the entry says, do an operator's work, and wait for the recovery."""
-    cloud, deadline = scenario.cloud, scenario.clock() + timeout
+def play(scenario: Scenario, entry: Entry, fault: Fault, timeout: float) -> list[Verdict]:
+    """Inject the fault, keep it for as long as the entry says, do an operator's work, and wait for the recovery.
+
+    Returns the verdicts that were reached while the fault lasted.
+    """
+    cloud, deadline, observed = scenario.cloud, scenario.clock() + timeout, list[Verdict]()
     fenced = [node for node in fault.nodes if fencing_cluster(cloud, node)]
 
     def give_clients_time() -> None:
@@ -158,7 +162,7 @@ def play(scenario: Scenario, entry: Entry, fault: Fault, timeout: float) -> None
             scenario.sleep(entry.without_fencing)
             disabled.undo()
         if isinstance(fault, hosts.HostCut):
-            hosts.attend(scenario, fault, deadline)
+            observed = hosts.attend(scenario, fault, deadline)
         elif entry.lasts is not None:
             scenario.sleep(entry.lasts)
             scenario.wait(lambda: not scenario.failing(), entry.until_steady - entry.lasts)
@@ -166,7 +170,7 @@ def play(scenario: Scenario, entry: Entry, fault: Fault, timeout: float) -> None
             if not scenario.wait(lambda: all(map(scenario.restarted, fenced)), deadline - scenario.clock()):
                 waiting = ", ".join(node.name for node in fenced if not scenario.restarted(node))
                 scenario.note(Kind.TIMEOUT, f"waited {timeout:.0f} s for the fencing of {waiting}")
-                return
+                return observed
             if len(fenced) < len(fault.nodes):
                 give_clients_time()
     if entry.lasts is None and len(fenced) < len(fault.nodes):
@@ -175,6 +179,7 @@ def play(scenario: Scenario, entry: Entry, fault: Fault, timeout: float) -> None
         give_clients_time()
         _recover(scenario, deadline)
     scenario.wait_recovered(max(deadline - scenario.clock(), _LEAST))
+    return observed
 
 
 def _recover(scenario: Scenario, deadline: float) -> None:

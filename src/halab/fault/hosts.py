@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from halab.components import hosts
@@ -9,8 +10,9 @@ from halab.components.variant import LabHost
 from halab.errors import HalabError, RefusedError
 from halab.fault.history import Kind
 from halab.fault.injection import Fault, Injection
+from halab.fault.verdict import Verdict
 from halab.recover.host import witness
-from halab.stack.hosts import attachment
+from halab.stack.hosts import attachment, ipmi
 from halab.stack.undo import Action, Undo
 
 if TYPE_CHECKING:
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
 
 #: Seconds until a person reacts, which outlast a request to the host's fence daemon; and between two looks.
 UNATTENDED, _LOOK = 60.0, 5.0
+NO_FALSE_FENCING = "no node counts as fenced before its host is known to be off"
 
 
 class HostCut(Fault):
@@ -62,30 +65,40 @@ def taken_for_off(cloud: Cloud, host: LabHost) -> dict[str, bool]:
     return found
 
 
-def attend(scenario: Scenario, fault: HostCut, deadline: float) -> None:
+def attend(scenario: Scenario, fault: HostCut, deadline: float) -> list[Verdict]:
     """Keep the fault until the second level of fencing has acted and the clients are served, if there is such a level.
 
     Without a BMC, an operator confirms that a lost host is off. Nobody may confirm that of a host that is only cut off.
+    Returns whether the clusters waited for that level, if one of them has a node on the host.
     """
     cloud, host = scenario.cloud, fault.host
-    if host.bmc:
-        while not _all_off(cloud, host):
-            if scenario.clock() > deadline:
-                scenario.note(Kind.TIMEOUT, f"timed out waiting for the BMC of host {host.name} to power it off")
-                return
-            scenario.sleep(_LOOK)
-    else:
+    if not any(node.cluster for node in cloud.topology.on(host)):
         scenario.sleep(UNATTENDED)
-        if not isinstance(fault, HostOff):
-            return
-        if cloud.topology.clusters:
-            scenario.note(Kind.OPERATOR, f"./halab recover --confirm-off {host.name}")
-            cloud.recover(confirm_off=host.name)
-    scenario.wait(lambda: not scenario.failing(), deadline - scenario.clock())
+        return []
+    verdict = _watch(scenario, host, deadline if host.bmc else scenario.clock() + UNATTENDED)
+    if not host.bmc and isinstance(fault, HostOff):
+        scenario.note(Kind.OPERATOR, f"./halab recover --confirm-off {host.name}")
+        cloud.recover(confirm_off=host.name)
+    if host.bmc or isinstance(fault, HostOff):
+        scenario.wait(lambda: not scenario.failing(), deadline - scenario.clock())
+    return [replace(verdict, name=NO_FALSE_FENCING)]
 
 
-def _all_off(cloud: Cloud, host: LabHost) -> bool:
-    try:
-        return all(taken_for_off(cloud, host).values())
-    except HalabError:
-        return False
+def _watch(scenario: Scenario, host: LabHost, until: float) -> Verdict:
+    """Ends early when all of the host's nodes count as off, or when one does although the host has power."""
+    while True:
+        try:
+            seen = taken_for_off(scenario.cloud, host)
+            off = ", ".join(name for name in seen if seen[name])
+            if off and not (host.bmc and ipmi.power(host.bmc, "status") == "off"):
+                return Verdict(False, f"{off} counted as off, but neither a BMC nor a person had confirmed that")
+            if off and all(seen.values()):
+                return Verdict(True, f"{off} counted as off, and the BMC reports that host {host.name} is off")
+            verdict = Verdict(True, f"not counted as off: {', '.join(name for name in seen if not seen[name])}")
+        except HalabError as error:
+            verdict = Verdict(None, str(error))
+        if scenario.clock() >= until:
+            if host.bmc:
+                scenario.note(Kind.TIMEOUT, f"timed out waiting for the BMC of host {host.name} to power it off")
+            return verdict
+        scenario.sleep(_LOOK)

@@ -7,6 +7,8 @@ from dataclasses import dataclass
 
 from halab.components.topology import Node, Topology
 
+#: Bytes that an image is taken to have before it is built, once in the cache and once in each pool.
+IMAGE = 2 * 1024**3
 #: MiB that the host itself needs: its kernel, halab, the daemons.
 RESERVE = 2048
 #: MiB that qemu needs for a VM beside the VM's memory.

@@ -9,7 +9,7 @@ import os
 import re
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from ipaddress import IPv4Interface
 from pathlib import Path
@@ -19,6 +19,8 @@ from halab.host.doctor import Check, Verdict
 
 _TRIAL = Path(__file__).with_name("firewall_trial.py")
 _UFW = Path("/etc/ufw/ufw.conf")
+#: Runs a command on the host, and returns what it prints, also if it fails.
+Output = Callable[[Sequence[str]], str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,23 +35,27 @@ class Traffic:
     port: int
 
 
-def check(traffic: Traffic) -> Check:
+def _here(words: Sequence[str]) -> str:
+    return children.ask(words).stdout
+
+
+def check(traffic: Traffic, output: Output = _here) -> Check:
     """Nothing is changed. Only root can read all rules."""
     port, bridge = traffic.port, traffic.bridge
     fencing = f"fence requests (UDP {port} on {bridge})"
     ufw = f"ufw allow in on {bridge} to any port {port} proto udp"
     # libvirt puts a bridge into that zone when it makes it: no rule is about it before.
-    if port and children.ask(["firewall-cmd", "--zone=libvirt", f"--query-port={port}/udp"]).stdout.strip() == "no":
+    if port and output(["firewall-cmd", "--zone=libvirt", f"--query-port={port}/udp"]).strip() == "no":
         rule = f"firewall-cmd --permanent --zone=libvirt --add-port={port}/udp && firewall-cmd --reload"
         return Check("firewall", Verdict.FAIL, f"firewalld rejects {fencing}", rule)
     if os.geteuid() != 0:
         if not port:
             return Check("firewall", Verdict.OK, "no node connects to this host")
-        has_ufw = os.access(_UFW, os.R_OK) and "ENABLED=yes" in _UFW.read_text()
+        has_ufw = output is _here and os.access(_UFW, os.R_OK) and "ENABLED=yes" in _UFW.read_text()
         fix = f"ask the admin for: {ufw}" if has_ufw else "run sudo ./halab doctor to test the rules"
         return Check("firewall", Verdict.WARN, f"only root can read its rules; {fencing} must pass", fix)
     untried = []
-    for name, rules, load, allow in _rule_sets(traffic):
+    for name, rules, load, allow in _rule_sets(traffic, output):
         dropped = _trial(traffic, rules, load)
         if dropped is None:
             untried.append(name)
@@ -67,20 +73,20 @@ def check(traffic: Traffic) -> Check:
     return Check("firewall", Verdict.OK, f"lets {fencing if port else 'replies from the nodes'} through")
 
 
-def _rule_sets(traffic: Traffic) -> Iterator[tuple[str, str, list[str], dict[str, str]]]:
+def _rule_sets(traffic: Traffic, output: Output) -> Iterator[tuple[str, str, list[str], dict[str, str]]]:
     """Each set that can drop a packet by itself: name, rules, what loads them, and what would let each kind in."""
     port, bridge = traffic.port, traffic.bridge
     known = {"inet firewalld"}
-    other = "iptables-nft" if "legacy" in children.ask(["iptables", "--version"]).stdout else "iptables-legacy"
+    other = "iptables-nft" if "legacy" in output(["iptables", "--version"]) else "iptables-legacy"
     for tool in ("iptables", other):
-        rules = children.ask([f"{tool}-save"]).stdout
+        rules = output([f"{tool}-save"])
         if re.search(r"\b(DROP|REJECT)\b", rules):
             known |= {f"ip {table}" for table in re.findall(r"^\*(\w+)", rules, re.MULTILINE) if "nf_tables" in rules}
             matches = {"fencing": f"-p udp --dport {port}", "answers": "-m conntrack --ctstate ESTABLISHED"}
             allow = {what: f"{tool} -I INPUT -i {bridge} {match} -j ACCEPT" for what, match in matches.items()}
             yield tool, rules, [f"{tool}-restore"], allow
-    for table in re.findall(r"^table ((?:ip|inet) \S+)", children.ask(["nft", "list", "tables"]).stdout, re.MULTILINE):
-        rules = children.ask(["nft", "list", "table", *table.split()]).stdout
+    for table in re.findall(r"^table ((?:ip|inet) \S+)", output(["nft", "list", "tables"]), re.MULTILINE):
+        rules = output(["nft", "list", "table", *table.split()])
         chains = re.findall(r"chain (\S+) \{\s+type filter hook input", rules)
         if table not in known and chains and re.search(r"\b(drop|reject)\b", rules):
             matches = {"fencing": f"udp dport {port}", "answers": "ct state established"}

@@ -6,14 +6,19 @@ import os
 import subprocess
 
 from halab import children
+from halab.components.bmc import password as read_password
 from halab.components.variant import Bmc
 from halab.errors import HalabError
 
 _TIMEOUT = 60.0
 
 
-def power(bmc: Bmc, password: str, action: str) -> str:
+def power(bmc: Bmc, action: str) -> str:
     """`action`: status or on. Returns the last word of the answer, such as "off". Raises HalabError."""
+    try:
+        password = read_password(bmc)
+    except ValueError as error:
+        raise HalabError(f"{bmc.password_file}: {error}") from None
     login = ["-I", "lanplus", "-H", bmc.address, "-p", str(bmc.port), "-U", bmc.user]
     with open(os.memfd_create("password"), "w") as file:
         print(password, file=file, flush=True)

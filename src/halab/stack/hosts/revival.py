@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from halab.components import bmc
 from halab.components.variant import LabHost
 from halab.errors import HalabError
 from halab.host.waiting import wait_for
@@ -18,14 +17,9 @@ _BOOT = 900.0
 def revive(workspace: Workspace, host: LabHost, power: Power) -> str:
     """Power the host on if its BMC has powered it off, attach it, and start its nodes. Returns what was done."""
     done = []
-    if host.bmc:
-        try:
-            password = bmc.password(host.bmc)
-        except ValueError as error:
-            raise HalabError(f"{host.bmc.password_file}: {error}") from None
-        if ipmi.power(host.bmc, password, "status") == "off":
-            ipmi.power(host.bmc, password, "on")
-            done.append(f"host {host.name} powered on")
+    if host.bmc and ipmi.power(host.bmc, "status") == "off":
+        ipmi.power(host.bmc, "on")
+        done.append(f"host {host.name} powered on")
     if not wait_for(lambda: hypervisors.answers(host.uri) and bool(_states(workspace, host, power)), _BOOT):
         raise HalabError(f"waited {_BOOT:.0f} s for {host.uri}; it does not answer")
     # Before the daemon runs again, or a fencing that is still pending would start the same nodes.
