@@ -15,8 +15,8 @@ SYSTEM = "qemu:///system"
 #: Each has an address on the stack's bridges, below the VIPs.
 MOST = 15
 NAME = Text(re.compile(r"[a-z]([a-z0-9-]{0,13}[a-z0-9])?"), "a name of a-z, 0-9 and -, at most 15, like lab-1,")
-_OCTET = r"(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])"
-_UNICAST = rf"(?!(0|127|22[4-9]|2[3-5][0-9])\.){_OCTET}(\.{_OCTET}){{3}}"
+OCTET = r"(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])"
+_UNICAST = rf"(?!(0|127|22[4-9]|2[3-5][0-9])\.){OCTET}(\.{OCTET}){{3}}"
 _ADDRESS = Text(re.compile(_UNICAST), "an IPv4 address like 192.0.2.11")
 _LOOPBACK = ("localhost", "127.0.0.1")
 _URI = re.compile(

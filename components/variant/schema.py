@@ -22,7 +22,7 @@ Schema = dict[str, Any]
 #: The schema's file among the stack files, and the comment by which an editor finds it.
 FILE = "halab.schema.json"
 MODELINE = f"# yaml-language-server: $schema=./{FILE}\n"
-_OCTET = r"\.(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])"
+_OCTET = rf"\.{hosts.OCTET}"
 _PRIVATE = rf"(10{_OCTET}|172\.(1[6-9]|2[0-9]|3[01])|192\.168)({_OCTET}){{2}}"
 _SCALAR: Schema = {"type": ["string", "number", "boolean"], "pattern": r"^[^\x00-\x1f\x7f]*$"}
 _NESTED: Schema = {"$ref": "#/definitions/nested"}

@@ -7,7 +7,7 @@ import shutil
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from halab.admission import admission
@@ -56,13 +56,17 @@ class InterruptedDownError(HalabError):
 
 @dataclass(frozen=True, slots=True)
 class DownResult:
-    """`left`: what remains of the stack. `not_ours`: foreign objects with its names. `kept`: its snapshots."""
+    """`left`: what remains of the stack. `not_ours`: foreign objects with its names. `kept`: its snapshots.
+
+    `absent`: the lab hosts that the next `down` has to reach.
+    """
 
     stack: str
     left: tuple[str, ...]
     not_ours: tuple[str, ...]
     kept: tuple[Snapshot, ...]
     seconds: float
+    absent: tuple[str, ...] = ()
 
 
 class DownError(HalabError):
@@ -90,9 +94,10 @@ def take_down(
     strangers: list[str] = []
     with admission.locked(workspace):
         if workspace.topology.stack.hosts:
-            problems, strangers = _leave_hosts(workspace, owner, forget, reporter)
-            if problems:
-                return DownResult(workspace.stack, tuple(problems), tuple(strangers), (), time.monotonic() - began)
+            rest = _leave_hosts(workspace, owner, forget, reporter)
+            if rest.left:
+                return DownResult(workspace.stack, rest.left, rest.foreign, (), time.monotonic() - began, rest.absent)
+            problems, strangers = list[str](), list(rest.foreign)
         else:
             problems = _take_down(workspace, uri, owner, reporter, verbose)
     if elsewhere:
@@ -157,20 +162,18 @@ def _take_down(workspace: Workspace, uri: str, owner: Owner, reporter: Reporter,
     return problems
 
 
-def _leave_hosts(
-    workspace: Workspace, owner: Owner, forget: Collection[str], reporter: Reporter
-) -> tuple[list[str], list[str]]:
-    """Returns what is left and what is foreign. The keys and the state stay while anything is left."""
+def _leave_hosts(workspace: Workspace, owner: Owner, forget: Collection[str], reporter: Reporter) -> down_hosts.Remains:
+    """The keys and the state stay while anything is left."""
     with suppress(HalabError):
         undo.discard(workspace)
     with locked(workspace.checkpoint, reporter.say):
-        left, strangers = down_hosts.remove(workspace, owner, forget)
+        rest = down_hosts.remove(workspace, owner, forget)
     for name in forget:
         reporter.warn(f"host {name} is forgotten: whatever it has of the stack stays there")
-    if not left:
-        _forget(workspace)
-        left = Hypervisor(workspace.stack, workspace.state).remove()
-    return left, strangers
+    if rest.left:
+        return rest
+    _forget(workspace)
+    return replace(rest, left=tuple(Hypervisor(workspace.stack, workspace.state).remove()))
 
 
 def _destroy(workspace: Workspace, engine: str, uri: str, reporter: Reporter, verbose: bool) -> None:
@@ -267,9 +270,9 @@ def show(result: DownResult, reporter: Reporter) -> None:
     for line in result.left:
         reporter.say(f"left: {line}", "error")
     unchecked = () if os.geteuid() == 0 else _OF_ROOT
-    if absent := [line.split()[1].rstrip(":") for line in result.left if line.startswith("host ")]:
+    if absent := ", ".join(result.absent):
         again = f"./halab down --stack {result.stack}"
-        advice = f"; when {', '.join(absent)} can be reached, run {again}; for a host that is gone, add --forget HOST"
+        advice = f"; when {absent} can be reached, run {again}; for a host that is gone, add --forget HOST"
         reporter.say(advice, "error", f"{result.stack} is not gone")
         return
     dirty = {kind for kind, words in KINDS.items() if any(line.startswith(words) for line in result.left)}

@@ -20,6 +20,15 @@ from halab.stack.record import LEAVING
 from halab.stack.workspace import Workspace, write_text
 
 
+@dataclass(frozen=True, slots=True)
+class Remains:
+    """`foreign`: others' objects with the stack's names. `absent`: the hosts on which the removal could not run."""
+
+    left: tuple[str, ...] = ()
+    foreign: tuple[str, ...] = ()
+    absent: tuple[str, ...] = ()
+
+
 @dataclass
 class _Removal:
     """Of the stack from one machine. `left` has a line for each thing that remains there, or may remain."""
@@ -29,6 +38,7 @@ class _Removal:
     machine: Attachment
     named: list[objects.Object] = field(default_factory=list)
     left: list[str] = field(default_factory=list)
+    absent: bool = False
 
     def step(self, work: Callable[[_Removal], None]) -> None:
         """After a failure, and on a host where another cloud has the stack's name, nothing more is done."""
@@ -39,6 +49,7 @@ class _Removal:
         except (HalabError, ProviderError) as error:
             said = str(error).removeprefix(f"host {self.machine.host}: ").removesuffix(": run ./halab doctor")
             self.left.append(f"host {self.machine.host}: whatever it has of the stack ({said})")
+            self.absent = True
 
     def find(self) -> None:
         self.named = objects.named(self.workspace.topology, self.machine.uri, self.owner) if self.machine.uri else []
@@ -87,8 +98,8 @@ def check(workspace: Workspace, forget: Collection[str]) -> None:
             )
 
 
-def remove(workspace: Workspace, owner: Owner, forget: Collection[str]) -> tuple[list[str], list[str]]:
-    """Returns what is left, and the foreign objects with the stack's names. `forget`: hosts that will not return."""
+def remove(workspace: Workspace, owner: Owner, forget: Collection[str]) -> Remains:
+    """`forget`: hosts that will not return."""
     mark = workspace.paths.root / LEAVING
     clean = {*(mark.read_text().split() if mark.exists() else ()), *forget}
     removals = [_Removal(workspace, owner, machine) for machine in _machines(workspace) if machine.host not in clean]
@@ -106,5 +117,8 @@ def remove(workspace: Workspace, owner: Owner, forget: Collection[str]) -> tuple
         everywhere(work)
     clean |= {removal.machine.host for removal in removals if not removal.left}
     remember()
-    foreign = [f"{item} on host {one.machine.host}" for one in removals for item in one.named if item.stranger]
-    return [line for removal in removals for line in removal.left], foreign
+    return Remains(
+        tuple(line for one in removals for line in one.left),
+        tuple(f"{item} on host {one.machine.host}" for one in removals for item in one.named if item.stranger),
+        tuple(one.machine.host for one in removals if one.absent),
+    )

@@ -95,11 +95,8 @@ def resume(paths: Paths) -> None:
     """Repeat the stored attachments. One whose bridge is gone waits for the program, which makes both again."""
 
     def repeat(attachment: Attachment) -> None:
-        try:
+        with suppress(shell.NoBridgeError):
             attach(paths, attachment)
-        except HalabError as error:
-            if not str(error).endswith("does not exist"):
-                raise
 
     shell.each(repeat, stored(paths))
 

@@ -5,9 +5,9 @@ export LC_ALL=C.UTF-8
 folder=/run/halab/${CLOUD:-}
 table=halab-${CLOUD:-}
 
-fail() {
-    printf '%s\n' "$*" >&2
-    exit 1
+fail() { # MESSAGE [STATUS]: shell.py has an error for each status
+    printf '%s\n' "$1" >&2
+    exit "${2:-1}"
 }
 
 # Facts for the doctor. PROGRAMS: those to look for; ADDRESS: the host's end of the tunnels.
@@ -104,7 +104,7 @@ tunnel() { # BRIDGE VNI [ADDRESS]
     local device=${1}t peer signature
     signature="halab $(cksum <<<"$ADDRESS $PEERS $PORT $MTU")"
     if [ ! -e "/sys/class/net/$1" ]; then
-        [ -n "$OWN_BRIDGES" ] || fail "the bridge $1 does not exist"
+        [ -n "$OWN_BRIDGES" ] || fail "the bridge $1 does not exist" 69
         ip link add "$1" up type bridge
     fi
     if ! grep -qsx "$signature" "/sys/class/net/$device/ifalias"; then

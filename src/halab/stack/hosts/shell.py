@@ -19,13 +19,19 @@ _T = TypeVar("_T")
 _R = TypeVar("_R")
 _SCRIPT = Path(__file__).with_name("host.sh")
 _AS_ROOT = 'if [ "$(id -u)" = 0 ]; then exec bash -s; else exec sudo -n bash -s; fi'
-#: ssh's exit status for its own failures.
-_NO_LOGIN = 255
 _TIMEOUT = 120.0
 
 
 class UnreachableError(HalabError):
     """No login to the host was possible. That says nothing about its nodes."""
+
+
+class NoBridgeError(HalabError):
+    """A network of the stack does not run on the host."""
+
+
+#: By exit status: of ssh's own failures, and of host.sh.
+_ERRORS: dict[int, type[HalabError]] = {255: UnreachableError, 69: NoBridgeError}
 
 
 def login(uri: str) -> list[str]:
@@ -45,7 +51,7 @@ def command(uri: str, line: str, stdin: str = "") -> str:
         raise UnreachableError(f"no answer within {_TIMEOUT:.0f} s") from None
     if done.returncode:
         said = (done.stderr.strip() or f"exit status {done.returncode}").splitlines()[-1]
-        raise (UnreachableError if done.returncode == _NO_LOGIN else HalabError)(said)
+        raise _ERRORS.get(done.returncode, HalabError)(said)
     return done.stdout
 
 
