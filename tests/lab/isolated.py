@@ -34,6 +34,11 @@ class Isolated(Cli):
         assert done.returncode == code, f"{done.stderr[-6000:]}\n{done.stdout[-6000:]}"
         return done.stdout + (done.stderr if code else "")
 
+    def pulumi(self, line: str, code: int = 0) -> str:
+        """Needs the `settings` of tests/engine/cli/home.py."""
+        start = ["env", "-u", "PYTHONPATH", "-C", self.folder / "p", f"{self.settings['PULUMI_HOME']}/bin/pulumi"]
+        return self.program(*start, *line.split(), "--non-interactive", "--color=never", code=code)
+
     def set_egress(self, value: bool) -> None:
         tree = yaml.safe_load(self.workspace.file.read_text())
         tree["config"]["halab:stack"]["networks"] = {"egress": value}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import tarfile
 import tempfile
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -18,6 +19,7 @@ import pytest
 
 from halab import children
 from halab.components.variant import Service
+from halab.fault.hosts import NO_FALSE_FENCING
 from halab.host.waiting import wait_for
 from halab.image import build as build_images
 from halab.image import spec
@@ -26,7 +28,7 @@ from halab.status import crm
 from tests.engine.cli import build, home
 from tests.engine.example_project import changes
 from tests.engine.private_libvirt import needs_libvirt
-from tests.lab.catalog import ON_HOSTS
+from tests.lab.catalog import ON_HOSTS, outages
 from tests.lab.cli import LIMIT
 from tests.lab.hosts.rack import Host, Rack, rack
 from tests.lab.isolated import Isolated
@@ -110,7 +112,7 @@ def watched(cloud: Isolated, victim: str) -> Iterator[Callable[[str], str]]:
         finally:
             requests.write_text("")
     result = json.loads(watch.result())
-    print(f"[lab] {result['acknowledged']} writes; outages: { {k: v['outage'] for k, v in result['probes'].items()} }")
+    print(f"[lab] {result['acknowledged']} writes; outages: {outages(result)}")
     assert (result["verdict"], result["lost"]) == ("pass", 0)
     assert {check["check"]: check["ok"] for check in result["checks"]}["no VIP has two owners"]
 
@@ -129,6 +131,18 @@ def test_logs_and_consoles_come_from_the_other_hosts_without_a_bmc_s_password(la
     assert "corosync" in cloud.run("logs", "controller-3")
     password = lab.password_file.read_text().split()[-1]
     assert password not in cloud.ssh("controller-1", "cibadmin --query") + cloud.workspace.checkpoint.read_text()
+    cloud.run("logs", "--bundle", str(cloud.folder / "logs.tar.gz"))
+    with tarfile.open(cloud.folder / "logs.tar.gz") as bundle:
+        files = {Path(item.name).name: bundle.extractfile(item).read().decode(errors="replace") for item in bundle}
+    assert all("boot stage final" in files[f"controller-{number}.console.log"] for number in (1, 2, 3))
+    assert [name for name, text in files.items() if password in text] == []
+
+
+def test_the_live_console_of_a_node_on_another_host_has_a_shell(cloud: Isolated) -> None:
+    log = cloud.folder / "typescript"
+    ask = f"for _ in $(seq 40); do echo 'echo on-$(hostname)'; sleep 3; ! grep -q on-controller {log} || break; done"
+    cloud.program("sh", "-c", f"({ask}; printf '\\035') | script -qfec '{ROOT}/halab console controller-3' {log}")
+    assert "on-controller-3" in log.read_text(errors="replace")
 
 
 def test_a_lost_host_counts_as_off_only_after_a_person_has_confirmed_it(lab: Rack, cloud: Isolated) -> None:
@@ -159,11 +173,15 @@ def test_a_host_that_is_cut_off_is_powered_off_by_its_bmc_before_its_vip_moves(l
         assert (said := halab(RESTART)).endswith("exit 0\n"), said
 
 
-@pytest.mark.parametrize(("name", "node"), zip(ON_HOSTS, ("controller-2", "controller-3"), strict=True))
+@pytest.mark.parametrize(
+    ("name", "node"), [*((name, "controller-2") for name in ON_HOSTS), ("host-cut", "controller-3")]
+)
 def test_the_catalog_s_fault_is_survived(cloud: Isolated, name: str, node: str) -> None:
+    move_vip(cloud, node)
     result = cloud.json("fault", "run", name, "--node", node, "--no-restore", "--limit", "1200")
-    print(f"[lab] {result['events']}")
+    print(f"[lab] {result['acknowledged']} writes; outages: {outages(result)}; {result['events']}")
     assert (result["verdict"], result["lost"], list(result["fenced"])) == ("pass", 0, [node])
+    assert NO_FALSE_FENCING in {check["check"] for check in result["checks"]}
     assert bool(result["hands"]) == (name == "host-off")
 
 
@@ -179,6 +197,14 @@ def test_a_node_on_another_host_is_replaced(cloud: Isolated) -> None:
     assert cloud.ssh("controller-2", "ls /root") == ""
 
 
+def test_stop_has_no_host_powered_off_and_up_continues_with_the_data(lab: Rack, cloud: Isolated) -> None:
+    cloud.ssh("controller-3", "mysql -e 'CREATE DATABASE kept'")
+    cloud.run("stop")
+    assert [bool(host.inside) and host.sh("virsh -q -c qemu:///system list") for host in lab.hosts] == [""] * 3
+    cloud.run("up", "--overcommit")
+    assert "kept" in cloud.ssh("controller-2", "mysql -e 'SHOW DATABASES'")
+
+
 def test_down_with_a_host_absent_and_again_after_its_return_leaves_nothing(lab: Rack, cloud: Isolated) -> None:
     lab.hosts[1].kill()
     assert "when lab-2 can be reached" in cloud.run("down", code=1)
@@ -190,29 +216,8 @@ def test_down_with_a_host_absent_and_again_after_its_return_leaves_nothing(lab: 
 
 def test_plain_pulumi_builds_and_destroys_it(lab: Rack) -> None:
     cloud = lab.project("plain", STACK, hosts=lab.described(2048))
-    (backend := cloud.folder / "s/pulumi").mkdir(parents=True)
-    settings = {
-        "PULUMI_HOME": str(home.make(cloud.folder / "pulumi")),
-        "PULUMI_BACKEND_URL": f"file://{backend}",
-        "PULUMI_CONFIG_PASSPHRASE": "correct horse",
-        "PULUMI_SKIP_UPDATE_CHECK": "true",
-    }
-    cloud = replace(cloud, settings=settings)
-
-    def pulumi(line: str) -> str:
-        program = f"{settings['PULUMI_HOME']}/bin/pulumi"
-        return cloud.program(
-            "env",
-            "-u",
-            "PYTHONPATH",
-            "-C",
-            cloud.folder / "p",
-            program,
-            *line.split(),
-            "--non-interactive",
-            "--color=never",
-        )
-
+    cloud = replace(cloud, settings=home.settings(cloud.folder))
+    pulumi = cloud.pulumi
     pulumi("stack init plain")
     pulumi("config set overcommit true")
     assert changes(pulumi("up --yes --parallel 64")) == {"created"}

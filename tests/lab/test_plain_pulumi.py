@@ -49,15 +49,7 @@ def cloud() -> Iterator[Cli]:
         described("collapsed", shipped("collapsed"), None) as made,
     ):
         own_cache(Path(cache))
-        (made.folder / "s/pulumi").mkdir()
-        settings = {
-            "HALAB_CACHE": cache,
-            "PULUMI_HOME": str(home.make(made.folder / "pulumi")),
-            "PULUMI_BACKEND_URL": f"file://{made.folder}/s/pulumi",
-            "PULUMI_CONFIG_PASSPHRASE": "correct horse",
-            "PULUMI_SKIP_UPDATE_CHECK": "true",
-        }
-        made = replace(made, settings=settings)
+        made = replace(made, settings=home.settings(made.folder) | {"HALAB_CACHE": cache})
         pulumi(made, "stack init collapsed")
         pulumi(made, "config set overcommit true")  # another test's cloud runs beside it
         if virt_type(made.folder / "s").kvm:

@@ -15,14 +15,7 @@ pytestmark = [*build.needed(), pytest.mark.long, pytest.mark.timeout(LIMIT)]
 
 def test_pulumi_up_starts_a_stopped_cloud_and_pulumi_destroy_removes_one() -> None:
     with described("keepalived", shipped("keepalived")) as made:
-        (made.folder / "s/pulumi").mkdir()
-        settings = {
-            "PULUMI_HOME": str(home.make(made.folder / "pulumi")),
-            "PULUMI_BACKEND_URL": f"file://{made.folder}/s/pulumi",
-            "PULUMI_CONFIG_PASSPHRASE": "correct horse",
-            "PULUMI_SKIP_UPDATE_CHECK": "true",
-        }
-        stack = replace(made, settings=settings)
+        stack = replace(made, settings=home.settings(made.folder))
         for line in ("stack init keepalived", "config set overcommit true", f"{UP} --skip-preview"):
             pulumi(stack, line)
         stack.ssh("controller-1", "mysql -e 'CREATE DATABASE kept'")

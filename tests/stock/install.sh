@@ -30,6 +30,6 @@ rm -rf /var/lib/halab /var/cache/halab/pip
 (cd /var/cache/halab/venv/*/lib/*/site-packages && python3 -m compileall -q -j0 pulumi* asyncssh rich typer yaml lxml \
     cryptography grpc google pycdlib pymysql amqp libvirt.py)
 
-# For the tests that install a system libvirtd, as an admin would.
+# For the tests that install a system libvirtd or set up a lab host, as an admin would.
 apt-get clean
-apt-get -qy install --download-only libvirt-daemon-system dnsmasq-base
+apt-get -qy install --download-only libvirt-daemon-system dnsmasq-base iputils-ping socat sudo

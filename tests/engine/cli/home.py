@@ -33,6 +33,17 @@ def make(folder: Path, python: Path | None = None) -> Path:
     return folder
 
 
+def settings(folder: Path) -> dict[str, str]:
+    """The environment for `pulumi` in a lab cloud's folder, with halab's own backend."""
+    (backend := folder / "s/pulumi").mkdir(parents=True)
+    return {
+        "PULUMI_HOME": str(make(folder / "pulumi")),
+        "PULUMI_BACKEND_URL": f"file://{backend}",
+        "PULUMI_CONFIG_PASSPHRASE": "correct horse",
+        "PULUMI_SKIP_UPDATE_CHECK": "true",
+    }
+
+
 def _script(file: Path, module: str, *arguments: str, python: Path | None = None) -> None:
     """A program that runs a module of this package, wherever it is started."""
     path = children.modules()["PYTHONPATH"]
