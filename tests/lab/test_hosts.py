@@ -1,22 +1,28 @@
-"""A stack on three lab hosts, without VMs: its fence daemons act on libvirt's test driver. One story, in order."""
+"""A stack on three lab hosts, without VMs: its fence daemons act on libvirt's test driver. One story, in order.
+
+`--long` repeats it with the stock host as lab-2.
+"""
 
 from __future__ import annotations
 
 import base64
 import json
-import tempfile
+import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+import yaml
 
 from halab import children
 from halab.components import hosts
 from halab.components.cluster import fencing
+from halab.project import ROOT
 from halab.stack.keys import Keys
 from tests.engine.private_libvirt import needs_libvirt
 from tests.lab.hosts.rack import Host, Rack, network_namespace, network_of, rack, sh
+from tests.lab.hosts.stock import Stock
 from tests.lab.isolated import Isolated
 from tests.lab.trial import STACK, UP
 
@@ -25,9 +31,9 @@ TEST_DRIVER = "virsh -q -c test+unix:///default"
 DOMAIN = "<domain type='test'><name>{}</name><memory>1024</memory><os><type>hvm</type></os></domain>"
 
 
-@pytest.fixture(scope="module")
-def lab() -> Iterator[Rack]:
-    with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as folder, rack(Path(folder)) as made:
+@pytest.fixture(scope="module", params=[Host, pytest.param(Stock, marks=pytest.mark.long)], ids=["namespaces", "stock"])
+def lab(request: pytest.FixtureRequest) -> Iterator[Rack]:
+    with rack(request.param) as made:
         yield made
 
 
@@ -101,6 +107,18 @@ def test_an_unknown_host_key_and_a_wrong_password_are_refused(lab: Rack, stack: 
     assert "Host key verification failed" in found["host lab-2"]
 
 
+def test_another_host_s_firewall_is_named_with_the_rule_that_admits_fencing(lab: Rack, stack: Isolated) -> None:
+    chain = "chain input { type filter hook input priority 0; meta l4proto udp drop; }"
+    lab.hosts[1].sh(f"nft 'table inet site {{ {chain}; }}'")
+    try:
+        ((name, said),) = failures(stack).items()
+        assert (name, "drops fence requests" in said) == ("firewall of lab-2", True)
+        lab.hosts[1].sh(said.partition("run there: ")[2])
+        assert failures(stack) == {}
+    finally:
+        lab.hosts[1].sh("nft delete table inet site")
+
+
 def test_up_attaches_every_host_and_a_second_up_changes_nothing(lab: Rack, stack: Isolated) -> None:
     stack.run(*UP)
     daemons = [host.sh("cat /run/halab/spread/*.pid") for host in lab.hosts]
@@ -129,9 +147,9 @@ def test_each_host_fences_its_own_node_and_a_host_that_is_cut_off_confirms_nothi
         assert state(lab.hosts[2], 3) == "running"
 
 
-def test_a_member_reaches_a_bmc_through_its_own_host(lab: Rack, stack: Isolated) -> None:
+def test_a_member_reaches_a_bmc_through_a_host_s_relay(lab: Rack, stack: Isolated) -> None:
     topology = stack.workspace.topology
-    relay = f"-H {topology.cloud.host.ip} -p {fencing.relay_port(topology, topology.stack.hosts[2])}"
+    relay = f"-H {hosts.address(topology, 'lab-2').ip} -p {fencing.relay_port(topology, topology.stack.hosts[2])}"
     with member(lab, stack) as inside:
         status = sh(inside, f"ipmitool -I lanplus {relay} -U admin -f {lab.password_file} chassis power status")
     assert status == "Chassis Power is on"
@@ -149,6 +167,14 @@ def test_the_tunnels_admit_only_the_stack_s_hosts(lab: Rack, stack: Isolated) ->
         assert children.ask(ping).returncode == 0
     finally:
         sh(lab.switch, "ip link delete stranger")
+
+
+def test_a_fault_s_cut_stops_the_host_s_tunnels_until_the_next_up(lab: Rack, stack: Isolated) -> None:
+    port, script = hosts.tunnel_port(stack.workspace.topology), (ROOT / "src/halab/stack/hosts/host.sh").read_text()
+    lab.hosts[1].sh(f"CLOUD=spread PORT={port} bash -c {shlex.quote(script + 'cut')}")
+    assert f"from lab-1 to lab-2 carries 0 of 1450 bytes: let UDP {port} pass" in stack.run("host", "test", code=1)
+    stack.run(*UP)
+    stack.run("host", "test")
 
 
 def test_up_attaches_a_host_again_after_its_reboot(lab: Rack, stack: Isolated) -> None:
@@ -179,3 +205,21 @@ def test_a_single_remote_uri_joins_this_machine_to_its_networks(lab: Rack) -> No
     stack.run("host", "test")
     stack.down()
     assert lab.remnants() == {}
+
+
+@pytest.mark.long
+def test_a_new_host_joins_without_a_node_and_can_be_removed_or_forgotten(lab: Rack) -> None:
+    three = lab.described(4096)
+    two = {name: three[name] for name in ("lab-1", "lab-2")}
+    stack = project(lab, "growing", hosts=two, quorums_apart=False)
+    stack.run(*UP)
+    placed, tree = stack.workspace.topology.placement, yaml.safe_load(stack.workspace.file.read_text())
+    for wanted in (three, two, three):
+        tree["config"]["halab:stack"]["hypervisor"]["hosts"] = wanted
+        stack.workspace.file.write_text(yaml.safe_dump(tree))
+        stack.run(*UP)
+        assert (stack.workspace.topology.placement, list(lab.remnants())) == (placed, list(wanted))
+    lab.hosts[2].cut()
+    assert "not a host of growing" in stack.run("down", "--forget", "lab-9", code=2)
+    assert "growing is down" in stack.run("down", "--forget", "lab-3")
+    assert (list(lab.remnants()), stack.workspace.record()) == (["lab-3"], None)

@@ -6,7 +6,6 @@ import json
 import os
 import re
 import tarfile
-import tempfile
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -56,7 +55,7 @@ RESTART = "up --overcommit --no-verify"
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Rack]:
     build_images([spec.disk("controller")])  # no mirror can be reached from the rack
-    with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as folder, rack(Path(folder)) as made:
+    with rack() as made:
         yield made
 
 
@@ -153,7 +152,7 @@ def test_a_lost_host_counts_as_off_only_after_a_person_has_confirmed_it(lab: Rac
             event()
             sleep(UNATTENDED)
             assert health(cloud, "controller-2") == "UNCLEAN"
-            assert not [one.name for one in lab.hosts if one.inside and reaches(one, vip)]
+            assert not [one.name for one in lab.hosts if one.on and reaches(one, vip)]
         report = status(cloud)
         assert (report["reason"], report["nodes"][1]["vm"]) == ("host_unreachable", "unknown")
         assert re.search("confirmed as off.*controller-2\n.* but serves", halab("recover --confirm-off lab-2"))
@@ -167,7 +166,7 @@ def test_a_host_that_is_cut_off_is_powered_off_by_its_bmc_before_its_vip_moves(l
     with watched(cloud, "controller-3") as halab:
         host.cut()
         assert wait_for(lambda: health(cloud, "controller-3") == "OFFLINE", 600)
-        assert not host.inside
+        assert not host.on
         assert wait_for(lambda: reaches(lab.hosts[0], vip) and status(cloud)["health"] == "degraded", 600)
         host.boot()
         assert (said := halab(RESTART)).endswith("exit 0\n"), said
@@ -200,7 +199,7 @@ def test_a_node_on_another_host_is_replaced(cloud: Isolated) -> None:
 def test_stop_has_no_host_powered_off_and_up_continues_with_the_data(lab: Rack, cloud: Isolated) -> None:
     cloud.ssh("controller-3", "mysql -e 'CREATE DATABASE kept'")
     cloud.run("stop")
-    assert [bool(host.inside) and host.sh("virsh -q -c qemu:///system list") for host in lab.hosts] == [""] * 3
+    assert [host.on and host.sh("virsh -q -c qemu:///system list") for host in lab.hosts] == [""] * 3
     cloud.run("up", "--overcommit")
     assert "kept" in cloud.ssh("controller-2", "mysql -e 'SHOW DATABASES'")
 

@@ -27,6 +27,7 @@ _CPU = "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,
 _KERNEL = "root=/dev/vda rw console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0 tsc=reliable"
 #: Seconds of this machine's clock.
 _BOOT_TIMEOUT = 900
+TAP = "tap"
 
 
 def tree() -> Path:
@@ -52,6 +53,8 @@ def tree() -> Path:
 class StockHost:
     """Its only network is SSH on the loopback of a network namespace of its own.
 
+    With `mac` it has a second NIC, whose other end is the device TAP in that namespace.
+
     Its clock counts instructions, so a busy machine trips no timeout in it. With `real_time` it has this machine's
     clock and two processors instead. VMs that run for long need that: while QEMU counts instructions, it now and then
     interrupts a nested guest that has disabled interrupts, and the guest's kernel deadlocks.
@@ -60,15 +63,21 @@ class StockHost:
     0 without a lock (cpu_clear_ignne). If processor 0 enters or leaves a VM at that moment, the host resets.
     """
 
-    def __init__(self, folder: Path, root: Path, memory: int, *, real_time: bool) -> None:
-        self.folder, self._tree, self._memory = folder, root, memory
+    def __init__(self, folder: Path, root: Path, memory: int, *, real_time: bool, mac: str = "") -> None:
+        self.folder, self._tree, self._memory, self._mac = folder, root, memory, mac
         self._clock = ["-smp", "3"] if real_time else ["-icount", "shift=0"]
         self._kernel = f"{_KERNEL} isolcpus=0" if real_time else _KERNEL
         self._qemu: subprocess.Popen[bytes] | None = None
 
+    @property
+    def pid(self) -> int:
+        assert self._qemu is not None
+        return self._qemu.pid
+
     def power_on(self) -> None:
         """Returns when the host has booted."""
         boot, console = self._tree, self.folder / "console.log"
+        console.unlink(missing_ok=True)
         qemu = ["qemu-system-x86_64", "-nodefaults", "-display", "none", "-serial", f"file:{console}", "-no-reboot"]
         qemu += ["-accel", "tcg,tb-size=768", *self._clock, "-cpu", _CPU, "-m", str(self._memory)]
         qemu += ["-kernel", str(boot / "vmlinuz"), "-initrd", str(boot / "initrd.img"), "-append", self._kernel]
@@ -76,6 +85,9 @@ class StockHost:
         qemu += ["-device", "virtio-blk,drive=disk,ioeventfd=off,event_idx=off"]
         qemu += ["-netdev", "user,id=lan,restrict=on,ipv6=off,net=192.0.2.0/24,hostfwd=tcp:127.0.0.1:22-:22"]
         qemu += ["-device", "virtio-net,netdev=lan,romfile="]
+        if self._mac:
+            qemu += ["-netdev", f"tap,id=lab,ifname={TAP},script=no,downscript=no"]
+            qemu += ["-device", f"virtio-net,netdev=lab,mac={self._mac},romfile="]
         apart = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"']
         started = self._qemu = subprocess.Popen([*apart, "sh", *qemu], stdin=subprocess.DEVNULL)
         wait_for(lambda: started.poll() is not None or b"login:" in _read(console), _BOOT_TIMEOUT, interval=1)
@@ -87,10 +99,7 @@ class StockHost:
         assert self._qemu is not None
         self.run("dmesg --console-level info; systemctl poweroff", 0, 255)
         self._qemu.wait(_BOOT_TIMEOUT)
-        console = self.folder / "console.log"
-        said = console.read_text(errors="replace")
-        console.unlink()
-        return said
+        return (self.folder / "console.log").read_text(errors="replace")
 
     def power_off(self) -> None:
         if self._qemu is not None:
@@ -99,10 +108,9 @@ class StockHost:
 
     def run(self, script: str, *codes: int) -> str:
         """What a shell script prints, run in the host's checkout in a login session of its own."""
-        assert self._qemu is not None
         ssh = ["ssh", "-F", "none", "-i", str(self.folder / "key"), "-o", "BatchMode=yes", "-o", "LogLevel=error"]
         ssh += ["-o", "StrictHostKeyChecking=accept-new", "-o", f"UserKnownHostsFile={self.folder}/known_hosts"]
-        began, enter = time.monotonic(), ["nsenter", "--net", "--target", str(self._qemu.pid)]
+        began, enter = time.monotonic(), ["nsenter", "--net", "--target", str(self.pid)]
         done = children.ask([*enter, *ssh, "root@127.0.0.1", f"set -e; cd /srv/halab; {script}"])
         print(f"[stock] {script[:100]}: {time.monotonic() - began:.0f} s", flush=True)
         assert done.returncode in (codes or (0,)), f"{done.stdout[-6000:]}\n{done.stderr[-6000:]}\n{self._condition()}"
@@ -134,11 +142,11 @@ def _read(file: Path) -> bytes:
 
 
 @contextmanager
-def booted(folders: Mapping[Path, Path], memory: int, *, real_time: bool = False) -> Iterator[StockHost]:
+def installed(folders: Mapping[Path, Path], memory: int, *, real_time: bool, mac: str = "") -> Iterator[StockHost]:
     """A new host with this checkout in /srv/halab, and `folders` of this machine at their places. `memory` in MiB."""
     with tempfile.TemporaryDirectory(prefix="hl", dir=os.environ.get("TMPDIR", "/var/tmp")) as name:
         root, own = tree(), Path(name, "own")
-        host = StockHost(Path(name), root, memory, real_time=real_time)
+        host = StockHost(Path(name), root, memory, real_time=real_time, mac=mac)
         copy_checkout(ROOT, own / "srv/halab")
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", host.folder / "key"], check=True)
         (own / "root").mkdir(mode=0o700)
@@ -147,10 +155,16 @@ def booted(folders: Mapping[Path, Path], memory: int, *, real_time: bool = False
         places = [f"{folder}={place}" for folder, place in folders.items()]
         subprocess.run([HERE / "disk.sh", root, own, host.folder / "disk", *places], check=True)
         try:
-            host.power_on()
             yield host
         finally:
             host.power_off()
+
+
+@contextmanager
+def booted(folders: Mapping[Path, Path], memory: int, *, real_time: bool = False) -> Iterator[StockHost]:
+    with installed(folders, memory, real_time=real_time) as host:
+        host.power_on()
+        yield host
 
 
 if __name__ == "__main__":

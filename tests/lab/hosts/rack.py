@@ -6,6 +6,7 @@ No host sees another's folders. halab runs on the first, and only that sees hala
 from __future__ import annotations
 
 import subprocess
+import tempfile
 import threading
 import time
 from collections.abc import Iterator, Sequence
@@ -37,7 +38,8 @@ _SSH = "IdentityFile /etc/ssh/login\nUserKnownHostsFile /etc/ssh/known\nStrictHo
 #: Everything that a cloud could leave on a host.
 _REMNANTS = """for kind in list net-list pool-list; do virsh -q -c qemu:///system $kind --all --name; done
 ip -o link | cut -d' ' -f2; nft list tables; pgrep -a 'fence_virtd|socat|qemu-system'
-find /run/halab /var/lib/libvirt/images /var/log/libvirt/qemu /var/lib/libvirt/dnsmasq 2>/dev/null; :"""
+find /run/halab /var/lib/libvirt/images /var/log/libvirt/qemu /var/lib/libvirt/dnsmasq 2>/dev/null
+systemctl list-units --type=scope --no-legend 2>/dev/null; :"""
 
 
 def sh(inside: Sequence[str], script: str) -> str:
@@ -65,11 +67,25 @@ def network_of(pid: int) -> tuple[str, ...]:
 class Host:
     """`inside` runs a command on it while it is on. `port` is its port at the switch."""
 
+    user = "root"
+
     def __init__(self, rack: Rack, number: int) -> None:
         self._rack, self._number, self._boots, self._running = rack, number, 0, ExitStack()
-        self.name, self.address, self.bmc = NAMES[number - 1], f"192.0.2.1{number}", f"192.0.2.10{number}"
-        self.uri, self.folder = f"qemu+ssh://root@{self.address}/system", rack.folder / "hosts" / self.name
+        self.name, self.address, self.bmc = NAMES[number - 1], f"198.51.100.1{number}", f"198.51.100.10{number}"
+        self.uri, self.folder = f"qemu+ssh://{self.user}@{self.address}/system", rack.folder / "hosts" / self.name
+        self.mac, self.on = f"02:00:00:00:00:0{number}", False
         self.inside: tuple[str, ...] = ()
+
+    @contextmanager
+    def installed(self) -> Iterator[None]:
+        try:
+            self.boot()
+            yield
+        finally:
+            self.kill()
+
+    def host_key(self) -> str:
+        return self.sh("cat /etc/ssh/host.pub")
 
     @property
     def port(self) -> str:
@@ -93,28 +109,29 @@ class Host:
 
     def kill(self) -> None:
         self._rack.supply.submit(self._running.close).result()
-        self.inside = ()
+        self.inside, self.on = (), False
 
     def boot(self) -> None:
-        self._rack.supply.submit(self._boot).result()
+        self._boots += 1
+        self._rack.supply.submit(self._start).result()
+        self.connect()
+        self.on = True
 
-    def _boot(self) -> None:
+    def _start(self) -> None:
         folder = self._rack.folder
         hidden = [folder / "hosts"] if self._number == 1 else [folder, cache_root(), ROOT]
         self.inside = self._running.enter_context(system_libvirtd(self.folder, kvm=False, hidden=hidden))
-        self._boots += 1
-        peer = f"name eth0 address 02:00:00:00:00:0{self._number} netns {self.pid}"
+        peer = f"name eth0 address {self.mac} netns {self.pid}"
         sh(self._rack.switch, f"ip link add {self.port} type veth peer {peer}")
         self.sh(f"ip address add {self.address}/24 dev eth0; ip link set eth0 up")
-        self.connect()
 
     def serve_bmc(self, bmc: subprocess.Popen[str]) -> None:
         for request in bmc.stdout:
             if request == "off\n":
                 self.kill()
-            elif request == "on\n" and not self.inside:
+            elif request == "on\n" and not self.on:
                 self.boot()
-            print("on" if self.inside else "off", file=bmc.stdin, flush=True)
+            print("on" if self.on else "off", file=bmc.stdin, flush=True)
 
 
 @dataclass
@@ -122,9 +139,13 @@ class Rack:
     """`supply` is one lasting thread, since a host dies with the thread that started it."""
 
     folder: Path
-    switch: tuple[str, ...]
+    switch_pid: int
     supply: ThreadPoolExecutor
     hosts: tuple[Host, ...] = ()
+
+    @property
+    def switch(self) -> tuple[str, ...]:
+        return network_of(self.switch_pid)
 
     @property
     def password_file(self) -> Path:
@@ -157,31 +178,30 @@ class Rack:
 
 def _write_keys(rack: Rack) -> None:
     sh((), f"ssh-keygen -q -t ed25519 -N '' -f {rack.folder}/login")
-    known = ""
     for host in rack.hosts:
         (etc := host.folder / "etc/ssh").mkdir(parents=True)
         sh((), f"ssh-keygen -q -t ed25519 -N '' -f {etc}/host; cp {rack.folder}/login.pub {etc}")
         (etc / "sshd_config").write_text(_SSHD)
-        known += f"{host.address} {(etc / 'host.pub').read_text()}"
     etc = rack.hosts[0].folder / "etc/ssh"
     (rack.folder / "login").rename(etc / "login")
-    (etc / "known").write_text(known)
     (etc / "ssh_config").write_text(_SSH)
 
 
 @contextmanager
-def rack(folder: Path) -> Iterator[Rack]:
+def rack(second: type[Host] = Host) -> Iterator[Rack]:
+    """`second`: the kind of host that lab-2 is."""
     with ExitStack() as stack:
-        switch = network_of(stack.enter_context(network_namespace()))
-        made = Rack(folder, switch, stack.enter_context(ThreadPoolExecutor(1)))
-        made.hosts = tuple(Host(made, number) for number in (1, 2, 3))
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp")))
+        made = Rack(folder, stack.enter_context(network_namespace()), stack.enter_context(ThreadPoolExecutor(1)))
+        made.hosts, switch = (Host(made, 1), second(made, 2), Host(made, 3)), made.switch
         made.password_file.write_text(f"it's {time.time_ns() % 10**9}\r\n")
         _write_keys(made)
         # Without a MAC address of its own, the bridge would change the BMCs' whenever a host's port comes or goes.
         sh(switch, "ip link add switch address 02:00:00:00:01:00 up type bridge")
         for host in made.hosts:
-            stack.callback(host.kill)
-            host.boot()
+            stack.enter_context(host.installed())
+        known = "".join(f"{host.address} {host.host_key()}\n" for host in made.hosts)
+        (made.hosts[0].folder / "etc/ssh/known").write_text(known)
         for host in made.hosts[1:]:
             sh(switch, f"ip address add {host.bmc}/24 dev switch")
             command = [*switch, "/usr/bin/python3", Path(__file__).with_name("bmc.py"), host.bmc, made.password_file]
