@@ -161,3 +161,16 @@ def test_a_preview_with_the_policy_pack_says_what_to_object_to_and_fails_where_i
     with pytest.raises(AssertionError, match=r"mandatory.*no-single-node") as failed:
         run(preview, checkout)
     assert "Set roles.controller.count to 3, without trial." in str(failed.value)
+
+
+def test_the_policy_pack_sees_the_hosts_on_which_the_program_puts_the_nodes(
+    run: Run, checkout: Path, packs_python: Path
+) -> None:
+    (checkout / "policy" / ".venv").symlink_to(packs_python)
+    (checkout / "__main__.py").write_text(
+        "import pulumi, pulumi_libvirt as lv\n"
+        "host = pulumi.ResourceOptions(provider=lv.Provider('two', uri='qemu+ssh://root@lab-2.invalid/system'))\n"
+        "for n in (1, 2): lv.Domain(f'controller-{n}-domain', name=f'controller-{n}', opts=host)\n"
+    )
+    run("cp stacks/examples/Pulumi.three-hosts.yaml stacks; pulumi stack init three-hosts", checkout)
+    assert "When host lab-2 is lost" in run("pulumi preview --policy-pack policy", checkout)

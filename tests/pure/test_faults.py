@@ -38,6 +38,7 @@ from halab.stack import undo
 from halab.stack.remote import RemoteError
 from tests.pure.conftest import PROJECT, STACKS
 from tests.pure.standins.hypervisor import StandIn
+from tests.pure.test_policy import changed
 from tests.pure.test_scale import example
 
 #: How much faster than the wall clock a scenario's time passes.
@@ -566,6 +567,12 @@ def test_fencing_works_again_while_the_compute_is_still_cut_off(state: Path) -> 
         "controller-1: start_devices fence-a",
     ]
     assert (list(run.history.fenced), run.history.of(Kind.OPERATOR)) == (["compute-2"], ())
+
+
+def test_a_lone_member_stops_the_fence_devices_of_its_compute(state: Path) -> None:
+    cloud = StandIn(changed("Pulumi.collapsed.yaml", trial=True, roles__controller__count=1), state)
+    with Scenario(cloud) as run, run.inject(faults.DisableFencing(cloud.node("compute-1"))):
+        assert cloud.hypervisor.done == ["controller-1: stop_devices fence-a"]
 
 
 def test_a_fault_that_would_do_something_else_than_was_confirmed_is_not_injected(cloud: StandIn) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import random
 import time
 from collections import Counter, defaultdict
@@ -16,7 +15,7 @@ import yaml
 from lxml import etree
 
 from halab.admission import hosts as doctor
-from halab.admission import moves
+from halab.admission import moves, sharing
 from halab.components import bmc, dot, hosts
 from halab.components.cluster import cib, fencing
 from halab.components.plan import managed, plan
@@ -32,9 +31,10 @@ from halab.stack.workspace import Workspace
 from halab.status import Health, Reason, assess
 from halab.status.advice import next_command
 from halab.status.answers import NodeAnswer
-from policy.rules import RULES
+from policy.rules import RULES, as_planned
 from tests.pure.conftest import PROJECT
 from tests.pure.status_answers import healthy
+from tests.pure.test_policy import edited
 
 EXAMPLE = yaml.safe_load((PROJECT / "stacks/examples/Pulumi.three-hosts.yaml").read_text())["config"][CONFIG_KEY]
 BMC = {"address": "192.0.2.103", "user": "admin", "password_file": "~/bmc"}
@@ -46,17 +46,7 @@ def host(number: int, memory: int = 16384) -> dict[str, Any]:
 
 
 def described(**changes: Any) -> dict[str, Any]:
-    """The example with other values by dotted path; None removes a key."""
-    tree = copy.deepcopy(EXAMPLE)
-    for path, value in changes.items():
-        *above, last = path.split(".")
-        place = tree
-        for key in above:
-            place = place.setdefault(key, {})
-        place[last] = value
-        if value is None:
-            del place[last]
-    return tree
+    return edited("examples/Pulumi.three-hosts.yaml", changes)
 
 
 def example(**changes: Any) -> Topology:
@@ -252,3 +242,21 @@ def test_the_policy_pack_objects_to_a_shared_quorum_and_to_hosts_without_a_bmc()
     assert objected(example(**bmcs)) == set()
     two = example(**{"hypervisor.hosts.lab-3": None, "hypervisor.quorums_apart": False})
     assert objected(two) == {"quorums-apart", "host-fencing"}
+
+
+def test_the_policy_pack_judges_the_hosts_that_the_program_gave_the_nodes() -> None:
+    stack = example().stack
+    planned = as_planned(stack, {f"controller-{n}-domain": host(2)["uri"] for n in (1, 3)} | {"pool": None})
+    assert list(shared_quorums(stack, planned.placement)) == ["lab-2"]
+
+
+@pytest.mark.parametrize("uri", ["qemu+ssh://lab-2/system", "qemu+ssh://root@lab-2:2222/system"])
+def test_a_uri_that_pulumi_s_plugin_cannot_use_is_named(uri: str) -> None:
+    (check,) = sharing.plugin_logins(example(**{"hypervisor.hosts.lab-2.uri": uri}))
+    assert check.seen == f"{uri}: Pulumi's libvirt plugin needs a URI with a user and without a port"
+
+
+def test_only_a_machine_with_a_fence_daemon_has_to_admit_its_port() -> None:
+    for topology in (example(), example(hypervisor={"uri": host(2)["uri"]})):
+        ports = [sharing.traffic(topology, machine).port for machine in hosts.machines(topology)]
+        assert ports == [machine.fence_port for machine in hosts.attachments(topology)]

@@ -24,16 +24,21 @@ def objections(topology: Topology) -> dict[str, list[str]]:
 
 def changed(file: str, **keys: Any) -> Topology:
     """A stack file's topology with other values; `roles__ovn__count=4` is the key roles.ovn.count, None removes it."""
+    return derive(parse("any", edited(file, {path.replace("__", "."): value for path, value in keys.items()})))
+
+
+def edited(file: str, keys: Mapping[str, Any]) -> dict[str, Any]:
+    """A stack file's description with other values by dotted path."""
     described = yaml.safe_load((PROJECT / "stacks" / file).read_text())["config"][CONFIG_KEY]
     for path, value in keys.items():
-        *above, last = path.split("__")
+        *above, last = path.split(".")
         place = described
         for key in above:
             place = place.setdefault(key, {})
         place[last] = value
         if value is None:
             del place[last]
-    return derive(parse("any", described))
+    return described
 
 
 @pytest.mark.parametrize("variant", Variant)

@@ -433,3 +433,7 @@ def test_a_recipes_actions_are_its_functions(tmp_path: Path) -> None:
 def test_a_relative_path_is_no_file_of_a_node() -> None:
     with pytest.raises(ValueError, match="absolute"):
         File("etc/x", "")
+
+
+def test_the_library_is_ascii_because_one_wider_character_doubles_the_memory_of_every_script() -> None:
+    assert (Path(__file__).parents[2] / "components/lib.sh").read_bytes().isascii()
