@@ -12,6 +12,7 @@ from halab.components.secrets import Secrets
 from halab.components.topology import TUNNEL_OVERHEAD, Topology, digest
 from halab.components.variant import LabHost
 from halab.components.variant.hosts import SYSTEM
+from halab.components.variant.placement import slots
 
 #: Each cloud has its own UDP port, which its hosts open to each other alone.
 _TUNNEL_PORTS = range(15000, 18000)
@@ -72,7 +73,7 @@ def machines(topology: Topology) -> tuple[LabHost, ...]:
 
 def address(topology: Topology, host: str) -> IPv4Interface:
     """A machine's address on the cloud's bridge."""
-    slot = [machine.name for machine in machines(topology)].index(host)
+    slot = slots(topology.stack)[host] if topology.stack.hypervisor.hosts else int(host != LOCAL)
     return IPv4Interface((topology.cloud.host.ip + slot, topology.cloud.cidr.prefixlen))
 
 

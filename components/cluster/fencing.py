@@ -10,6 +10,7 @@ from dataclasses import dataclass
 
 from halab.components.topology import Cluster, Node, Topology, digest
 from halab.components.variant import LabHost, Service
+from halab.components.variant.placement import slots
 from halab.components.variant.timers import Silence
 
 KEY, KEY_FILE = "FENCE_KEY", "/etc/cluster/fence_xvm.key"
@@ -72,7 +73,7 @@ def relay_port(topology: Topology, host: LabHost) -> int:
 
 
 def _slot(topology: Topology, host: LabHost | None) -> int:
-    return [one.name for one in topology.stack.hosts].index(host.name) if host else 0
+    return slots(topology.stack)[host.name] if host else 0
 
 
 def _upper(host: LabHost) -> str:

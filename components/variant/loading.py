@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from halab.components.variant import document
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
@@ -29,8 +30,7 @@ _NAMESPACE, _, _STACK = CONFIG_KEY.partition(":")
 #: How alike a namespace must be to halab's to be that one misspelt, and none of another project's.
 _ALIKE = 0.8
 _NOTE = re.compile(rf"^# The timer profile in effect: ({'|'.join(PROFILES)})\n", re.MULTILINE)
-_PLACED = "# The nodes' hosts, format 1: "
-_PLACEMENT = re.compile(rf"^{_PLACED}(.*)\n", re.MULTILINE)
+_PLACED, _SLOTS = "# The nodes' hosts, format 1: ", "# The hosts' slots, format 1: "
 #: A stack file's name, given for the stack's.
 _FILE = re.compile(rf"(?:.*/)?(?:Pulumi\.)?({STACK_NAME.pattern})\.ya?ml")
 #: In the project of an installed halab, `stacks` links to the user's folder and `shipped` to the package's.
@@ -104,18 +104,19 @@ def load_deployed(name: str, file: Path) -> Stack | None:
     except (OSError, ValueError, KeyError, TypeError):
         return None
     text = data.decode(errors="replace")
-    return replace(stack.with_auto(_noted_profile(text)), placed=_noted_placement(text)) if stack.roles else None
+    stack = replace(stack, placed=_noted(text, _PLACED), slots=_noted(text, _SLOTS))
+    return stack.with_auto(_noted_profile(text)) if stack.roles else None
 
 
-def noting_placement(text: str, placement: Mapping[str, str]) -> str:
-    """A stack file's text with a line that records each node's lab host."""
-    plain = _PLACEMENT.sub("", text).removesuffix("\n") + "\n"
-    return f"{plain}{_PLACED}{json.dumps(placement)}\n" if placement else plain
+def noting_placement(text: str, placement: Mapping[str, str], slots: Mapping[str, int]) -> str:
+    """A stack file's text with lines that record each node's lab host, and each host's slot."""
+    plain = re.sub(rf"(?m)^({_PLACED}|{_SLOTS}).*\n", "", text).removesuffix("\n") + "\n"
+    return f"{plain}{_PLACED}{json.dumps(placement)}\n{_SLOTS}{json.dumps(slots)}\n" if placement else plain
 
 
-def _noted_placement(text: str) -> tuple[tuple[str, str], ...]:
+def _noted(text: str, heading: str) -> tuple[tuple[str, Any], ...]:
     with suppress(ValueError, AttributeError):
-        if found := _PLACEMENT.search(text):
+        if found := re.search(rf"(?m)^{heading}(.*)\n", text):
             return tuple(json.loads(found[1]).items())
     return ()
 

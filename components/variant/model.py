@@ -226,7 +226,7 @@ class Stack:
     """One cloud as asked for. `trial`: one controller is enough.
 
     `contents` is None until the user's files are read. Only commands that plan a change read them.
-    `placed`: the nodes that exist, each with its lab host.
+    `placed`: the nodes that exist, each with its lab host. `slots`: the hosts that are attached, each with its slot.
     """
 
     name: str
@@ -246,6 +246,7 @@ class Stack:
     code: tuple[str, ...] = ()
     contents: Contents | None = None
     placed: tuple[tuple[str, str], ...] = ()
+    slots: tuple[tuple[str, int], ...] = ()
 
     @property
     def hosts(self) -> tuple[LabHost, ...]:

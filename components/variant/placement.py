@@ -63,6 +63,17 @@ def place(stack: Stack) -> dict[str, str]:
     return {node: found[node] for node in nodes}
 
 
+def slots(stack: Stack) -> dict[str, int]:
+    """The number from which each host's address on the bridge, fence port and relay port follow.
+
+    A host keeps it. Otherwise a cluster that has not yet heard of a new host would reach another host's BMC.
+    """
+    names = [host.name for host in stack.hosts]
+    kept = {name: slot for name, slot in stack.slots if name in names}
+    free = (slot for slot in range(len(names)) if slot not in kept.values())
+    return {name: kept[name] if name in kept else next(free) for name in names}
+
+
 def overfull(stack: Stack, placement: Mapping[str, str]) -> Iterator[tuple[str, int]]:
     """The hosts whose nodes need more than their `memory`, each with the MiB that they need."""
     nodes = _nodes(stack)

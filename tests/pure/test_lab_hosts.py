@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 import time
 from collections import Counter, defaultdict
 from dataclasses import replace
@@ -131,6 +132,22 @@ def test_the_placement_is_recorded_so_that_a_new_host_gets_only_new_nodes(tmp_pa
     grown = deployed(tmp_path, **{"hypervisor.hosts.lab-0": host(4), "roles.compute.count": 4})
     moves.require(grown)
     assert grown.topology.placement == example().placement | {"compute-4": "lab-0"}
+
+
+@pytest.mark.parametrize(
+    ("noted", "expected"),
+    [("", [0, 3, 1, 2]), ("""# The hosts' slots, format 1: {"lab-1": 0, "lab-2": 4, "lab-3": 2}\n""", [0, 1, 4, 2])],
+    ids=["a description without slots", "format 1"],
+)
+def test_a_new_host_changes_no_other_host_s_address_or_ports(tmp_path: Path, noted: str, expected: list[int]) -> None:
+    description = deployed(tmp_path, **{"hypervisor.hosts.lab-10": host(4)}).description
+    description.write_text(re.sub("# The hosts' slots.*\n", noted, description.read_text()))
+    grown = Workspace.load(tmp_path, "any", tmp_path / "state")
+    grown.describe()
+    for topology in (grown.topology, grown.as_deployed().topology):
+        for number in (fencing.port, fencing.relay_port, lambda of, one: int(hosts.address(of, one.name).ip)):
+            numbers = [number(topology, one) for one in topology.stack.hosts]
+            assert [value - numbers[0] for value in numbers] == expected
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,7 @@ from halab.components.topology import Topology, derive
 from halab.components.variant import StackError, load, load_deployed, stack_file
 from halab.components.variant.keys import STACK_NAME
 from halab.components.variant.loading import described, noting_placement, noting_profile
+from halab.components.variant.placement import slots
 from halab.components.variant.timers import Profile
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import RefusedError
@@ -81,7 +82,8 @@ class Workspace:
         else:
             deployed = load_deployed(self.stack, self.description)
             profile = deployed.timers.timing.profile if deployed else Profile.PATIENT
-            stack = replace(stack, placed=deployed.placed if deployed else ())
+            if deployed:
+                stack = replace(stack, placed=deployed.placed, slots=tuple(slots(deployed).items()))
         return replace(self, topology=replace(self.topology, stack=stack.with_auto(profile)))
 
     def with_contents(self, project: Path | None = None) -> Workspace:
@@ -113,7 +115,8 @@ class Workspace:
     def describe(self, text: str = "") -> None:
         """Keep the stack file's content, or `text`, as the description."""
         stack, text = self.topology.stack, text or self.text or self.file.read_text()
-        text = noting_placement(note.noting(text, stack.contents) if stack.contents else text, self.topology.placement)
+        text = note.noting(text, stack.contents) if stack.contents else text
+        text = noting_placement(text, self.topology.placement, slots(stack))
         write_text(self.description, noting_profile(text, stack))
 
     @property

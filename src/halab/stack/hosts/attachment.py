@@ -12,6 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from halab.components.hosts import CLIENT, SERVER, VERSION, Attachment
+from halab.components.variant.hosts import is_remote
 from halab.embedded.hypervisor import FenceConfig, FenceGroup
 from halab.embedded.hypervisor.fence import render
 from halab.embedded.hypervisor.paths import Paths
@@ -130,5 +131,9 @@ def require_tunnels(paths: Paths) -> None:
             if size < attachment.mtu
         ]
 
-    if found := [line for lines in shell.each(problems, stored(paths)) for line in lines]:
+    # A host that was removed from the stack is detached only after this test.
+    every = stored(paths)
+    wanted = {name for one in every if not is_remote(one.uri) for name in (one.host, *one.peers)}
+    attached = [one for one in every if one.host in wanted]
+    if found := [line for lines in shell.each(problems, attached) for line in lines]:
         raise HalabError("\n".join([*found, f"then run ./halab up --stack {paths.stack} again"]))
