@@ -79,7 +79,8 @@ def health(cloud: Isolated, node: str) -> str:
 def move_vip(cloud: Isolated, node: str) -> str:
     """Returns the address of the database's VIP, which that node then holds."""
     if node not in cluster(cloud).where("vip-galera"):
-        cloud.ssh("controller-1", f"crm_resource --resource vip-galera --move --node {node} --wait")
+        cloud.ssh("controller-1", f"crm_resource --resource vip-galera --move --node {node}")
+        assert wait_for(lambda: node in cluster(cloud).where("vip-galera"), 300, interval=2)
         cloud.ssh("controller-1", "crm_resource --resource vip-galera --clear")
     assert list(cluster(cloud).where("vip-galera")) == [node]
     return str(cloud.workspace.topology.vip(Service.GALERA).ip)
@@ -165,9 +166,9 @@ def test_a_host_that_is_cut_off_is_powered_off_by_its_bmc_before_its_vip_moves(l
     vip, host = move_vip(cloud, "controller-3"), lab.hosts[2]
     with watched(cloud, "controller-3") as halab:
         host.cut()
-        assert wait_for(lambda: health(cloud, "controller-3") == "OFFLINE", 600)
+        assert wait_for(lambda: health(cloud, "controller-3") == "OFFLINE", 600, interval=5)
         assert not host.on
-        assert wait_for(lambda: reaches(lab.hosts[0], vip) and status(cloud)["health"] == "degraded", 600)
+        assert wait_for(lambda: reaches(lab.hosts[0], vip) and status(cloud)["health"] == "degraded", 600, interval=5)
         host.boot()
         assert (said := halab(RESTART)).endswith("exit 0\n"), said
 
