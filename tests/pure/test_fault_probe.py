@@ -187,3 +187,9 @@ def test_only_a_reply_to_the_observer_s_own_arp_request_names_an_owner() -> None
     reply = request[:20] + b"\0\2" + owner + vip.packed
     assert observers.arp_reply(reply + asker + bytes(4)) == (vip, "52:54:00:00:00:01")
     assert [observers.arp_reply(frame) for frame in (request, reply + bytes(10), reply)] == [None] * 3
+
+
+@pytest.mark.parametrize("probe", [api.ApiRequests, api.Tokens, api.Listings])
+def test_on_emulated_nodes_an_api_probe_outwaits_a_login_and_adds_no_load_while_it_fails(probe: Any) -> None:
+    pace = probe().pace(CLOUD)
+    assert (pace.timeout, pace.fast_interval) == (api.Logins().pace(CLOUD).timeout, pace.interval)

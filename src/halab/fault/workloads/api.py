@@ -110,6 +110,13 @@ class _Requests(Workload):
     def __init__(self, keystone: Keystone | None = None) -> None:
         self._shared = keystone
 
+    def pace(self, cloud: Cloud) -> Pace:
+        """An emulated keystone works for seconds on a login, also after its client has given up.
+
+        A request waits behind that, and more frequent requests would keep keystone overloaded after the fault.
+        """
+        return Pace(5.0, 5.0, 15.0) if cloud.connection.domain_type == EMULATED else super().pace(cloud)
+
     def setup(self, cloud: Cloud) -> None:
         self._keystone, self._timeout = self._shared or Keystone.of(cloud), self.pace(cloud).timeout
 
