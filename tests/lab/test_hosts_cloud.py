@@ -186,13 +186,19 @@ def test_the_catalog_s_fault_is_survived(cloud: Isolated, name: str, node: str) 
 
 
 def test_a_partition_is_made_on_every_host_and_undone(lab: Rack, cloud: Isolated) -> None:
-    result = cloud.json("fault", "run", "partition", "--no-restore", "--limit", "1200")
-    assert (result["verdict"], list(result["fenced"])) == ("pass", result["victims"])
-    assert not [host.name for host in lab.hosts if "halab" in host.sh("ebtables-nft -L")]
+    def filtering() -> list[str]:
+        return [host.name for host in lab.hosts if "halab" in host.sh("ebtables-nft -L")]
+
+    cloud.ssh("controller-2", "touch /root/old; sync")
+    cloud.run("node", "cut", "controller-2", "--from", "controller-1", "--from", "controller-3")
+    assert filtering() == ["lab-1", "lab-2", "lab-3"]
+    assert wait_for(lambda: health(cloud, "controller-2") == "OFFLINE", 600, interval=5)
+    cloud.run("node", "join", "controller-2")
+    assert filtering() == []
 
 
 def test_a_node_on_another_host_is_replaced(cloud: Isolated) -> None:
-    cloud.ssh("controller-2", "touch /root/old")
+    assert wait_for(lambda: status(cloud)["health"] in ("healthy", "degraded"), 600, interval=5)
     cloud.run("replace", "controller-2", "--yes")
     assert cloud.ssh("controller-2", "ls /root") == ""
 
