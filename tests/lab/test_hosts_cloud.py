@@ -207,6 +207,8 @@ def test_stop_has_no_host_powered_off_and_up_continues_with_the_data(lab: Rack, 
     cloud.ssh("controller-3", "mysql -e 'CREATE DATABASE kept'")
     cloud.run("stop")
     assert [host.on and host.sh("virsh -q -c qemu:///system list") for host in lab.hosts] == [""] * 3
+    lab.hosts[2].kill()
+    lab.hosts[2].boot()
     cloud.run("up", "--overcommit")
     assert "kept" in cloud.ssh("controller-2", "mysql -e 'SHOW DATABASES'")
 

@@ -10,6 +10,8 @@ import pytest
 from halab.errors import HalabError
 from halab.fault import hosts
 from halab.fault.history import Kind
+from halab.fault.observers import PowerStates
+from halab.stack.power import UNKNOWN, PowerState
 from tests.pure.test_lab_hosts import BMC, example
 
 
@@ -67,3 +69,14 @@ def test_a_node_may_count_as_off_only_when_its_host_is_known_to_be_off(
     monkeypatch.setattr(hosts.ipmi, "power", lambda *_: power)
     (verdict,) = hosts.attend(scenario, fault(scenario.cloud, SimpleNamespace(name="controller-2")), 300)
     assert (verdict.state, scenario.done) == (state, done)
+
+
+@pytest.mark.parametrize(("cpu", "expected"), [(5, ["node"]), (900, [])], ids=["rebooted", "only cut off"])
+def test_a_restart_is_seen_although_the_rebooted_host_hands_out_the_same_id(cpu: int, expected: list[str]) -> None:
+    states = [PowerState("1", "running", 800), UNKNOWN, *(PowerState("1", "running", cpu + n) for n in (0, 1))]
+    power, restarted = SimpleNamespace(vms=lambda: {"node": states.pop(0)}), list[str]()
+    observer = PowerStates(restarted.append)
+    observer.setup(SimpleNamespace(connection=SimpleNamespace(power=power)))
+    while states:
+        observer.invoke(0)
+    assert restarted == expected

@@ -15,6 +15,7 @@ from halab.api.cloud import Cloud
 from halab.errors import HalabError
 from halab.fault.runner import Workload
 from halab.fault.targets import Targets
+from halab.stack.power import PowerState
 
 POWER, VIPS = "power", "vips"
 _ETH_P_ARP = 0x0806
@@ -39,17 +40,15 @@ class PowerStates(Workload):
 
     def invoke(self, n: int) -> dict[str, str]:
         runs = self._look()
-        # A lab host that has rebooted hands out the same ids again.
-        self._runs |= {node: "" for node, run in runs.items() if not run}
         for node, run in runs.items():
-            if run and self._runs.setdefault(node, run) != run:
-                self._runs[node] = run
+            if run.restarted_since(self._runs.get(node, run)):
                 self._restarted(node)
-        return runs
+        self._runs |= runs
+        return {node: run.id for node, run in runs.items()}
 
-    def _look(self) -> dict[str, str]:
+    def _look(self) -> dict[str, PowerState]:
         vms = self._cloud.connection.power.vms()
-        return {node: vm.id for node, vm in vms.items() if vm.known and vm.state != "absent"}
+        return {node: vm for node, vm in vms.items() if vm.known and vm.state != "absent"}
 
 
 class VipOwners(Workload):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, TypeVar
 
@@ -29,11 +29,17 @@ _STATES = ("no state", "running", "idle", "paused", "in shutdown", "shut off", "
 class PowerState:
     """`id` changes whenever the node is powered on, and is "" while it is off. `state` is virsh's word, or "absent".
 
-    Both are "unknown" while the node's lab host does not answer.
+    Both are "unknown" while the node's lab host does not answer. `cpu`: the nanoseconds that this run has used, for a
+    node on a lab host.
     """
 
     id: str
     state: str
+    cpu: int = field(default=0, compare=False, repr=False)
+
+    def restarted_since(self, before: PowerState) -> bool:
+        """A lab host that has rebooted hands out the same ids again, but the processor time starts anew."""
+        return bool(self.id) and (self.id != before.id or 0 < self.cpu < before.cpu)
 
     @property
     def runs(self) -> bool:
@@ -98,7 +104,7 @@ class Power:
             return self._call(self._uri, "listing the nodes", partial(_read_all, topology.nodes))
 
         def on(host: LabHost) -> Mapping[str, PowerState]:
-            return link.to(host.uri).read(partial(_read_all, topology.on(host))) or {}
+            return link.to(host.uri).read(partial(_read_all, topology.on(host), cpu=True)) or {}
 
         found = {node: vm for vms in shell.each(on, topology.stack.hosts) for node, vm in vms.items()}
         return {node.name: found.get(node.name, UNKNOWN) for node in topology.nodes}
@@ -123,11 +129,11 @@ class Power:
             raise HalabError(f"{action}: libvirt at {uri} did not answer within {_TIMEOUT:.0f} s") from None
 
 
-def _read_all(nodes: Iterable[Node], libvirt: Any) -> dict[str, PowerState]:
+def _read_all(nodes: Iterable[Node], libvirt: Any, *, cpu: bool = False) -> dict[str, PowerState]:
     def read(name: str) -> PowerState:
         domain = libvirt.lookupByName(name)
         state = "paused" if paused(domain) else _STATES[domain.state()[0]]
-        return PowerState(str(domain.ID()) if domain.ID() > 0 else "", state)
+        return PowerState(str(domain.ID()) if domain.ID() > 0 else "", state, domain.info()[4] if cpu else 0)
 
     found = {node.name: find(partial(read, node.domain), "VIR_ERR_NO_DOMAIN") for node in nodes}
     return {node: state or PowerState("", "absent") for node, state in found.items()}
