@@ -1,6 +1,6 @@
 """A stack on three lab hosts, without VMs: its fence daemons act on libvirt's test driver. One story, in order.
 
-`--long` repeats it with the stock host as lab-2.
+`--long` adds two VMs, and repeats it with the stock host as lab-2.
 """
 
 from __future__ import annotations
@@ -169,6 +169,7 @@ def test_the_tunnels_admit_only_the_stack_s_hosts(lab: Rack, stack: Isolated) ->
         sh(lab.switch, "ip link delete stranger")
 
 
+@pytest.mark.long
 def test_a_fault_s_cut_stops_the_host_s_tunnels_until_the_next_up(lab: Rack, stack: Isolated) -> None:
     port, script = hosts.tunnel_port(stack.workspace.topology), (ROOT / "src/halab/stack/hosts/host.sh").read_text()
     lab.hosts[1].sh(f"CLOUD=spread PORT={port} bash -c {shlex.quote(script + 'cut')}")
@@ -204,6 +205,20 @@ def test_a_single_remote_uri_joins_this_machine_to_its_networks(lab: Rack) -> No
     assert lab.hosts[0].sh("virsh -q -c qemu:///system net-list --all") == ""
     stack.run("host", "test")
     stack.down()
+    assert lab.remnants() == {}
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_a_vm_boots_on_a_remote_uri_and_fences_another(lab: Rack) -> None:
+    cloud = lab.small_cloud()
+    cloud.run("up", "--overcommit", "--until", "hosts.configure@controller-1")
+    assert "boot stage" in cloud.run("console", "controller-1", "--log")
+    topology = cloud.workspace.topology
+    host, victim = topology.host_of("compute-1"), topology.node("compute-1").domain
+    cloud.ssh("controller-1", f"fence_xvm -o off -k {fencing.key_file(host)} -p {fencing.port(topology)} -n {victim}")
+    assert lab.hosts[1].sh(f"virsh -q -c qemu:///system domstate {victim}") == "shut off"
+    cloud.down()
     assert lab.remnants() == {}
 
 

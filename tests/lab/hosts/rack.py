@@ -19,7 +19,7 @@ from typing import Any
 import yaml
 
 from halab import children
-from halab.image import cache_root
+from halab.image import build, cache_root, spec
 from halab.project import ROOT
 from tests.lab.isolated import Isolated
 from tests.lab.system_libvirtd import system_libvirtd
@@ -67,7 +67,7 @@ def network_of(pid: int) -> tuple[str, ...]:
 class Host:
     """`inside` runs a command on it while it is on. `port` is its port at the switch."""
 
-    user = "root"
+    user, domain_type = "root", "qemu"
 
     def __init__(self, rack: Rack, number: int) -> None:
         self._rack, self._number, self._boots, self._running = rack, number, 0, ExitStack()
@@ -171,6 +171,12 @@ class Rack:
         made = Isolated(stack, self.folder / stack, host=self.hosts[0].inside)
         made.create_project(yaml.safe_dump(tree), None)
         return made
+
+    def small_cloud(self) -> Isolated:
+        """A controller and a compute, whose `hypervisor.uri` is lab-2."""
+        build([spec.disk("controller"), spec.disk("compute")])  # no mirror can be reached from the rack
+        text, host = (ROOT / "tests/stock/Pulumi.small.yaml").read_text(), self.hosts[1]
+        return self.project("small", text, uri=host.uri, domain_type=host.domain_type)
 
     def remnants(self) -> dict[str, list[str]]:
         return {host.name: found for host in self.hosts if (found := host.remnants())}

@@ -19,7 +19,7 @@ echo {key} | install -D /dev/stdin /home/admin/.ssh/authorized_keys"""
 class Stock(Host):
     """`machine` is reached by a second NIC, also while the host is cut off."""
 
-    user = "admin"
+    user, domain_type = "admin", "kvm"
     machine: StockHost
 
     def sh(self, script: str) -> str:
@@ -34,6 +34,7 @@ class Stock(Host):
             self.machine.install_libvirtd()
             self.sh(_SETUP.format(key=shlex.quote((self._rack.folder / "login.pub").read_text())))
             yield
+            assert (self.machine.denials(), self.sh("find /etc/apparmor.d/libvirt -name 'libvirt-*'")) == ([], "")
 
     def host_key(self) -> str:
         return self.sh("cat /etc/ssh/ssh_host_ed25519_key.pub")
