@@ -6,6 +6,7 @@ Exits 0 when the program succeeded, 32 when its error was already reported to th
 
 import asyncio
 import ctypes
+import gc
 import json
 import logging
 import os
@@ -57,6 +58,7 @@ def main() -> int:
         executor.shutdown(wait=True)
         loop.close()
         sys.stdout.flush()
+        gc.freeze()  # or Python would walk every resource several times as it exits
     return 0
 
 
