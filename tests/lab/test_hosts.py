@@ -8,6 +8,7 @@ from __future__ import annotations
 import base64
 import json
 import shlex
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -117,6 +118,13 @@ def test_another_host_s_firewall_is_named_with_the_rule_that_admits_fencing(lab:
         assert failures(stack) == {}
     finally:
         lab.hosts[1].sh("nft delete table inet site")
+
+
+def test_libvirt_on_another_host_is_opened_without_running_grpc_s_fork_handlers(lab: Rack) -> None:
+    settings = children.environment(**children.modules(), GRPC_ENABLE_FORK_SUPPORT="1", no_grpc_proxy="127.0.0.1")
+    command = [*lab.hosts[0].inside, sys.executable, "-m", "tests.lab.hosts.beside_grpc", lab.hosts[2].uri]
+    done = children.ask(command, env=settings, timeout=300)
+    assert (done.returncode, "fork" in done.stderr) == (0, False), done.stderr
 
 
 def test_up_attaches_every_host_and_a_second_up_changes_nothing(lab: Rack, stack: Isolated) -> None:

@@ -23,11 +23,12 @@ from halab.components.plan import managed, plan
 from halab.components.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, Bmc, StackError, parse
 from halab.components.variant.placement import overfull, place, shared_quorums
+from halab.embedded.providers.libvirt.ssh import login
 from halab.errors import RefusedError
 from halab.provider import ProviderError
 from halab.recover import host as confirmation
 from halab.stack import power
-from halab.stack.hosts import link, shell
+from halab.stack.hosts import link
 from halab.stack.workspace import Workspace
 from halab.status import Health, Reason, assess
 from halab.status.advice import next_command
@@ -214,8 +215,8 @@ def test_the_doctor_names_what_a_host_lacks_or_already_uses() -> None:
 
 
 def test_ssh_gets_the_uri_s_user_port_and_key() -> None:
-    assert shell.login("qemu+ssh://me@lab:2222/system?keyfile=/k") == ["-i", "/k", "-p", "2222", "me@lab"]
-    assert shell.login("qemu+tls://lab:16514/system") == ["lab"]
+    assert login("qemu+ssh://me@lab:2222/system?keyfile=/k") == ["-i", "/k", "-p", "2222", "me@lab"]
+    assert login("qemu+tls://lab:16514/system") == ["lab"]
 
 
 def test_a_silent_host_is_waited_for_once_and_found_again(monkeypatch: pytest.MonkeyPatch) -> None:

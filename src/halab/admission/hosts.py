@@ -14,6 +14,7 @@ from halab.components import bmc, hosts
 from halab.components.hosts import Attachment
 from halab.components.topology import Topology
 from halab.components.variant import LabHost, Service
+from halab.embedded.providers.libvirt.ssh import login
 from halab.errors import HalabError, RefusedError
 from halab.host import budget, firewall
 from halab.host.doctor import Check, Verdict, failed
@@ -88,7 +89,7 @@ def _look(workspace: Workspace, machine: Attachment, owner: objects.Owner) -> Se
 def _login_advice(machine: Attachment, error: HalabError) -> str:
     if not isinstance(error, shell.UnreachableError):
         return "halab needs root there, or sudo without a password"
-    ssh = shlex.join(["ssh", *shell.login(machine.uri or machine.via)])
+    ssh = shlex.join(["ssh", *login(machine.uri or machine.via)])
     if "Host key verification failed" in str(error):
         return f"compare the key that `{ssh}` shows with the host's own, and accept it"
     return f"`{ssh}` must log in without a prompt"

@@ -10,7 +10,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from halab.components.topology import Node
-from halab.embedded.providers.libvirt.host import dialled
+from halab.embedded.providers.libvirt.ssh import dialled
 from halab.errors import DONE, HalabError, RefusedError
 from halab.stack import hypervisors, ssh
 from halab.stack.connection import Connection

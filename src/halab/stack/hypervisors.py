@@ -60,7 +60,7 @@ def opened(uri: str, action: str = "") -> Iterator[Host]:
 
 def answers(uri: str, timeout: float = 10.0) -> bool:
     """Whether a libvirtd answers there within `timeout` seconds."""
-    from halab.embedded.providers.libvirt.host import dialled
+    from halab.embedded.providers.libvirt.ssh import dialled
 
     virsh = shutil.which("virsh")
     if virsh is None:

@@ -8,11 +8,10 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TypeVar
-from urllib.parse import parse_qs, urlsplit
 
 from halab import children
 from halab.components.variant.hosts import is_remote
-from halab.embedded.providers.libvirt.host import SSH
+from halab.embedded.providers.libvirt.ssh import SSH, login
 from halab.errors import HalabError
 
 _T = TypeVar("_T")
@@ -32,14 +31,6 @@ class NoBridgeError(HalabError):
 
 #: By exit status: of ssh's own failures, and of host.sh.
 _ERRORS: dict[int, type[HalabError]] = {255: UnreachableError, 69: NoBridgeError}
-
-
-def login(uri: str) -> list[str]:
-    """ssh's arguments for the host of a libvirt URI."""
-    url = urlsplit(uri)
-    key = [word for file in parse_qs(url.query).get("keyfile", ()) for word in ("-i", file)]
-    port = ["-p", str(url.port)] if url.port and "ssh" in url.scheme else []
-    return [*key, *port, f"{url.username}@{url.hostname}" if url.username else str(url.hostname)]
 
 
 def command(uri: str, line: str, stdin: str = "") -> str:

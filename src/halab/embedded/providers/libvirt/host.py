@@ -9,14 +9,12 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any, TypeVar
-from urllib.parse import quote
 
+from halab.embedded.providers.libvirt import ssh
 from halab.provider import Call, ProviderError
 
 REFRESH_LIMIT = 120.0
-SSH = Path(__file__).with_name("ssh.sh")
 
 T = TypeVar("T")
 _CHILD = re.compile(
@@ -27,11 +25,6 @@ _CHILD = re.compile(
 def api() -> Any:
     """The libvirt module, imported on first use so that a preview needs neither the library nor a daemon."""
     return importlib.import_module("libvirt")
-
-
-def dialled(uri: str) -> str:
-    """The URI to give to libvirt, which otherwise waits minutes for a silent host."""
-    return f"{uri}{'&' if '?' in uri else '?'}command={quote(str(SSH))}" if "+ssh://" in uri else uri
 
 
 class Host:
@@ -51,12 +44,12 @@ class Host:
             if self._connection is not None and alive(self._connection):
                 return self._connection
             libvirt.registerErrorHandler(lambda _context, _error: None, None)
-            try:
-                self._connection = libvirt.open(dialled(self.uri))
-            except libvirt.libvirtError as error:
-                raise ProviderError(
-                    f"libvirt at {self.uri} does not answer: {error.get_error_message()}: run ./halab doctor"
-                ) from error
+            with ssh.relayed(self.uri) as (uri, ssh_errors):
+                try:
+                    self._connection = libvirt.open(uri)
+                except libvirt.libvirtError as error:
+                    why = ": ".join(filter(None, (ssh_errors(), error.get_error_message())))
+                    raise ProviderError(f"libvirt at {self.uri} does not answer: {why}: run ./halab doctor") from error
             return self._connection
 
     def lost(self) -> bool:
