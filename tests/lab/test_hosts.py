@@ -133,7 +133,7 @@ def test_up_attaches_every_host_and_a_second_up_changes_nothing(lab: Rack, stack
     assert json.loads(stack.run(*UP, "--json"))["times"] is None
     assert [host.sh("cat /run/halab/spread/*.pid") for host in lab.hosts] == daemons
     for host in lab.hosts:
-        host.sh("cmp /bin/sh /var/lib/libvirt/images/halab-spread/halab-spread-small.raw")
+        assert host.sh("cksum </var/lib/libvirt/images/halab-spread/halab-spread-small.raw") == sh((), "cksum </bin/sh")
     assert failures(stack) == {}
     for refused in ("snapshot save one", "snapshot restore one", "fork spread other"):
         assert stack.run(*refused.split(), code=2).endswith("snapshots and forks need all on this machine\n")
