@@ -84,7 +84,7 @@ def run(project: Path, command: list[str], environment: Mapping[str, str]) -> tu
         pytest.param("per-service", 55, 15, 250, marks=pytest.mark.long),
         ("large", 117, 20, 250),
         pytest.param("computes-100", 117, 30, 350, marks=pytest.mark.long),
-        pytest.param("ten-hosts", 300, 45, 512, marks=pytest.mark.long),
+        pytest.param("ten-hosts", 300, 30, 380, marks=pytest.mark.long),
         pytest.param("computes-488", 505, 100, 900, marks=pytest.mark.long),
     ],
 )

@@ -473,7 +473,7 @@ def test_disk_is_short_where_images_and_what_nodes_write_exceed_what_is_free(
     workspace = Workspace.load(project, "collapsed")
     monkeypatch.setattr(capacity, "memory", lambda: 1 << 20)
     images = len({node.image for node in workspace.topology.nodes})
-    need = sum(map(budget.allowance, workspace.topology.nodes)) + 2 * images * admission._UNBUILT
+    need = sum(map(budget.allowance, workspace.topology.nodes)) + 2 * images * budget.IMAGE
     monkeypatch.setattr(capacity, "free", lambda folder: need)
     assert admission.look(workspace, EMBEDDED, emulated=True) == admission.Obstacles()
     monkeypatch.setattr(capacity, "free", lambda folder: need - 1)

@@ -58,7 +58,7 @@ LONG = Level(
     "test --long",
     "all that CI runs, whole clouds on the stock host, and other slow tests; a skipped test fails the run",
     "",
-    (330, 360),
+    (480, 510),
     builds=_BUILDS,
     compiles=_EVERYTHING,
     complete=True,
