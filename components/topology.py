@@ -200,7 +200,7 @@ class Topology:
 
     def running(self, service: Service) -> tuple[Node, ...]:
         """The nodes that run a service; empty if the stack has none."""
-        return self._by_service[service]
+        return self._by_service.get(service, ())
 
     def voters(self, service: Service) -> tuple[Node, ...]:
         """The nodes that count for a service's quorum: those that run it, and those that only break ties for it."""
