@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import tempfile
 from collections.abc import Iterator
@@ -12,23 +13,26 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from halab.components.images import Tree
+from halab.components.topology import derive
+from halab.components.variant import load, load_deployed
+from halab.components.variant.timers import Profile
 from rich.console import Console
 
 from halab.admission import tags
 from halab.cli.app import run
-from halab.components.variant import load
-from halab.components.variant.timers import Profile
 from halab.fault import display, result
 from halab.snapshot import manifest, state, store
-from halab.stack import hypervisors, intent, record
+from halab.stack import hypervisors, intent, pinned, record
 from halab.stack.keys import Keys
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
 from tests.engine.harness import ReadableEngine
 from tests.engine.noted_stack import ROOT, Stack
-from tests.released import PASSPHRASE, RELEASES, SNAPSHOT, STACK, observe, surface, unpack
+from tests.released import HERE, LATER_RELEASES, PASSPHRASE, RELEASES, SNAPSHOT, STACK, observe, surface, unpack
 
 SAMPLES = [(commit, domain_type) for commit, kinds in RELEASES.items() for domain_type in kinds]
+LATER_SAMPLES = [(commit, domain_type) for commit, domain_type in SAMPLES if commit in LATER_RELEASES]
 
 
 @pytest.fixture(params=SAMPLES, ids="-".join)
@@ -60,7 +64,8 @@ def lost(read: Any, written: dict[str, Any]) -> list[str]:
 
 def test_the_kept_stack_file_still_loads_and_gives_the_same_nodes(workspace: Workspace) -> None:
     shutil.copy(workspace.description, workspace.project / "stacks" / f"Pulumi.{STACK}.yaml")
-    assert load(workspace.project, STACK).with_auto(Profile.PATIENT) == workspace.topology.stack
+    profile = Profile(stored(workspace.project / "expected.json").get("profile", "patient"))
+    assert load(workspace.project, STACK).with_auto(profile) == workspace.topology.stack
     nodes = {node.name: [node.domain, node.uuid, str(node.ip), node.nics[0].mac] for node in workspace.topology.nodes}
     assert nodes == stored(workspace.project / "expected.json")["nodes"]
 
@@ -74,6 +79,30 @@ def test_the_seed_derives_the_same_passwords_ssh_keys_and_certificates(workspace
     keys, expected = Keys.load(STACK, workspace.state), stored(workspace.project / "expected.json")
     assert keys
     assert observe.secret_digests(keys.secrets, expected["secret_names"]) == expected["secrets"]
+    assert keys.secrets.cloud_id == expected.get("cloud_id", "")
+
+
+@pytest.mark.parametrize("workspace", LATER_SAMPLES, ids="-".join, indirect=True)
+def test_the_kept_images_are_read_whole(workspace: Workspace) -> None:
+    written = stored(workspace.paths.root / "images.json")["images"]
+    images = pinned.recorded(workspace)
+    assert images.keys() == written.keys() == {node.image for node in workspace.topology.nodes}
+    for name, image in images.items():
+        if isinstance(image, Tree):
+            assert str(image.folder) == written[name]["tree"]
+        else:
+            files = (image.disk, image.kernel, image.initrd)
+            assert [{"path": str(file.path), "sha256": file.digest} for file in files] == written[name]["files"]
+
+
+@pytest.mark.parametrize("commit", LATER_RELEASES)
+def test_the_nodes_keep_their_hosts_and_the_hosts_their_slots(commit: str) -> None:
+    description = HERE / commit / "three-hosts.yaml"
+    placement, slots = map(json.loads, re.findall(r"format 1: (\{.*)", description.read_text()))
+    stack = load_deployed("three-hosts", description)
+    assert stack
+    assert dict(stack.placed) == derive(stack).placement == placement
+    assert dict(stack.slots) == slots
 
 
 def test_the_checkpoint_opens_whole_with_the_stored_passphrase(workspace: Workspace) -> None:

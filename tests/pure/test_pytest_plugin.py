@@ -135,6 +135,13 @@ def test_fails(cloud, path): write(cloud, "own"); assert False
     }
 
 
+def test_the_logs_of_a_failed_test_go_to_the_folder_that_halab_logs_names(project: Project) -> None:
+    project.run("def test_fails(cloud): assert False", "--halab-logs=reports/clouds").assert_outcomes(failed=1)
+    (folder,) = (project.pytester.path / "reports/clouds").iterdir()
+    assert (folder / "node.log").read_text() == "journal"
+    assert not (project.pytester.path / "halab-logs").exists()
+
+
 @pytest.mark.parametrize(
     ("passphrase", "said", "files"),
     [("ours", "*halab snapshot import */cloud.halab*", 1), ("fails", "*was not exported: the disk is full", 0)],

@@ -9,9 +9,8 @@ import io
 import json
 import os
 import shutil
-import sys
 from collections.abc import Iterable, Iterator
-from contextlib import ExitStack, redirect_stdout
+from contextlib import ExitStack, contextmanager, redirect_stdout
 from dataclasses import asdict
 from enum import Enum
 from ipaddress import IPv4Address
@@ -69,7 +68,7 @@ def _commands(path: str, command: Any) -> Iterator[tuple[str, dict[str, dict[str
 def _parameter(param: Any) -> dict[str, Any]:
     kind = param.type_descriptor.annotation
     enumerated = isinstance(kind, type) and issubclass(kind, Enum)
-    return _facts(
+    return facts(
         default=param.default,
         required=param.required,
         flag=getattr(param, "is_flag", None),
@@ -87,7 +86,7 @@ def stack_file_keys() -> dict[str, dict[str, Any]]:
     sections = {"": keys.TOP, **{f"{name}.": found for name, found in keys.SECTIONS.items()}}
     sections |= {f"roles.{role}.": keys.role_keys(role) for role in model.Role}
     return {
-        prefix + key.name: _facts(
+        prefix + key.name: facts(
             default=sorted(key.default) if isinstance(key.default, frozenset | tuple) else key.default,
             required=key.required,
             choices=getattr(key.rule, "words", None),
@@ -99,9 +98,9 @@ def stack_file_keys() -> dict[str, dict[str, Any]]:
     }
 
 
-def _facts(**facts: object) -> dict[str, Any]:
+def facts(**candidates: object) -> dict[str, Any]:
     """As JSON has them, without those that are None or False."""
-    given = {name: value for name, value in facts.items() if value is not None and value is not False}
+    given = {name: value for name, value in candidates.items() if value is not None and value is not False}
     found: dict[str, Any] = json.loads(json.dumps(given, default=str))
     return found
 
@@ -116,11 +115,9 @@ def secret_digests(secrets: Any, names: Iterable[str]) -> dict[str, str]:
     return {name: hashlib.sha256(value.encode()).hexdigest() for name, value in values.items()}
 
 
-def documents(project: Path, folder: Path) -> dict[str, Any]:
-    """The `--json` documents that need no cloud, by command. `folder` holds an unpacked sample, which this uses up.
-
-    Where a command would ask a cloud or examine the host, only that call is replaced.
-    """
+@contextmanager
+def without_clouds(project: Path, folder: Path) -> Iterator[Any]:
+    """Point halab at the sample in `folder`, with its cloud deleted. Gives the workspace of the sample's stack."""
     own = folder / "project"
     (own / "stacks").mkdir(parents=True, exist_ok=True)
     (own / "Pulumi.yaml").write_text((project / "Pulumi.yaml").read_text())
@@ -137,27 +134,27 @@ def documents(project: Path, folder: Path) -> dict[str, Any]:
         "HALAB_DOMAIN_TYPE": "qemu",
         "HALAB_STACK": IDLE,
     }
+    with mock.patch.dict(os.environ, environment), mock.patch.object(module("stack.hypervisors"), "SOCKETS", ()):
+        yield module("stack.workspace").Workspace.load(own, STACK)
+
+
+def first_documents(project: Path, folder: Path) -> dict[str, Any]:
+    """The `--json` documents of the first releases that need no cloud. documents.py has those of later code."""
     summary = mock.Mock(steps=(), failures=(), counts={}, ok=True)
     status = module("status").Report(IDLE, (), (), (), (), (), ())
     findings = module("verify.report").Report(IDLE, ())
     with ExitStack() as patches:
-        patches.enter_context(mock.patch.dict(os.environ, environment))
-        patches.enter_context(mock.patch.object(module("stack.hypervisors"), "SOCKETS", ()))
+        workspace = patches.enter_context(without_clouds(project, folder))
         for name, function, answer in (
             ("host.doctor", "examine", []),
             ("up.preview", "changes", summary),
             ("bench.command", "_take", []),
         ):
             patches.enter_context(mock.patch.object(module(name), function, return_value=answer))
-        if handle := getattr(sys.modules["halab"], "Cloud", None):
-            patches.enter_context(
-                mock.patch.multiple(handle, status=lambda _: status, verify=lambda *_, **__: findings)
-            )
-        else:  # the first two releases
-            verify = module("verify.command")
-            patches.enter_context(mock.patch.object(module("status.command"), "look", return_value=status))
-            patches.enter_context(mock.patch.object(verify, "ask", return_value=findings))
-            patches.enter_context(mock.patch.object(getattr(verify, "hypervisors", None) or verify.cloud, "reach"))
+        verify = module("verify.command")
+        patches.enter_context(mock.patch.object(module("status.command"), "look", return_value=status))
+        patches.enter_context(mock.patch.object(verify, "ask", return_value=findings))
+        patches.enter_context(mock.patch.object(getattr(verify, "hypervisors", None) or verify.cloud, "reach"))
         lines = {
             name: name
             for name in (
@@ -170,8 +167,8 @@ def documents(project: Path, folder: Path) -> dict[str, Any]:
             "snapshot show": f"snapshot show {SNAPSHOT} --stack {STACK}",
             "bench": "bench graph",
         }
-        found = {name: _printed(module("cli.app").run, [*line.split(), "--json"]) for name, line in lines.items()}
-        return found | _built(module("stack.workspace").Workspace.load(own, STACK), summary)
+        found = {name: printed(module("cli.app").run, [*line.split(), "--json"]) for name, line in lines.items()}
+        return found | _built(workspace, summary)
 
 
 def _built(workspace: Any, summary: object) -> dict[str, Any]:
@@ -179,14 +176,9 @@ def _built(workspace: Any, summary: object) -> dict[str, Any]:
     report, store, result = module("up.report"), module("snapshot.store"), module("fault.result")
     place = store.find(workspace.state, STACK, SNAPSHOT)
     built, accepted = report.Built(summary, None, None), mock.Mock(ok=True, proof={}, checks=())
-    if hasattr(report, "UpResult"):
-        saved = module("snapshot.command").SnapshotResult(STACK, place, 1, 1, 0.0, {})
-        snapshot = _printed(module("snapshot.display").result, saved, "", True)
-        up = report.document(report.UpResult(STACK, True, "", 0.0, {}, "embedded", built, accepted))
-    else:  # the first two releases
-        told = (workspace, place, store.read(place), "saved", 0.0, mock.Mock(seconds={}), True)
-        snapshot = _printed(module("snapshot.command")._told, *told)
-        up = report.document(workspace, mock.Mock(outputs=dict), built, accepted, report.Parts())
+    told = (workspace, place, store.read(place), "saved", 0.0, mock.Mock(seconds={}), True)
+    snapshot = printed(module("snapshot.command")._told, *told)
+    up = report.document(workspace, mock.Mock(outputs=dict), built, accepted, report.Parts())
     (fault,) = map(asdict, result.read_all(workspace.state, [STACK]))
     return {
         "up without golden": up,
@@ -197,7 +189,7 @@ def _built(workspace: Any, summary: object) -> dict[str, Any]:
     }
 
 
-def _printed(function: Any, *arguments: object) -> Any:
+def printed(function: Any, *arguments: object) -> Any:
     with redirect_stdout(io.StringIO()) as out:
         code = function(*arguments)
     assert out.getvalue(), f"{arguments}: exit code {code} and no document"

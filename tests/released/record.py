@@ -20,7 +20,20 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
-from tests.released import HERE, ORIGIN, PASSPHRASE, RELEASES, SNAPSHOT, STACK, observe, unpack
+from tests.released import (
+    FIRST_RELEASES,
+    HERE,
+    ORIGIN,
+    PASSPHRASE,
+    RELEASES,
+    SNAPSHOT,
+    STACK,
+    inputs,
+    json_keys,
+    observe,
+    python_api,
+    unpack,
+)
 from tests.released.observe import module
 
 _SERVICES = ["galera", "rabbitmq", "memcached", "haproxy", "keystone", "glance", "placement"]
@@ -31,7 +44,7 @@ _ROLES = {
 _WHEN = "2026-12-01T12:00:00Z"
 
 
-def _up(domain_type: str) -> Any:
+def _up(commit: str, domain_type: str) -> Any:
     """Bring the stack up, and return its workspace."""
     noted = importlib.import_module("tests.engine.noted_stack")
     stack = noted.Stack(ORIGIN, STACK)
@@ -52,9 +65,13 @@ def _up(domain_type: str) -> Any:
         workspace.paths.lxc_conf.touch()
         uri = workspace.paths.uri
         engine._env |= {"HALAB_LIBVIRT_URI": uri, "HALAB_DOMAIN_TYPE": "lxc"}
+    if commit not in FIRST_RELEASES:
+        workspace = workspace.timed(domain_type)
+        workspace.describe()
     summary = engine.up()
     assert summary.ok, summary.failures
-    module("stack.workspace").write_text(workspace.description, stack.file.read_text())
+    if commit in FIRST_RELEASES:
+        module("stack.workspace").write_text(workspace.description, stack.file.read_text())
     times = dict.fromkeys(("since", "built", "verified", "used"), _WHEN)
     hypervisor = "embedded" if domain_type == "lxc" else uri
     workspace.note(hypervisor=hypervisor, engine="embedded", owner="alice", fenced={"controller-1": 4.2}, **times)
@@ -106,6 +123,25 @@ def _snapshot(workspace: Any, domain_type: str) -> None:
 
 
 def _fault(workspace: Any, domain_type: str) -> None:
+    result = module("fault.result")
+    survived = importlib.import_module("tests.released.documents").fault_result(
+        fault="proxy-kill",
+        stack=STACK,
+        variant=STACK,
+        began=_WHEN,
+        victims=("controller-1",),
+        held={"controller-1": ["the VIP's owner"]},
+        limitation="",
+        accelerator=domain_type,
+        profile=str(workspace.topology.timing.profile),
+        versions=module("stack.provenance").versions(workspace),
+        version=result.VERSION,
+        **result.deployed(workspace),
+    )
+    result.write(workspace, survived)
+
+
+def _first_fault(workspace: Any, domain_type: str) -> None:
     result, outage = module("fault.result"), module("fault.outage")
     samples = [outage.Sample(at, 0.01, "timed out" * (0 <= at < 7)) for at in range(-5, 20)]
     course = mock.Mock(victims=("controller-1",), fenced={}, steady=7.0, well=12.0, ended=20.0, hands=[], events=[])
@@ -132,13 +168,14 @@ def _fault(workspace: Any, domain_type: str) -> None:
     result.write(workspace, found)
 
 
-def _sample(domain_type: str, archive: Path) -> dict[str, bool]:
+def _sample(commit: str, domain_type: str, archive: Path) -> dict[str, bool]:
     """Write a sample, and return for each stack output whether it is secret."""
-    workspace = _up(domain_type)
+    workspace = _up(commit, domain_type)
     resources = json.loads(workspace.checkpoint.read_text())["checkpoint"]["latest"]["resources"]
     _history(workspace, resources, domain_type)
     _snapshot(workspace, domain_type)
-    _fault(workspace, domain_type)
+    write_fault = _first_fault if commit in FIRST_RELEASES else _fault
+    write_fault(workspace, domain_type)
     secrets = importlib.import_module("components.secrets")
     special = (getattr(secrets, name, None) for name in ("CA_PEM", "OVN_PEM", "CONSOLE_PEM", "NOVA_SSH"))
     names = ["KEYSTONE_ADMIN", "KEYSTONE_DB", *secrets.KEYS, *secrets.FERNET, *filter(None, special)]
@@ -150,6 +187,8 @@ def _sample(domain_type: str, archive: Path) -> dict[str, bool]:
             node.name: [node.domain, node.uuid, str(node.ip), node.nics[0].mac] for node in workspace.topology.nodes
         },
     }
+    if commit not in FIRST_RELEASES:
+        expected |= {"cloud_id": keys.secrets.cloud_id, "profile": workspace.topology.timing.profile}
     (ORIGIN / "expected.json").write_text(json.dumps(expected, indent=1))
     with tarfile.open(archive, "w:xz") as out:
         for name in ("state", "cache", "snapshot.json", "expected.json"):
@@ -177,10 +216,10 @@ def _literal_keys(name: str) -> list[str]:
     return keys(call.args[0])
 
 
-def _json_keys(commit: str) -> dict[str, list[str]]:
+def _first_json_keys(commit: str) -> dict[str, list[str]]:
     with tempfile.TemporaryDirectory() as folder:
         unpack(commit, "qemu", Path(folder))
-        documents = observe.documents(Path.cwd(), Path(folder))
+        documents = observe.first_documents(Path.cwd(), Path(folder))
     found = {name: [*(document[0] if isinstance(document, list) else document)] for name, document in documents.items()}
     found["up"] = found["replace"] = [*found.pop("up without golden"), *_literal_keys("up.up")]
     found |= {"fork": _literal_keys("snapshot.fork"), "recover": _literal_keys("fault.recover.command")}
@@ -191,21 +230,55 @@ def _json_keys(commit: str) -> dict[str, list[str]]:
     return found
 
 
+def _json_sections(commit: str) -> dict[str, dict[str, Any]]:
+    with tempfile.TemporaryDirectory() as folder:
+        unpack(commit, "qemu", Path(folder))
+        documents = importlib.import_module("tests.released.documents").printed(Path.cwd(), Path(folder))
+    rows = {name: document[0] if isinstance(document, list) else document for name, document in documents.items()}
+    return {
+        "json": {name: list(row) for name, row in rows.items()},
+        "json_paths": {name: json_keys.paths(document) for name, document in documents.items()},
+    }
+
+
+def _interface_sections() -> dict[str, dict[str, Any]]:
+    objects = python_api.public()
+    return {
+        "python_names": python_api.names(objects),
+        "python_signatures": python_api.signatures(objects),
+        "component_arguments": inputs.typed_keys(module("pulumi").CloudArgs),
+        "pytest": inputs.pytest_plugin(Path.cwd()),
+        "environment": inputs.environment_variables(Path.cwd()),
+    }
+
+
+def _placement(file: Path) -> None:
+    """Write the description of a cloud on several hosts."""
+    with tempfile.TemporaryDirectory() as state:
+        workspace = module("stack.workspace").Workspace.load(Path.cwd(), "three-hosts", Path(state))
+        workspace.describe()
+        file.write_text(workspace.description.read_text())
+
+
 def _record(commit: str) -> None:
     assert Path(module("errors").__file__).is_relative_to(Path.cwd()), "another halab than the release is imported"
     (HERE / commit).mkdir(exist_ok=True)
     for domain_type in RELEASES[commit]:
         ORIGIN.mkdir()
         try:
-            outputs = _sample(domain_type, HERE / commit / f"{domain_type}.tar.xz")
+            outputs = _sample(commit, domain_type, HERE / commit / f"{domain_type}.tar.xz")
         finally:
             shutil.rmtree(ORIGIN)
     surface: dict[str, dict[str, Any]] = {
         "commands": observe.commands(),
         "stack_file": observe.stack_file_keys(),
         "outputs": outputs,
-        "json": _json_keys(commit),
     }
+    if commit in FIRST_RELEASES:
+        surface["json"] = _first_json_keys(commit)
+    else:
+        surface |= _json_sections(commit) | _interface_sections()
+        _placement(HERE / commit / "three-hosts.yaml")
     sections = (
         f'"{name}": {{\n'
         + ",\n".join(f" {json.dumps(key)}: {json.dumps(value)}" for key, value in rows.items())
@@ -222,6 +295,7 @@ def main(commit: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
         archive = subprocess.run(["git", "archive", commit], cwd=HERE.parents[1], capture_output=True, check=True)
         subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+        shutil.rmtree(Path(folder, "tests", "released"), ignore_errors=True)
         Path(folder, "tests", "released").symlink_to(HERE)
         environment = {**os.environ, "HALAB_RECORDING": commit, "PYTHONPATH": f"{folder}/src"}
         subprocess.run([sys.executable, "-m", "tests.released.record", commit], cwd=folder, env=environment, check=True)
