@@ -10,7 +10,7 @@ import sys
 from contextlib import suppress
 from pathlib import Path
 
-VERSION = "0.2.0"
+VERSION = "0.4.0"
 #: The Pulumi project under which halab's commands keep their states.
 NAME = "halab"
 _PACKAGE = Path(__file__).resolve().parent
