@@ -48,6 +48,10 @@ def set_command(key: str, value: str) -> str:
     return f"pulumi config set {namespace}{key} {value} -s {stack_reference()}"
 
 
+def project_name() -> str:
+    return pulumi.get_project()
+
+
 def stack_reference() -> str:
     """The stack as `pulumi --stack` takes it. File backends have no organizations, and report "organization"."""
     organization, stack = pulumi.get_organization(), pulumi.get_stack()

@@ -13,14 +13,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from halab.components.images import Tree
-from halab.components.topology import derive
-from halab.components.variant import load, load_deployed
-from halab.components.variant.timers import Profile
 from rich.console import Console
 
 from halab.admission import tags
 from halab.cli.app import run
+from halab.components.images import Tree
+from halab.components.topology import derive
+from halab.components.variant import load, load_deployed
+from halab.components.variant.timers import Profile
 from halab.fault import display, result
 from halab.snapshot import manifest, state, store
 from halab.stack import hypervisors, intent, pinned, record

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from halab.components.variant.timers import PROFILES, Profile
 
+from halab.components.variant.timers import PROFILES, Profile
 from tests.released import (
     FIRST_RELEASES,
     LATER_RELEASES,

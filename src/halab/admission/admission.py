@@ -148,16 +148,19 @@ def admitted(
 
 
 @contextmanager
-def by_hand(workspace: Workspace, described: object, at: str, check: Callable[[], object]) -> Iterator[None]:
+def by_hand(
+    workspace: Workspace, described: object, at: str, check: Callable[[], object], backend: Path | None = None
+) -> Iterator[None]:
     """The same for a plain `pulumi up`. `described`: what stands under `halab:stack`, wherever Pulumi has it from.
 
-    `check` raises for what stands against the update, before anything is noted.
+    `check` raises for what stands against the update, before anything is noted. `backend`: Pulumi's file backend.
     """
     with ExitStack() as until_the_end:
         with _one_at_a_time(workspace.up_lock.parent):
             check()
             anew = is_destroyed(workspace)
             until_the_end.enter_context(locked(workspace))
+            workspace.note_backend(backend)
             _note(workspace, at, "cli", anew=anew)
             workspace.mark_touched()
             workspace.describe(yaml.safe_dump({"config": {CONFIG_KEY: described}}, sort_keys=False))

@@ -16,6 +16,7 @@ from halab.components.variant import StackError
 from halab.components.variant.keys import STACK_NAME
 from halab.embedded.engine.lock import cli_locks, held
 from halab.embedded.hypervisor.paths import HypervisorError, state_folder
+from halab.stack import backend
 from halab.stack.claims import EMBEDDED, Claim
 from halab.stack.destroyed import destroyed
 from halab.stack.record import Record, checkpoint, emptied, known_record
@@ -117,7 +118,7 @@ def _names(state: Path) -> Iterator[str]:
     for path in (state / "stacks").glob("*"):
         if path.is_dir():
             yield path.name
-    for path in checkpoint(state, "").parent.glob("*.json"):
+    for path in backend.state_file(backend.own(state), "").parent.glob("*.json"):
         yield path.stem
 
 

@@ -5,21 +5,18 @@ from __future__ import annotations
 import atexit
 import os
 from collections.abc import Callable
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass
-from pathlib import Path
 
 from halab import image
 from halab.admission import admission, hosts, impact, sharing
 from halab.components import definition, invocation, naming
 from halab.components.variant import load, stack_file
 from halab.embedded.engine.errors import LockedError
-from halab.embedded.engine.lock import ancestors
 from halab.embedded.hypervisor import Hypervisor
 from halab.errors import HalabError, RefusedError
-from halab.host import pulumi_cli
 from halab.image import cache
-from halab.program import placement
+from halab.program import caller, placement
 from halab.stack import account, consistency, hypervisors, intent, networks, nodes, pinned, startup, undo
 from halab.stack.connection import Connection
 from halab.stack.deployed import Deployed
@@ -54,7 +51,7 @@ class Update:
                 invocation.warn(line)
         refuse_newer(workspace.state, stack)
         choice, domain_type = placement.choose(workspace, preview, add_plugins=add_plugins)
-        state = Deployed.exported(_cli(), invocation.stack_reference())
+        state = Deployed.exported(caller.cli(), invocation.stack_reference())
         deployed = Deployed(naming.resources_of(stack, state.resources))
         if deployed.uri not in ("", choice.uri):
             advice = "nothing was changed; run it as the user, and with the HALAB_STATE, of the first up"
@@ -128,8 +125,9 @@ class Update:
             if invocation.prefix(workspace.stack):  # `pulumi destroy --run-program` goes on to `halab down`
                 lock.close()
 
+        backend = caller.file_backend(workspace.stack)
         try:
-            lock.enter_context(admission.by_hand(workspace, description, self.choice.name, check))
+            lock.enter_context(admission.by_hand(workspace, description, self.choice.name, check, backend))
         except LockedError as error:
             raise RefusedError(f"{workspace.stack}: {error}") from None
         atexit.register(lock.close)
@@ -189,12 +187,3 @@ def _build_images(workspace: Workspace, deployed: Deployed, containers: bool) ->
                 image.build([layer])
             except image.ImageBuildError as error:
                 raise RefusedError(f"{workspace.stack}: {error}") from None
-
-
-def _cli() -> str:
-    """The Pulumi CLI that runs this program."""
-    for pid in ancestors():
-        with suppress(OSError):
-            if (program := Path(f"/proc/{pid}/exe").readlink()).name == "pulumi":
-                return str(program)
-    return str(pulumi_cli.cli() or "pulumi")

@@ -18,8 +18,9 @@ from halab.snapshot.restore import restore as restore_cloud
 from halab.snapshot.save import save as save_cloud
 from halab.snapshot.site import Site, refuse_hosts
 from halab.snapshot.store import Snapshot
-from halab.stack import hypervisors, nodes
+from halab.stack import consistency, hypervisors, intent, nodes
 from halab.stack.connection import refuse_stopped
+from halab.stack.destroyed import is_destroyed
 from halab.stack.workspace import DERIVED, DESCRIPTION, Workspace
 
 
@@ -40,6 +41,7 @@ def save(workspace: Workspace, name: str, reporter: Reporter, *, as_it_is: bool)
     began, snapshot = time.monotonic(), store.named(workspace.state, workspace.stack, name)
     if workspace.record() is None:
         raise RefusedError(f"{workspace.stack}: not up; ./halab up --stack {workspace.stack}")
+    workspace.require_state()
     refuse_stopped(workspace)
     site = Site(workspace, hypervisors.choose(workspace), reporter)
     with admission.locked(workspace):
@@ -78,6 +80,10 @@ def restore(
     """`first` is called when the stack has been admitted, before anything is changed."""
     began, saved = time.monotonic(), store.read(snapshot)
     kind, engine = saved.host.domain_type, str(saved.record["engine"])
+    if workspace.in_users_backend:  # With a wrong passphrase, Pulumi could not read the restored state.
+        consistency.require_passphrase(workspace)
+    elif intent.read(workspace) is None and not is_destroyed(workspace):
+        workspace.require_state()
     nodes.refuse_other(workspace, kind, f"snapshot {saved.name} is of {nodes.WORDS[kind]}")
     choice = hypervisors.choose(workspace, containers=saved.containers)
     if workspace.record() is None and (saved.imported or saved.containers):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from halab.embedded.engine.errors import PassphraseError
 from halab.errors import HalabError, RefusedError
 from halab.screen import text
 from halab.screen.progress import Reporter
@@ -52,7 +53,7 @@ def use(workspace: Workspace, choice: Choice, domain_type: str, reporter: Report
     reporter.say(f"restoring {snapshot.name}, a snapshot of the same cloud (--fresh builds it instead)")
     try:
         found = restore.checked(site, snapshot)
-    except DamagedError as error:
+    except (DamagedError, PassphraseError) as error:
         reporter.warn(f"{error}; building the cloud instead")
         return None
     restore.restore(site, snapshot, found)

@@ -48,7 +48,8 @@ def keep(workspace: Workspace, folder: Path) -> None:
     described = workspace.description if workspace.description.exists() else workspace.file
     write_text(folder / DESCRIPTION, described.read_text())
     own = workspace.state / "passphrase"
-    if not os.environ.keys() & {"PULUMI_CONFIG_PASSPHRASE", "PULUMI_CONFIG_PASSPHRASE_FILE"} and own.exists():
+    given = os.environ.keys() & {"PULUMI_CONFIG_PASSPHRASE", "PULUMI_CONFIG_PASSPHRASE_FILE"}
+    if own.exists() and not given and not workspace.in_users_backend:
         write_text(folder / PASSPHRASE, own.read_text())
 
 

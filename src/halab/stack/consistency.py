@@ -12,6 +12,7 @@ from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers.libvirt.host import api, find
 from halab.errors import HalabError, RefusedError
 from halab.image import cache
+from halab.project import NAME
 from halab.stack import intent, pinned
 from halab.stack.deployed import DOMAIN, VOLUME
 from halab.stack.hypervisors import every, opened
@@ -34,6 +35,11 @@ class Expected:
 def deployment(workspace: Workspace) -> dict[str, Any] | None:
     """The stack's state, None if it has none. Raises StateError if it is damaged."""
     return Store(workspace.checkpoint, workspace.stack).read()
+
+
+def empty(workspace: Workspace) -> None:
+    """Record in the state that the cloud is gone. Raises StateError."""
+    Store(workspace.checkpoint, f"organization/{NAME}/{workspace.stack}").empty()
 
 
 def expected(workspace: Workspace) -> Expected | None:
@@ -61,7 +67,7 @@ def unfinished(workspace: Workspace) -> bool:
 
 def require(workspace: Workspace, *, embedded: bool) -> None:
     """Raises a HalabError for a state or keys that `up` must not build on. Changes nothing."""
-    _try_passphrase(workspace)
+    require_passphrase(workspace)
     found, keys = expected(workspace), Keys.load(workspace.stack, workspace.state)
     if found is not None:
         require_keys(workspace, keys, len(found.domains))
@@ -88,7 +94,7 @@ def _start_over(workspace: Workspace) -> str:
     return f"./halab down --stack {workspace.stack}, then ./halab up --stack {workspace.stack}"
 
 
-def _try_passphrase(workspace: Workspace) -> None:
+def require_passphrase(workspace: Workspace) -> None:
     """Fail early if the state cannot be decrypted."""
     found = deployment(workspace) or {}
     provider = (found.get("secrets_providers") or {}).get("type")

@@ -13,6 +13,7 @@ from typing import Any
 
 from halab.embedded.hypervisor.paths import Paths
 from halab.errors import NewerError
+from halab.stack import backend
 from halab.stack.claims import EMBEDDED
 
 FILE = "halab.json"
@@ -27,7 +28,13 @@ STOPPED = f".{FILE}.stopped"
 #: Exists from the first `down` of a stack on lab hosts, and names those that are clean.
 LEAVING = f".{FILE}.leaving"
 #: The newest version of each file that halab keeps of a stack. A file without a number has version 1.
-VERSIONS: Mapping[str, int] = {FILE: 1, "keys/seed.json": 2, "snapshot.json": 1, IMAGES: 1}
+VERSIONS: Mapping[str, int] = {
+    FILE: 1,
+    "keys/seed.json": 2,
+    "snapshot.json": 1,
+    IMAGES: 1,
+    backend.FILE: backend.VERSION,
+}
 #: The last version of Pulumi's checkpoints that the embedded engine reads (its checkpoint.py, which costs an import).
 STATE_VERSION = 4
 _NUMBER = re.compile(rb'\s*\{\s*"version"\s*:\s*([0-9]{1,9})\b')
@@ -90,7 +97,7 @@ def known_record(state: Path, stack: str) -> Record | None:
 
 def checkpoint(state: Path, stack: str) -> Path:
     """A stack's state file, where the Pulumi CLI's file backend has it too."""
-    return state / "pulumi" / ".pulumi" / "stacks" / "halab" / f"{stack}.json"
+    return backend.state_file(backend.of(state, stack), stack)
 
 
 def emptied(file: Path) -> bool:
@@ -132,7 +139,7 @@ def _from_state(state: Path, stack: str) -> Record | None:
     record = Record(hypervisor=EMBEDDED if own else str(uri), used=now())
     with suppress(OSError, ValueError, KeyError, TypeError):
         since = stamp(datetime.fromisoformat(provider["created"]))
-        built = _built(state / "pulumi" / ".pulumi" / "history" / "halab" / stack)
+        built = _built(backend.of(state, stack) / ".pulumi" / "history" / "halab" / stack)
         return replace(record, owner=file.owner(), since=since, built=built)
     return record
 

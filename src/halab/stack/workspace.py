@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import getpass
 import json
 import os
 import secrets
+import sys
 import tempfile
 import time
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
-from functools import cached_property
+from functools import cache, cached_property
 from pathlib import Path
 
 from halab.components.steps import StepGraph
@@ -21,6 +23,7 @@ from halab.components.variant.placement import slots
 from halab.components.variant.timers import Profile
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import RefusedError
+from halab.stack import backend
 from halab.stack.own import note
 from halab.stack.record import FILE, UNTOUCHED, checkpoint, emptied, known_record
 from halab.stack.record import Record as Record
@@ -141,8 +144,26 @@ class Workspace:
 
     @property
     def engine_state(self) -> Path:
-        """The folder of Pulumi's checkpoints, in the layout of its file backend; shared by all stacks."""
-        return self.state / "pulumi"
+        """The file backend that has the stack's state."""
+        return backend.of(self.state, self.stack)
+
+    @property
+    def in_users_backend(self) -> bool:
+        return self.engine_state != backend.own(self.state)
+
+    def note_backend(self, folder: Path | None) -> None:
+        """Record the file backend that `pulumi up` uses; None for a backend of another kind."""
+        file = self.paths.root / backend.FILE
+        if folder is None or folder == backend.own(self.state).resolve():
+            file.unlink(missing_ok=True)
+        else:
+            write_json(file, {"version": backend.VERSION, "folder": str(folder)})
+
+    def require_state(self) -> None:
+        """Raises RefusedError for a cloud of `pulumi up` whose state halab cannot change."""
+        record = self.record()
+        if record and record.engine == "cli" and not self.checkpoint.exists():
+            raise RefusedError(f"{self.stack}: {backend.OUT_OF_REACH}")
 
     @property
     def checkpoint(self) -> Path:
@@ -217,12 +238,15 @@ class Workspace:
     def passphrase(self, *, keep: bool = True) -> str:
         """The passphrase of the state: $PULUMI_CONFIG_PASSPHRASE, its _FILE, or this host's own, generated once.
 
-        Without `keep`, a generated one is not stored. Raises RefusedError if the named file cannot be read.
+        Without `keep`, a generated one is not stored. A state in the user's backend has the user's passphrase, which is
+        asked for on a terminal. Raises RefusedError if it cannot be had.
         """
         given = os.environ.get("PULUMI_CONFIG_PASSPHRASE")
         if given is not None:
             return given
         named = os.environ.get("PULUMI_CONFIG_PASSPHRASE_FILE")
+        if not named and self.in_users_backend:
+            return _ask_passphrase(self.checkpoint)
         path = Path(named) if named else self.state / "passphrase"
         if not named and not path.exists():
             made = secrets.token_hex(24)
@@ -233,6 +257,13 @@ class Workspace:
             return path.read_text().strip()
         except OSError as error:
             raise RefusedError(f"PULUMI_CONFIG_PASSPHRASE_FILE: {path}: {error.strerror}") from None
+
+
+@cache
+def _ask_passphrase(state_file: Path) -> str:
+    if not (sys.stdin and sys.stdin.isatty()):
+        raise RefusedError(f"PULUMI_CONFIG_PASSPHRASE: not set: the passphrase of {state_file} is needed")
+    return getpass.getpass(f"Pulumi's passphrase for the stack {state_file.stem}: ")
 
 
 def _derived(description: Path) -> str:

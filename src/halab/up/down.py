@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from halab.admission import admission
-from halab.embedded.engine.errors import LockedError
+from halab.embedded.engine.errors import LockedError, StateError
 from halab.embedded.engine.lock import locked
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.errors import HalabError
@@ -21,7 +21,7 @@ from halab.screen import text
 from halab.screen.progress import Reporter
 from halab.snapshot import disks, store
 from halab.snapshot.store import Snapshot
-from halab.stack import claims, engines, hypervisors, intent, nodes, objects, undo
+from halab.stack import backend, claims, consistency, engines, hypervisors, intent, nodes, objects, undo
 from halab.stack.deployed import Deployed
 from halab.stack.destroyed import is_destroyed
 from halab.stack.objects import Owner
@@ -137,7 +137,7 @@ def _take_down(workspace: Workspace, uri: str, owner: Owner, reporter: Reporter,
         # All that the engine would delete one by one goes with the hypervisor, and a folder needs no libvirtd for that.
         with locked(workspace.checkpoint, reporter.say):
             embedded.stop()
-    elif workspace.checkpoint.exists() and not displaced:
+    elif workspace.made and not displaced:
         try:
             if own:
                 embedded.start()
@@ -212,7 +212,11 @@ def _drop_snapshots(workspace: Workspace, at: str, reporter: Reporter, *, sweep:
 def _forget(workspace: Workspace) -> None:
     """Delete keys, state and record; also the passphrase once no stack has a state."""
     shutil.rmtree(workspace.paths.keys, ignore_errors=True)
-    pulumi = workspace.engine_state / ".pulumi"
+    if workspace.in_users_backend:  # The user has created that stack, so it stays.
+        with suppress(StateError):
+            consistency.empty(workspace)
+    _unlink(workspace.paths.root, backend.FILE)
+    pulumi = backend.own(workspace.state) / ".pulumi"
     for path in pulumi.glob(f"*/halab/{workspace.stack}.*"):
         path.unlink()
     for folder in ("backups", "history", "locks/organization"):

@@ -16,7 +16,7 @@ from halab.screen.progress import Reporter
 from halab.snapshot import store
 from halab.snapshot.command import SnapshotResult
 from halab.snapshot.site import Site
-from halab.stack import hypervisors, image, intent, nodes, objects, undo
+from halab.stack import consistency, hypervisors, image, intent, nodes, objects, undo
 from halab.stack.deployed import NETWORK, Deployed, properties
 from halab.stack.record import STOPPED
 from halab.stack.workspace import Workspace
@@ -31,11 +31,10 @@ def run(
     stack, site = workspace.stack, Site(workspace, hypervisors.choose(workspace), reporter)
     if store.quota() == 0:
         raise RefusedError(f"{stack}: {store.QUOTA}=0 disables golden snapshots; unset it, or use a named snapshot")
-    if (record := workspace.record()) and record.engine == "cli" and not workspace.checkpoint.exists():
-        raise RefusedError(f"{stack}: its state is in another Pulumi backend, so halab cannot build its golden cloud")
+    workspace.require_state()
     workspace = workspace.with_contents()
     reporter.say("no golden snapshot matches the stack file, recipes and images: building one")
-    if record:
+    if workspace.record():
         reporter.say("as in a restore, the present cloud's data is lost; the new cloud gets the current images")
         image.ensure_current(workspace, reporter, containers=nodes.contained(workspace))
 
@@ -72,8 +71,11 @@ def _remove_cloud(site: Site) -> None:
         found |= {objects.Object("network", properties(item)["name"], item["id"]) for item in networks}
         if problems := objects.remove(site.uri, found):
             raise HalabError(f"{'; '.join(problems)}; run ./halab down --stack {workspace.stack}")
-        for file in workspace.checkpoint.parent.glob(f"{workspace.checkpoint.name}*"):
-            file.unlink()
+        if workspace.in_users_backend:
+            consistency.empty(workspace)
+        else:
+            for file in workspace.checkpoint.parent.glob(f"{workspace.checkpoint.name}*"):
+                file.unlink()
         shutil.rmtree(workspace.paths.keys, ignore_errors=True)
         workspace.note(fenced={}, used="", cloud_id="")
         workspace.mark_untouched()

@@ -36,6 +36,7 @@ def run(
     workspace: Workspace, name: str, options: UpOptions, reporter: Reporter, discard: bool, confirm: Callable[[], bool]
 ) -> UpResult:
     """Raises RefusedError before anything is done if a quorum would be lost, or data without `discard`."""
+    workspace.require_state()
     workspace = workspace.with_contents()
     if workspace.description.exists() and (keys := own.unapplied(workspace)):
         first = f"only the new node would get that; run ./halab up --stack {workspace.stack} first"

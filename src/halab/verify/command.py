@@ -72,12 +72,14 @@ def context(connection: Connection, settling: float = 0.0) -> Context:
     names: dict[str, frozenset[str]] = {}
     for step in workspace.plan.steps:
         names[step.node] = names.get(step.node, frozenset()).union(step.secrets)
+    # A backend of the user's may be a whole home folder.
+    state = workspace.checkpoint if workspace.in_users_backend else workspace.engine_state
     return Context(
         topology=workspace.topology,
         run=partial(connection.remote.run, timeout=timeout),
         secrets=connection.keys.secrets,
         ca=connection.keys.ca,
-        state=tuple(path for path in (workspace.engine_state, workspace.logs) if path.exists()),
+        state=tuple(path for path in (state, workspace.logs) if path.exists()),
         timeout=timeout,
         secret_names=names,
         containers=nodes.contained(workspace),

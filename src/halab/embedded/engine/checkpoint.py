@@ -151,7 +151,17 @@ class Store:
 
         Raises: StateError when the file system refuses.
         """
-        body = self._text(sealer, resources, pending)
+        self._replace(self._text(sealer, resources, pending))
+
+    def empty(self) -> None:
+        """Leaves the stack as `pulumi destroy` does: with its salt and without resources. It needs no passphrase.
+
+        Raises: StateError.
+        """
+        deployment = {**(self.read() or {}), "resources": [], "pending_operations": []}
+        self._replace(json.dumps({"version": VERSION, "checkpoint": {"stack": self._stack, "latest": deployment}}))
+
+    def _replace(self, body: str) -> None:
         scratch = self.file.with_name(self.file.name + ".new")
         try:
             self.file.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
