@@ -26,7 +26,6 @@ _GIB = 1024**3
 _DOMAIN_REPLACES = [
     "kernel",
     "initrd",
-    "machine",
     "arch",
     "emulator",
     "cloudinit",
@@ -205,6 +204,8 @@ class Machine(pulumi.ComponentResource):
                 # The overlay and the seed are property dependencies instead. Pulumi deletes what `replace_with` names
                 # first and in any order, but a node must leave its clusters before it is deleted.
                 replace_with=networks,
+                # After an upgrade of QEMU, pulumi-libvirt reads "pc" back as the older type that it stood for.
+                ignore_changes=["machine"],
                 custom_timeouts=pulumi.CustomTimeouts(create="10m"),
             ),
         )

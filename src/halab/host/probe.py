@@ -17,6 +17,7 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
+from functools import cache
 from pathlib import Path
 
 from halab import children
@@ -29,6 +30,8 @@ KERNEL_LIMIT = 8.0
 SECTOR_LIMIT = 1.5
 """Seconds for firmware and boot sector: 0.1 under emulation; an unusable KVM with a CPU it took, 3.2."""
 _CONTROL_LIMIT = 60.0
+#: Seconds; a new libvirtd first has to ask QEMU.
+_CAPABILITIES_LIMIT = 180.0
 _SECTOR_EXIT = 0x2A << 1 | 1
 
 INIT_CODE = bytes.fromhex(
@@ -111,9 +114,8 @@ def virt_type(state: Path, candidates: Sequence[Path] | None = None) -> Probe:
 
     An answer from a boot sector is asked again once there is a kernel.
     """
-    device = "no /dev/kvm" if not Path("/dev/kvm").exists() else "/dev/kvm may not be opened by this user"
     if not os.access("/dev/kvm", os.R_OK | os.W_OK):
-        return Probe(False, "no guest booted", device, 0.0)
+        return _without_device()
     found = list(kernels() if candidates is None else candidates)
     qemu = find("qemu-system-x86_64")
     if qemu is None:
@@ -134,6 +136,27 @@ def virt_type(state: Path, candidates: Sequence[Path] | None = None) -> Probe:
     return answer
 
 
+def last_answer(state: Path) -> Probe:
+    """`virt_type` without booting a guest: an old answer stands, and a /dev/kvm that was never tried counts."""
+    if not os.access("/dev/kvm", os.R_OK | os.W_OK):
+        return virt_type(state)
+    with suppress(OSError, ValueError, KeyError, TypeError):
+        return Probe(**json.loads((state / "probe.json").read_text())["answer"])
+    return Probe(True, "no guest booted", "there is a /dev/kvm, which an up tries first", 0.0)
+
+
+@cache
+def _without_device() -> Probe:
+    """A system libvirtd opens /dev/kvm itself, so its users need no access to the device."""
+    if not Path("/dev/kvm").exists():
+        return Probe(False, "no guest booted", "no /dev/kvm", 0.0)
+    command = ["virsh", "--quiet", "-c", "qemu:///system", "domcapabilities", "--virttype", "kvm"]
+    with suppress(subprocess.TimeoutExpired):
+        if children.ask(command, timeout=_CAPABILITIES_LIMIT).returncode == 0:
+            return Probe(True, "no guest booted", "the system's libvirtd offers it", 0.0)
+    return Probe(False, "no guest booted", "/dev/kvm may not be opened by this user, and no libvirtd offers it", 0.0)
+
+
 def probe(qemu: str, candidates: Sequence[Path]) -> Probe:
     """Boot a guest under KVM. A kernel that does not boot under emulation either proves nothing: the next is tried."""
     with tempfile.TemporaryDirectory(prefix="halab-probe-") as folder:
@@ -142,8 +165,13 @@ def probe(qemu: str, candidates: Sequence[Path]) -> Probe:
         (work / "sector").write_bytes(sector())
         for kernel in candidates[:3]:
             alive, seen, seconds = _boot_kernel(qemu, kernel, work, "kvm", KERNEL_LIMIT)
-            if alive or _boot_kernel(qemu, kernel, work, "tcg", _CONTROL_LIMIT)[0]:
-                return Probe(alive, f"kernel {kernel} with halab's test init", seen, round(seconds, 2))
+            if not alive:
+                bootable, _, emulated_seconds = _boot_kernel(qemu, kernel, work, "tcg", _CONTROL_LIMIT)
+                if not bootable:
+                    continue
+                if emulated_seconds > KERNEL_LIMIT:  # On a busy host, KVM gets as long as emulation took.
+                    alive, seen, seconds = _boot_kernel(qemu, kernel, work, "kvm", emulated_seconds)
+            return Probe(alive, f"kernel {kernel} with halab's test init", seen, round(seconds, 2))
         alive, seen, seconds = _boot_sector(qemu, work)
         return Probe(
             alive, "boot sector that enters long mode (a weaker test, because no kernel is available)", seen, seconds

@@ -20,7 +20,7 @@ from halab.components.variant import StackError
 from halab.embedded.hypervisor.paths import HypervisorError, state_folder
 from halab.errors import HalabError, RefusedError
 from halab.project import ROOT
-from halab.stack import pinned
+from halab.stack import nodes, pinned
 from halab.stack.deployed import Deployed
 from halab.stack.hypervisors import DOMAIN_TYPE, URI
 from halab.stack.keys import Keys
@@ -93,20 +93,13 @@ def _hypervisor(topology: Topology, preview: bool) -> tuple[str, str]:
             if domain_type == CONTAINERS:
                 raise placement.no_containers(topology.stack.name, "this copy of __main__.py creates only VMs")
             uri = placement.for_vms(_workspace(topology), preview).uri
-        return uri, _probe(preview) if domain_type == "auto" else domain_type
+        if domain_type == "auto":
+            domain_type = nodes.choose(_workspace(topology), containers=False, boot=not preview).domain_type
+        return uri, domain_type
 
 
 def _workspace(topology: Topology) -> Workspace:
     return Workspace(ROOT, topology, state_folder())
-
-
-def _probe(preview: bool) -> str:
-    from halab.host.probe import virt_type
-
-    # The probe boots a guest and stores the result, but a preview on a fresh host must write nothing.
-    if preview and not state_folder().exists():
-        return "kvm" if os.access("/dev/kvm", os.R_OK | os.W_OK) else "qemu"
-    return virt_type(state_folder()).domain_type
 
 
 def images(topology: Topology, preview: bool) -> Mapping[str, Image | Tree]:

@@ -63,6 +63,11 @@ class Deployed:
         return self._named(DOMAIN, "-domain")
 
     @property
+    def domain_type(self) -> str:
+        """What the nodes are: kvm, lxc or qemu. Empty without nodes."""
+        return next((str(properties(domain).get("type", "")) for domain in self.domains.values()), "")
+
+    @property
     def disks(self) -> dict[str, Mapping[str, Any]]:
         """The volume that each node writes to."""
         return self._named(VOLUME, "-root")

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-import os
 from dataclasses import dataclass
+from functools import lru_cache
+from pathlib import Path
 
 from halab.embedded.hypervisor import container
 from halab.errors import RefusedError
 from halab.host.capacity import existing
-from halab.host.probe import virt_type
+from halab.host.probe import last_answer, virt_type
 from halab.image import cache
+from halab.stack.deployed import Deployed
+from halab.stack.record import resources_in
 from halab.stack.workspace import Record, Workspace
 
 KVM, CONTAINERS, EMULATED = "kvm", "lxc", "qemu"
@@ -27,10 +30,13 @@ class Kind:
         return f"nodes: {WORDS[self.domain_type]} ({self.why})"
 
 
-def choose(workspace: Workspace, *, containers: bool = True) -> Kind:
-    """A running stack keeps its kind; otherwise its file decides. `auto` takes the best, and may boot a guest to see.
+def choose(
+    workspace: Workspace, *, containers: bool = True, boot: bool = True, deployed: Deployed | None = None
+) -> Kind:
+    """An existing cloud keeps its kind; otherwise its file decides. `auto` takes the best that works.
 
-    `containers`: whether the engine can create them. Raises RefusedError if the file asks for the impossible.
+    `containers`: whether the engine can create them. `boot`: whether a guest may be booted to test KVM. `deployed`: the
+    state of a plain `pulumi up`. Raises RefusedError if the file asks for the impossible.
     """
     stack, asked = workspace.stack, workspace.topology.stack.hypervisor.domain_type
     if asked != "auto":
@@ -42,9 +48,11 @@ def choose(workspace: Workspace, *, containers: bool = True) -> Kind:
         raise RefusedError(f"{stack}: hypervisor.domain_type: lxc: no containers here: {lacking}; use auto")
     if asked != "auto":
         return Kind(asked, "the stack file says so")
+    if kept := _deployed_type(workspace) if deployed is None else deployed.domain_type:
+        return Kind(kept, why)
     if workspace.topology.stack.hosts:
         return Kind(KVM, "the default on other hosts")
-    probe = virt_type(workspace.state)
+    probe = virt_type(workspace.state) if boot else last_answer(workspace.state)
     if probe.kvm or workspace.made:
         return Kind(probe.domain_type, why if workspace.made else probe.seen)
     without = _lacking(workspace) or _driver() if containers else "Pulumi.yaml does not list halab's plugins"
@@ -54,13 +62,22 @@ def choose(workspace: Workspace, *, containers: bool = True) -> Kind:
 
 def foreseen(workspace: Workspace) -> Kind:
     """`choose` without booting a guest: untested KVM counts as working."""
-    if workspace.topology.stack.hypervisor.domain_type == "auto" and _untried(workspace) and not contained(workspace):
-        return Kind(KVM, "there is a /dev/kvm, which an up tries first")
-    return choose(workspace)
+    return choose(workspace, boot=False)
 
 
-def _untried(workspace: Workspace) -> bool:
-    return os.access("/dev/kvm", os.R_OK | os.W_OK) and not (workspace.state / "probe.json").exists()
+def _deployed_type(workspace: Workspace) -> str:
+    """The domain type of the nodes that exist, or ""."""
+    state_file = workspace.checkpoint
+    try:
+        return _type_in(state_file, state_file.stat().st_mtime_ns)
+    except OSError:
+        return (workspace.record() or Record()).domain_type
+
+
+@lru_cache(maxsize=64)
+def _type_in(state_file: Path, _modified: int) -> str:
+    """Every poll of a cloud's health asks for it, and a state has megabytes."""
+    return Deployed(resources_in(state_file) or ()).domain_type
 
 
 def contained(workspace: Workspace) -> bool:
@@ -84,7 +101,9 @@ def expected(workspace: Workspace) -> str:
         return asked
     if contained(workspace):
         return CONTAINERS
-    if workspace.topology.stack.hosts or _untried(workspace) or virt_type(workspace.state).kvm:
+    if kept := _deployed_type(workspace):
+        return kept
+    if workspace.topology.stack.hosts or last_answer(workspace.state).kvm:
         return KVM
     return EMULATED if workspace.made or _lacking(workspace) else CONTAINERS
 

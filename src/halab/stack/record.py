@@ -46,7 +46,7 @@ _BARE = 16384
 @dataclass(frozen=True, slots=True)
 class Record:
     """`hypervisor`: "embedded" or a libvirt URI. `fenced`: the seconds of each node's fence test. `nodes`: why they are
-    VMs or containers. `cloud_id`: the UUID of its pool.
+    VMs or containers. `cloud_id`: the UUID of its pool. `domain_type` stands in for a state that halab cannot read.
 
     Times are UTC in ISO 8601, or "": `since` of the first up, by the user `owner`; `built` of the last complete run of
     the program; `verified` of the last passed verification; `used` of the first handover to the user.
@@ -62,6 +62,7 @@ class Record:
     used: str = ""
     nodes: str = ""
     cloud_id: str = ""
+    domain_type: str = ""
 
 
 def refuse_newer(state: Path, stack: str) -> None:

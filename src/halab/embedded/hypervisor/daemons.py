@@ -122,8 +122,6 @@ def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None
     `lock`: a locked file that stays locked until then, also when this process dies.
     """
     log = paths.log / f"{program}.start.log"
-    # VMs inherit SCHED_BATCH, under which a waking thread preempts no other VM: emulation that loses its caches so
-    # often needs a third more processor time. In containers it would delay every round trip on a busy host (sched(7)).
     command = [
         *children.detached(f"{program} of {paths.stack}"),
         "bash",
@@ -135,7 +133,7 @@ def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None
         "env",
         # polkit, machined and firewalld of the host must not be asked about this stack
         "DBUS_SYSTEM_BUS_ADDRESS=unix:path=/run/no-bus-in-this-namespace",
-        *(apparmor.without_profiles(paths.root) if paths.driver == "lxc" else ("chrt", "--batch", "0")),
+        *(apparmor.without_profiles(paths.root) if paths.driver == "lxc" else _scheduling(holder)),
         program,
         "--daemon",
         "--pid-file",
@@ -163,6 +161,16 @@ def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None
         raise HypervisorError(
             f"{program} of stack {paths.stack} did not start ({done.returncode}): {tail(log)}; {tail(own)}"
         )
+
+
+def _scheduling(holder: Process) -> tuple[str, ...]:
+    """The prefix of a daemon whose VMs inherit its policy.
+
+    Under SCHED_BATCH a waking thread preempts no other VM: emulation that loses its caches so often needs a third more
+    processor time. On KVM and in containers it would delay corosync on a busy host (sched(7)).
+    """
+    has_kvm = Path(f"/proc/{holder.pid}/root/dev/kvm").exists()
+    return () if has_kvm else ("chrt", "--batch", "0")
 
 
 def answers(path: Path, limit: float) -> bool:

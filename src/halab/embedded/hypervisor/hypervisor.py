@@ -45,8 +45,8 @@ class Hypervisor:
         self, stack: str, state: Path | None = None, kvm: bool | None = None, *, containers: bool = False
     ) -> None:
         """Nothing is started. `state`: the folder of all stacks, default `state_folder()`; `kvm`: whether VMs may use
-        KVM, default what `halab.host.probe` finds; `containers`: whether it is to have containers, which it then has
-        until it is removed. Raises HypervisorError for a stack name that cannot be one.
+        KVM, by default as its VMs do, or as `halab.host.probe` finds; `containers`: whether it is to have containers,
+        which it then has until it is removed. Raises HypervisorError for a stack name that cannot be one.
         """
         self.paths = Paths.of(stack, state)
         self.kvm = kvm
@@ -198,12 +198,17 @@ class Hypervisor:
         """The holder, new when it was dead; its network namespace is that of whatever of the stack still lives."""
         holder = _role(self.processes(), "holder")
         if holder is None:
-            kvm = virt_type(self.paths.root.parent.parent).kvm if self.kvm is None else self.kvm
+            kvm = self._needs_kvm() if self.kvm is None else self.kvm
             wait_for(lambda: self._hold(kvm, lock), 30.0)
             wait_for(lambda: _role(self.processes(), "holder") is not None, 30.0)
             holder = self.holder()
         self._record(holder)
         return holder
+
+    def _needs_kvm(self) -> bool:
+        if definitions := self.paths.domains():
+            return any("<domain type='kvm'" in file.read_text() for file in definitions)
+        return self._driver == "qemu" and virt_type(self.paths.root.parent.parent).kvm
 
     def _hold(self, kvm: bool, lock: int) -> bool:
         """False when whose network namespace was to be shared has ended meanwhile."""
