@@ -286,7 +286,7 @@ def _nodes(stack: Stack, cloud: Network, outer: Network) -> Iterable[Node]:
                 domain=f"halab-{stack.cloud}-{name}",
                 uuid=node_uuid(stack.cloud, name),
                 memory=spec.memory,
-                vcpus=spec.vcpus,
+                vcpus=spec.vcpus or dict(stack.default_vcpus).get(spec.role, 1),
                 disk=spec.disk,
                 image=image(spec.role, spec.services),
                 services=tuple(s for s in spec.services if s not in TIE_BREAKERS or ordinal == 1),

@@ -123,7 +123,7 @@ def role_keys(role: Role) -> tuple[Key, ...]:
     return (
         Key("count", Whole(1, most, "nodes"), "the number of nodes", count),
         Key("memory", Whole(256, 1_048_576, "MiB"), "memory per node", memory),
-        Key("vcpus", Whole(1, 64, "virtual CPUs"), "virtual CPUs per node", 1),
+        Key("vcpus", Whole(1, 64, "virtual CPUs"), "virtual CPUs per node"),
         Key("disk", Whole(LEAST_DISK, 4096, "GiB"), "disk per node, thin-provisioned", disk),
         Key("services", Choices(tuple(Service), Service), "the services on each node", ()),
         Key("cluster", Text(_CLUSTER_NAME, name), "their Pacemaker cluster"),

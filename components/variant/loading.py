@@ -31,6 +31,7 @@ _NAMESPACE, _, _STACK = CONFIG_KEY.partition(":")
 _ALIKE = 0.8
 _NOTE = re.compile(rf"^# The timer profile in effect: ({'|'.join(PROFILES)})\n", re.MULTILINE)
 _PLACED, _SLOTS = "# The nodes' hosts, format 1: ", "# The hosts' slots, format 1: "
+_VCPUS = "# The roles' default vCPUs, format 1: "
 #: A stack file's name, given for the stack's.
 _FILE = re.compile(rf"(?:.*/)?(?:Pulumi\.)?({STACK_NAME.pattern})\.ya?ml")
 #: In the project of an installed halab, `stacks` links to the user's folder and `shipped` to the package's.
@@ -104,7 +105,7 @@ def load_deployed(name: str, file: Path) -> Stack | None:
     except (OSError, ValueError, KeyError, TypeError):
         return None
     text = data.decode(errors="replace")
-    stack = replace(stack, placed=_noted(text, _PLACED), slots=_noted(text, _SLOTS))
+    stack = replace(stack, placed=_noted(text, _PLACED), slots=_noted(text, _SLOTS), default_vcpus=_noted(text, _VCPUS))
     return stack.with_auto(_noted_profile(text)) if stack.roles else None
 
 
@@ -121,9 +122,11 @@ def _noted(text: str, heading: str) -> tuple[tuple[str, Any], ...]:
     return ()
 
 
-def noting_profile(text: str, stack: Stack) -> str:
-    """A stack file's text as the description of a cloud: its last line says which timer profile is in effect."""
-    plain = _NOTE.sub("", text).removesuffix("\n")
+def noting_defaults(text: str, stack: Stack) -> str:
+    """A stack file's text as the description of a cloud: its last lines have the defaults that the host decided."""
+    plain = re.sub(rf"(?m)^{_VCPUS}.*\n", "", _NOTE.sub("", text)).removesuffix("\n")
+    if stack.default_vcpus:
+        plain += f"\n{_VCPUS}{json.dumps(dict(stack.default_vcpus))}"
     return f"{plain}\n# The timer profile in effect: {stack.timers.timing.profile}\n"
 
 

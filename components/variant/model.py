@@ -157,7 +157,7 @@ class RoleSpec:
     role: Role
     count: int
     memory: int
-    vcpus: int
+    vcpus: int | None
     disk: int
     services: tuple[Service, ...]
     cluster: str | None
@@ -227,6 +227,7 @@ class Stack:
 
     `contents` is None until the user's files are read. Only commands that plan a change read them.
     `placed`: the nodes that exist, each with its lab host. `slots`: the hosts that are attached, each with its slot.
+    `default_vcpus`: what the roles without `vcpus` got when the cloud was created, if more than one.
     """
 
     name: str
@@ -247,6 +248,7 @@ class Stack:
     contents: Contents | None = None
     placed: tuple[tuple[str, str], ...] = ()
     slots: tuple[tuple[str, int], ...] = ()
+    default_vcpus: tuple[tuple[str, int], ...] = ()
 
     @property
     def hosts(self) -> tuple[LabHost, ...]:

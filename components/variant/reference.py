@@ -18,6 +18,8 @@ BEGIN, END = "<!-- keys -->", "<!-- keys end -->"
 def _default(key: Key) -> str:
     if key.required:
         return "required"
+    if key.name == "vcpus":
+        return "[by the host](nodes.md#processors)"
     if isinstance(key.default, bool):
         return str(key.default).lower()
     if key.default is None or key.name in ("settings", "hosts"):

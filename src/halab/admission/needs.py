@@ -25,7 +25,8 @@ from halab.stack.workspace import Workspace
 
 def rows(workspace: Workspace) -> list[Check]:
     """Nothing is changed."""
-    topology, domain_type = workspace.topology, nodes.expected(workspace)
+    domain_type = nodes.expected(workspace)
+    topology = workspace.sized(domain_type).topology
     emulated, containers = domain_type == nodes.EMULATED, domain_type == nodes.CONTAINERS
     of_images = list(images(topology, cache.cache_root(), containers=containers, emulated=emulated))
     return [

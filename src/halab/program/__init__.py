@@ -62,9 +62,10 @@ def take(topology: Topology, described: object, preview: bool) -> Host:
 
 
 def _retime(topology: Topology, timed: Topology) -> None:
-    """Released programs plan from their own topology, so it must get the cloud's timer profile in place."""
-    object.__setattr__(topology, "stack", timed.stack)
-    vars(topology).pop("placement", None)
+    """Released programs plan from their own topology, so it must get the cloud's timers and vCPUs in place."""
+    attributes = dict(vars(timed))
+    vars(topology).clear()
+    vars(topology).update(attributes)
 
 
 @contextmanager

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 import yaml
@@ -11,7 +12,7 @@ from halab.components.topology import derive
 from halab.components.variant import CONFIG_KEY, load_deployed, parse, stack_file
 from halab.components.variant.document import tree
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
-from halab.components.variant.loading import noting_profile
+from halab.components.variant.loading import noting_defaults
 from halab.errors import RefusedError
 from halab.host import owner
 from halab.screen.progress import Reporter
@@ -32,7 +33,7 @@ def run(
 
     def begin() -> None:
         """In this order, `down` can remove an interrupted fork, then `fork` can repeat it, then `up` can finish it."""
-        write_text(workspace.description, noting_profile(workspace.text, workspace.topology.stack))
+        write_text(workspace.description, noting_defaults(workspace.text, workspace.topology.stack))
         layers, made = store.read(snapshot).layers, str(path) if file else ""
         intent.note(workspace, Intent("restore", str(snapshot.folder), Phase.RETURNING, layers, made))
         if file:
@@ -56,7 +57,7 @@ def plan(origin: Workspace, name: str, source: str, *, file: bool) -> tuple[Work
     text = ("" if file else DERIVED) + document((snapshot.folder / DESCRIPTION).read_text(), origin)
     stack = parse(name, yaml.safe_load(text)["config"][CONFIG_KEY], str(path.relative_to(origin.project)))
     if original := load_deployed(origin.stack, snapshot.folder / DESCRIPTION):
-        stack = stack.with_auto(original.timers.timing.profile)
+        stack = replace(stack.with_auto(original.timers.timing.profile), default_vcpus=original.default_vcpus)
     workspace = Workspace(origin.project, derive(stack), origin.state, text)
     _refuse_taken(workspace, path, snapshot)
     if file:

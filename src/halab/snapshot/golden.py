@@ -24,7 +24,7 @@ def key(workspace: Workspace, kind: str, domain_type: str = "") -> str:
     """The key of the stack's golden snapshot as of today. `kind`: embedded or system. Raises RefusedError."""
     domain_type = domain_type or nodes.choose(workspace).domain_type
     images = pinned.select(workspace, Deployed.of(workspace), containers=domain_type == nodes.CONTAINERS)
-    return compute(workspace.timed(domain_type).topology.stack, images, host.here(kind, domain_type))
+    return compute(workspace.timed(domain_type).sized(domain_type).topology.stack, images, host.here(kind, domain_type))
 
 
 def known_key(workspace: Workspace, kind: str) -> str:

@@ -16,11 +16,12 @@ from pathlib import Path
 
 from halab.components.steps import StepGraph
 from halab.components.topology import Topology, derive
-from halab.components.variant import StackError, load, load_deployed, stack_file
+from halab.components.variant import StackError, load, load_deployed, stack_file, vcpus
 from halab.components.variant.keys import STACK_NAME
-from halab.components.variant.loading import described, noting_placement, noting_profile
+from halab.components.variant.loading import described, noting_defaults, noting_placement
 from halab.components.variant.placement import slots
 from halab.components.variant.timers import Profile
+from halab.embedded.engine.lock import held_above
 from halab.embedded.hypervisor.paths import Paths, state_folder
 from halab.errors import RefusedError
 from halab.stack import backend
@@ -75,19 +76,36 @@ class Workspace:
 
     def timed(self, domain_type: str = "") -> Workspace:
         """The same with the timer profile `auto` resolved: an existing cloud keeps its profile, and a new one gets the
-        profile that suits its kind of node. Its nodes also keep their lab hosts.
+        profile that suits its kind of node. Its nodes also keep their lab hosts and vCPUs.
 
         Only plans give `domain_type`, and they get `with_contents` too.
         """
         stack = (self.with_contents() if domain_type else self).topology.stack
-        if self.record() is None or emptied(self.checkpoint):
+        if self._is_new():
             profile = Profile.PATIENT if (domain_type or stack.hypervisor.domain_type) == "qemu" else Profile.FAST
         else:
             deployed = load_deployed(self.stack, self.description)
             profile = deployed.timers.timing.profile if deployed else Profile.PATIENT
             if deployed:
-                stack = replace(stack, placed=deployed.placed, slots=tuple(slots(deployed).items()))
-        return replace(self, topology=replace(self.topology, stack=stack.with_auto(profile)))
+                stack = replace(
+                    stack,
+                    placed=deployed.placed,
+                    slots=tuple(slots(deployed).items()),
+                    default_vcpus=deployed.default_vcpus,
+                )
+        return replace(self, topology=derive(stack.with_auto(profile)))
+
+    def sized(self, domain_type: str) -> Workspace:
+        """The same with vCPUs that suit this host, if it is a new cloud on KVM. `describe` records them."""
+        stack = self.topology.stack
+        if domain_type != "kvm" or stack.hosts or not self._is_new():
+            return self
+        chosen = vcpus.suitable(stack, cores=os.cpu_count() or 1)
+        return replace(self, topology=derive(replace(stack, default_vcpus=chosen)))
+
+    def _is_new(self) -> bool:
+        """Whether nothing is decided yet. The up that runs this process has recorded its decisions already."""
+        return self.record() is None or (emptied(self.checkpoint) and not held_above(self.up_lock))
 
     def with_contents(self, project: Path | None = None) -> Workspace:
         """The same with the files read that its stack file names. Raises RefusedError."""
@@ -120,7 +138,7 @@ class Workspace:
         stack, text = self.topology.stack, text or self.text or self.file.read_text()
         text = note.noting(text, stack.contents) if stack.contents else text
         text = noting_placement(text, self.topology.placement, slots(stack))
-        write_text(self.description, noting_profile(text, stack))
+        write_text(self.description, noting_defaults(text, stack))
 
     @property
     def up_lock(self) -> Path:

@@ -31,7 +31,9 @@ from halab.up.resets import Resets
 def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> bool:
     """Print the preview. Returns whether the program succeeded."""
     reporter = Reporter(console := text.console(error=as_json))
-    workspace = workspace if model_only else workspace.timed(nodes.expected(workspace))
+    if not model_only:
+        domain_type = nodes.expected(workspace)
+        workspace = workspace.timed(domain_type).sized(domain_type)
     if not as_json:
         _show_model(workspace, console)
     summary = None if model_only else changes(workspace, reporter)

@@ -72,7 +72,8 @@ def run(
         checked, hypervisor = hypervisor, hypervisors.choose(workspace, containers=kind.domain_type == nodes.CONTAINERS)
         if options.doctor and hypervisor.embedded != checked.embedded:
             doctor.require(workspace, hypervisor, options.install, reporter.console)
-    engine, workspace = engines.choose(options.engine, kind.domain_type), workspace.timed(kind.domain_type)
+    engine = engines.choose(options.engine, kind.domain_type)
+    workspace = workspace.timed(kind.domain_type).sized(kind.domain_type)
     if options.doctor and not hypervisor.embedded:
         sharing.require(workspace, hypervisor.uri, engine.name)
     reporter.say(f"{engine}\n{hypervisor}\n{kind}\ntimers: {workspace.topology.timing.profile}")
