@@ -3,7 +3,8 @@ description: Highly available OpenStack test clouds on libvirt, one stack per ar
 runtime: {name: python, options: {toolchain: pip, virtualenv: .venv}}
 stackConfigDir: stacks
 requiredPulumiVersion: ">=3.260.0"
-# Only stacks of containers ask for these versions (components/plugins.py). VMs use pulumi-libvirt and pulumi-command.
+# Clouds on the embedded hypervisor ask for these versions (components/plugins.py). On a system libvirtd they use
+# pulumi-libvirt and pulumi-command.
 plugins:
   providers:
     - {name: libvirt, version: 0.5.4-halab, path: plugins}
@@ -12,9 +13,9 @@ config:
   stack:
     type: object
     description: The cloud, its roles and what runs on them (docs/stack-file.md)
-    # halab says better than Pulumi what is missing, and a project with another name has no such key.
+    # Without a description, a stack is a collapsed cloud on free addresses.
     default: {}
 template:
   quickstart: |
     Once on a host: ./halab doctor --install
-    For a stack NAME: ./halab new NAME && ./halab image build --stack NAME && pulumi stack init NAME && pulumi up
+    For a stack NAME: pulumi stack init NAME && pulumi up

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any, Literal, Required, TypedDict
+from typing import Any, Literal, Required, TypedDict, cast
 
 from halab.components.variant import CONFIG_KEY, StackError, Variant, document, stack_file
 from halab.components.variant.problems import Problem
@@ -229,14 +229,28 @@ def describe(args: CloudArgs, project: Path, source: str) -> dict[str, Any]:
         raise StackError(source, [Problem(("cloud",), repr(changes["cloud"]), "only a fork sets it; use name")])
     variant = changes.get("variant")
     base = stack_file(project, variant if variant in tuple(Variant) else Variant.COLLAPSED)
-    return _merge(document.tree(base.read_bytes())["config"][CONFIG_KEY], {"variant": None, **changes})
+    return merge(document.tree(base.read_bytes())["config"][CONFIG_KEY], {"variant": None, **changes})
 
 
-def _merge(base: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
+def describes_cloud(configured: object) -> bool:
+    """False if `halab:stack` is unset, or has only changes to the default cloud, as from `pulumi config set`."""
+    if not isinstance(configured, Mapping):
+        return configured is not None
+    roles = configured.get("roles")
+    specs = roles.values() if isinstance(roles, Mapping) else ()
+    return "variant" in configured or any(isinstance(spec, Mapping) and "services" in spec for spec in specs)
+
+
+def with_default_cloud(changes: Any, project: Path, source: str) -> dict[str, Any]:
+    """The description of a stack whose configuration describes no cloud. Raises StackError as `describe` does."""
+    return describe(cast(CloudArgs, {"variant": "collapsed", **(changes or {})}), project, source)
+
+
+def merge(base: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
     merged = {**base, **changes}
     for key, change in changes.items():
         if isinstance(change, Mapping):
-            merged[key] = _merge(base[key] if isinstance(base.get(key), Mapping) else {}, change)
+            merged[key] = merge(base[key] if isinstance(base.get(key), Mapping) else {}, change)
     return {key: value for key, value in merged.items() if value is not None}
 
 

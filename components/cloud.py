@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import sys
 from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar, Protocol, Self
@@ -11,7 +13,7 @@ from typing import ClassVar, Protocol, Self
 import pulumi
 
 from halab.components import naming
-from halab.components.arguments import CloudArgs, describe
+from halab.components.arguments import CloudArgs, describe, describes_cloud
 from halab.components.images import Image, Tree
 from halab.components.lab import Lab, Stored
 from halab.components.parts import endpoints
@@ -50,6 +52,7 @@ class CloudBase(Lab):
 
     _project: ClassVar[Path]
     _prepare: ClassVar[staticmethod[[Topology, object, bool], Host]]
+    _default_cloud: ClassVar[staticmethod[[str, object, str, bool], AbstractContextManager[object]]]
     _refusals: ClassVar[tuple[type[Exception], ...]]
 
     def __init__(self, name: str, args: CloudArgs, opts: pulumi.ResourceOptions | None = None) -> None:
@@ -63,11 +66,20 @@ class CloudBase(Lab):
 
     @classmethod
     def from_config(cls) -> Self:
-        """The stack's own cloud, as `halab:stack` describes it. A refusal is logged and ends the program."""
+        """The stack's own cloud, as `halab:stack` describes it; by default `collapsed` on free addresses.
+
+        A refusal is logged and ends the program.
+        """
         cloud, name = cls.__new__(cls), pulumi.get_stack()
         refusals: tuple[type[Exception], ...] = (*cls._refusals, pulumi.RunError)
+        source = f"stacks/Pulumi.{name}.yaml"
         try:
-            cloud._build(name, name, pulumi.Config("halab").get_object("stack"), f"stacks/Pulumi.{name}.yaml", None)
+            configured = pulumi.Config("halab").get_object("stack")
+            if describes_cloud(configured):
+                cloud._build(name, name, configured, source, None)
+            else:
+                with cls._default_cloud(name, configured, source, pulumi.runtime.is_dry_run()) as description:
+                    cloud._build(name, name, description, source, None)
         except refusals as error:
             pulumi.log.error(str(error))
             sys.exit(REPORTED)
@@ -91,4 +103,12 @@ class CloudBase(Lab):
             resource_name=resource_name,
             stored=host.stored,
         )
-        pulumi.Output.all(*(step.id for step in self.bootstrap.commands.values())).apply(lambda _: host.built())
+        all_steps = pulumi.Output.all(*(step.id for step in self.bootstrap.commands.values()))
+        all_steps.apply(lambda _: self._finish(host))
+
+    async def _finish(self, host: Host) -> None:
+        """A verification takes a while, during which the program's other resources must get their answers."""
+        try:
+            await asyncio.to_thread(host.built)
+        except self._refusals as error:
+            raise pulumi.RunError(str(error)) from None

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import contextvars
 import os
 import shlex
 import sys
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 
 import pulumi
@@ -22,11 +23,11 @@ def setting(key: str) -> str:
     return pulumi.Config("halab").get(key) or ""
 
 
-def flag(key: str) -> bool:
+def flag(key: str, *, default: bool = False) -> bool:
     """Whether `halab:KEY` is true. Raises StackError for another value than true or false."""
     if (value := setting(key)) not in ("", "true", "false"):
         raise StackError(f"halab:{key}", [f"{value!r}: true or false is needed"])
-    return value == "true"
+    return value == "true" if value else default
 
 
 def consent_command(topology: Topology, epochs: Mapping[str, str]) -> str:
@@ -80,3 +81,9 @@ def warn(line: str) -> None:
 
 def info(line: str) -> None:
     pulumi.log.info(line)
+
+
+def progress() -> Callable[[str], None]:
+    """A function that shows a line until the next one replaces it. Unlike `info`, it works in any thread."""
+    context = contextvars.copy_context()
+    return lambda line: context.copy().run(pulumi.log.info, line, ephemeral=True)

@@ -271,6 +271,8 @@ class Lab(pulumi.ComponentResource):
         """
         default = f"urn:pulumi:{pulumi.get_stack()}::{pulumi.get_project()}::pulumi:providers:command::default_1_2_1"
         options = pulumi.ResourceOptions(
-            parent=self, aliases=[] if self._prefix else [default], version=plugins.version("command", self._uri)
+            parent=self,
+            aliases=[] if self._prefix else [default],
+            version=plugins.version("command", self._uri, self.name),
         )
         return Provider(f"{self._prefix}command", opts=options)

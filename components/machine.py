@@ -76,7 +76,7 @@ class Fabric(pulumi.ComponentResource):
         self.prefix = invocation.prefix(topology.stack.name)
         self.topology, self.images, self.cloud_id = topology, images, cloud_id
         super().__init__("halab:libvirt:Fabric", self._name_of("fabric"), opts=opts)
-        version = plugins.version("libvirt", uri)
+        version = plugins.version("libvirt", uri, topology.stack.name)
         self.provider = lv.Provider(
             self._name_of("libvirt"),
             uri=uri,

@@ -1,8 +1,8 @@
 """Which plugins the Pulumi CLI loads.
 
-pulumi-libvirt cannot create containers, and pulumi-command cannot reach their network namespace. halab's own providers
-are plugins of the same names, and a provider resource selects them by their version. halab's Pulumi.yaml lists them.
-For other projects, `install` adds them to Pulumi's plugin cache.
+pulumi-libvirt cannot create containers, and pulumi-command cannot reach the embedded hypervisor's network namespace.
+halab's own providers are plugins of the same names, and a provider resource selects them by their version. halab's
+Pulumi.yaml lists them. For other projects, `install` adds them to Pulumi's plugin cache.
 """
 
 from __future__ import annotations
@@ -15,9 +15,10 @@ from pathlib import Path
 OWN: Mapping[str, str] = {"libvirt": "0.5.4-halab", "command": "1.2.1-halab"}
 
 
-def version(package: str, uri: str) -> str | None:
+def version(package: str, uri: str, cloud: str) -> str | None:
     """The plugin version for a cloud at this libvirt URI; None leaves the choice to the package's SDK."""
-    return OWN[package] if uri.startswith("lxc") else None
+    embedded = uri.startswith("lxc") or uri.endswith(f"/stacks/{cloud}/run/libvirt/libvirt-sock")
+    return OWN[package] if embedded else None
 
 
 def install(home: Path, project: Path, halab: str) -> None:

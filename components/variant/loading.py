@@ -25,7 +25,7 @@ from halab.components.variant.timers import PROFILES, Profile
 PULUMI_KEYS = ("config", "secretsprovider", "encryptedkey", "encryptionsalt", "environment")
 _ENVIRONMENT = ("imports", "values")
 #: The keys of `config` that halab reads. Pulumi gives a key without a namespace the project's, which is halab.
-_OWN_KEYS = (CONFIG_KEY, "halab:overcommit", "halab:at-once")
+_OWN_KEYS = (CONFIG_KEY, "halab:overcommit", "halab:at-once", "halab:verify")
 _NAMESPACE, _, _STACK = CONFIG_KEY.partition(":")
 #: How alike a namespace must be to halab's to be that one misspelt, and none of another project's.
 _ALIKE = 0.8

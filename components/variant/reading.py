@@ -188,6 +188,4 @@ def refusal(source: str, problems: Iterable[Problem]) -> StackError:
 
 def parse(name: str, raw: object, source: str = "stack") -> model.Stack:
     """The stack `name` from the mapping under `halab:stack`. Raises StackError with every problem found."""
-    if raw == {} and source.endswith(".yaml"):  # as Pulumi hands over a file that `pulumi stack init` wrote
-        raise StackError(source, [f"describes no cloud yet: ./halab new {name} writes a description into it"])
     return read(name, raw, source)

@@ -12,3 +12,4 @@ class Cloud(CloudBase):
 
     _project, _refusals = project.ROOT, program.REFUSALS
     _prepare = staticmethod(program.prepare)
+    _default_cloud = staticmethod(program.default_cloud)

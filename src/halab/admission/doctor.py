@@ -33,7 +33,7 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
     console = text.console(error=as_json)
     embedded = _embedded(workspace)
     if install or yes:
-        packages(workspace, embedded, yes, console, test=True)
+        packages(workspace, True, yes, console, egress=True)
         _pulumi(yes, console)
     about_host = host.examine(demand(workspace, embedded))
     supported = not host.failed(about_host[:1])
@@ -132,12 +132,13 @@ def _embedded(workspace: Workspace) -> bool:
         return True
 
 
-def packages(workspace: Workspace, embedded: bool, yes: bool, console: Console, *, test: bool = False) -> None:
-    """Install what is missing, after asking unless `yes`; with `test` also what only the tests use.
+def packages(workspace: Workspace, embedded: bool, yes: bool, console: Console, *, egress: bool = False) -> None:
+    """Install what is missing, after asking unless `yes`; with `egress` also what any stack needs for that.
 
     Does nothing except as root on a known release. Raises InstallError.
     """
-    lacking, release = host.lacks(embedded, test=test, egress=workspace.topology.stack.networks.egress), host.release()
+    lacking = host.lacks(embedded, egress=egress or workspace.topology.stack.networks.egress)
+    release = host.release()
     if not lacking or release is None or os.geteuid() != 0:
         return
     log = workspace.state / "log" / "install.log"
@@ -157,6 +158,7 @@ def _pulumi(yes: bool, console: Console) -> None:
         console.print("the Pulumi CLI cannot be fetched from here; the embedded engine is used")
     elif _agreed(f"fetch the Pulumi CLI into {pulumi_cli.home()} ({'; '.join(lacking)})?", yes):
         pulumi_cli.install(console.print)
+        console.print(f'if your shell does not find pulumi: export PATH="{pulumi_cli.home() / "bin"}:$PATH"')
 
 
 def _agreed(prompt: str, yes: bool) -> bool:

@@ -85,7 +85,8 @@ def run(
         written = _with(written, [Setting(tuple(key.split(".")), value) for key, value in keys.items()])
     written = _with(written, given)
     topology = _topology(name, written, source)
-    taken = _taken(project, name)
+    _refuse_existing(project, name)
+    taken = taken_by_others(project, name)
     moved = claims.moved(topology.networks, taken)
     reasons = [
         line
@@ -139,23 +140,23 @@ def _topology(name: str, written: str, source: str) -> Topology:
     return derive(parse(name, yaml.safe_load(written)["config"][CONFIG_KEY], source))
 
 
-def _taken(project: Path, name: str) -> list[Taken]:
-    """What all other stacks have or would have, wherever they are, and this host's routes and libvirt's networks.
+def _refuse_existing(project: Path, name: str) -> None:
+    """Raises RefusedError for a name that is up without a file."""
+    own = state_folder()
+    if any(stack.name == name and stack.state == own and stack.traces for stack in known(project, running(), own)):
+        how = "runs from the example" if name in example_files(project) else "still exists although its file is gone"
+        raise RefusedError(
+            f"{name}: a stack of that name {how}: ./halab down --stack {name} removes it, or choose another name"
+        )
 
-    Raises RefusedError for a name that is up without a file.
-    """
+
+def taken_by_others(project: Path, name: str) -> list[Taken]:
+    """What all other stacks have or would have, wherever they are, and this host's routes and libvirt's networks."""
     found: list[Taken] = []
     own = state_folder()
-    for one in known(project, running(), own):
-        if one.name == name and one.state == own and one.traces:
-            how = (
-                "runs from the example" if name in example_files(project) else "still exists although its file is gone"
-            )
-            raise RefusedError(
-                f"{name}: a stack of that name {how}: ./halab down --stack {name} removes it, or choose another name"
-            )
-        if one.topology:
-            found += claims.taken_by(Claim.of(one.topology, hypervisors.SYSTEM))
+    for stack in known(project, running(), own):
+        if stack.topology and (stack.name, stack.state) != (name, own):
+            found += claims.taken_by(Claim.of(stack.topology, hypervisors.SYSTEM))
     bridges = {one.bridge for one in found}
     return [*found, *(one for one in _in_use() if one.bridge not in bridges)]
 

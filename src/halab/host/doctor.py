@@ -13,6 +13,7 @@ from enum import StrEnum
 from pathlib import Path
 
 from halab import children
+from halab.errors import RefusedError
 from halab.host import pins, pulumi_cli
 from halab.host.budget import RESERVE
 from halab.host.capacity import existing
@@ -143,6 +144,13 @@ def judge_system(os_release: str) -> Check:
     )
 
 
+def require_supported_system() -> None:
+    """Raises RefusedError on a distribution that halab does not run on."""
+    system = judge_system(_os_release())
+    if system.verdict is Verdict.FAIL:
+        raise RefusedError(f"this system is {system.seen}")
+
+
 def _privilege(embedded: bool) -> Check:
     if os.geteuid() == 0:
         return Check("privilege", Verdict.OK, "root")
@@ -151,7 +159,7 @@ def _privilege(embedded: bool) -> Check:
             "privilege",
             Verdict.FAIL,
             "not root, and no system libvirtd answers",
-            "run as root, or ask the admin for libvirt-daemon-system and membership in the group libvirt",
+            "run as root, or ask the admin for libvirt-daemon-system and the group libvirt (docs/pulumi.md)",
         )
     return Check(
         "privilege", Verdict.OK, "not root: snapshots, console logs and the repair of deleted bridges are unavailable"

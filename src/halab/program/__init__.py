@@ -32,8 +32,11 @@ from halab.stack.workspace import Workspace
 REFUSALS = (StackError, HalabError)
 
 
-def prepare(topology: Topology, description: object, preview: bool, *, add_plugins: bool = True) -> Host:
-    """`description` is the topology's source, as under `halab:stack`. Raises one of REFUSALS."""
+def prepare(topology: Topology, description: object, preview: bool, *, component: bool = True) -> Host:
+    """`description` is the topology's source, as under `halab:stack`. Raises one of REFUSALS.
+
+    `component` is false for a program from before `halab.pulumi.Cloud`, which cannot wait for a verification.
+    """
     workspace = _workspace(topology).with_contents(Path.cwd())
     stored = Stored(workspace.state, workspace.description, description)
     if os.environ.get(URI):  # ./halab has checked the stack and started its hypervisor
@@ -45,18 +48,32 @@ def prepare(topology: Topology, description: object, preview: bool, *, add_plugi
     from halab.program import plain
 
     with _as_refusal(topology):
-        update = plain.Update.plan(workspace, preview, add_plugins=add_plugins)
+        update = plain.Update.plan(workspace, preview, add_plugins=component)
+        update.announce()
         if preview:
             update.preview()
-        built = (lambda: None) if preview else update.begin(description)
+        else:
+            update = update.with_images()
+        built = (lambda: None) if preview else update.begin(description, verify=component)
     timed = update.workspace.topology
     return Host(update.choice.uri, update.domain_type, update.images, keys(topology, preview), stored, timed, built)
+
+
+@contextmanager
+def default_cloud(name: str, changes: object, source: str, preview: bool) -> Iterator[object]:
+    """The description for a stack that has none. An update saves it after the block, which admits the cloud."""
+    from halab.program import unconfigured
+
+    description = unconfigured.describe(name, changes, source)
+    yield description
+    if not preview:
+        unconfigured.save(name, description)
 
 
 def take(topology: Topology, described: object, preview: bool) -> Host:
     """`prepare` as the program of halab 0.2.0 expects it."""
     sdk.speed_up()
-    host = prepare(topology, described, preview, add_plugins=False)
+    host = prepare(topology, described, preview, component=False)
     _retime(topology, host.topology)
     return host
 

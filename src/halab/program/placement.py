@@ -13,30 +13,48 @@ from halab.errors import RefusedError
 from halab.host import doctor, pulumi_cli
 from halab.stack import engines, hypervisors, nodes
 from halab.stack.claims import on_this_host
+from halab.stack.deployed import Deployed
 from halab.stack.hypervisors import DOMAIN_TYPE, Choice
 from halab.stack.workspace import Workspace
 
 
-def choose(workspace: Workspace, preview: bool, *, add_plugins: bool) -> tuple[Choice, str]:
-    """The hypervisor and the domain type that ./halab up would choose. Raises RefusedError."""
+def choose(workspace: Workspace, deployed: Deployed, preview: bool, *, add_plugins: bool) -> tuple[Choice, nodes.Kind]:
+    """The hypervisor and the kind of node that ./halab up would choose. Raises RefusedError.
+
+    `add_plugins`: whether a project that does not list halab's plugins may get containers.
+    """
     stack = workspace.topology.stack
     if forced := os.environ.get(DOMAIN_TYPE):
         stack = replace(stack, hypervisor=replace(stack.hypervisor, domain_type=forced))
         workspace = replace(workspace, topology=replace(workspace.topology, stack=stack))
     listed = engines.has_plugins(Path.cwd())
     possible = listed or add_plugins
-    if possible and nodes.expected(workspace) == nodes.CONTAINERS and (lacking := doctor.lacks(embedded=True)):
-        names = ", ".join(requirement.name for requirement in lacking)
-        raise RefusedError(f"{stack.name}: this host lacks {names}: run {doctor.INSTALL} as root")
-    kind = nodes.choose(workspace, containers=possible)
-    if kind.domain_type != nodes.CONTAINERS:
-        return for_vms(workspace, preview), kind.domain_type
-    if not possible:
+    # Without its packages, a host would seem to have neither KVM nor containers.
+    if hypervisors.choose(workspace, containers=possible).embedded:
+        _require_packages(stack.name)
+    kind = nodes.choose(workspace, containers=possible, boot=not preview, deployed=deployed)
+    containers = kind.domain_type == nodes.CONTAINERS
+    if containers and not possible:
         raise no_containers(stack.name, engines.NO_PLUGINS)
-    hypervisors.choose(workspace)  # refuses a user who is not root
+    choice = hypervisors.choose(workspace, containers=containers)
+    if not (containers or choice.embedded):
+        return _answering(stack.name, choice), kind
     if not listed:
         plugins.install(pulumi_cli.home(), Path.cwd(), invocation.halab())
-    return Choice(True, Hypervisor(stack.name, workspace.state, containers=True).uri, kind.why), kind.domain_type
+    return Choice(True, Hypervisor(stack.name, workspace.state, containers=containers).uri, choice.why), kind
+
+
+def _require_packages(stack: str) -> None:
+    lacking = [requirement.name for requirement in doctor.lacks(embedded=True) if not requirement.optional]
+    if lacking:
+        doctor.require_supported_system()
+        raise RefusedError(f"{stack}: this host lacks {', '.join(lacking)}: run {doctor.INSTALL} as root")
+
+
+def _answering(stack: str, choice: Choice) -> Choice:
+    if not on_this_host(choice.uri) or shutil.which("virsh") is None or hypervisors.answers(choice.uri):
+        return choice
+    raise RefusedError(f"{stack}: no libvirtd answers on {choice.uri}: virsh -c {choice.uri} version says why")
 
 
 def no_containers(stack: str, why: str) -> RefusedError:
@@ -44,23 +62,12 @@ def no_containers(stack: str, why: str) -> RefusedError:
 
 
 def for_vms(workspace: Workspace, preview: bool) -> Choice:
-    """pulumi-command cannot reach VMs on the embedded hypervisor; only a preview is possible there."""
+    """For the program of halab 0.1.0. It starts no embedded hypervisor, so it can only preview on one that runs."""
     stack = workspace.stack
-    try:
-        found = hypervisors.choose(workspace, containers=False)
-    except RefusedError:  # the embedded hypervisor, for a user who is not root
-        found = None
-    if found and not found.embedded:
-        if not on_this_host(found.uri) or shutil.which("virsh") is None or hypervisors.answers(found.uri):
-            return found
-        raise RefusedError(f"{stack}: no libvirtd answers on {found.uri}: virsh -c {found.uri} version says why")
-    if found and preview and hypervisors.answers(found.uri):
-        return found
-    if invocation.prefix(stack):
-        raise RefusedError(f"{stack}: VMs need a libvirtd on {hypervisors.SYSTEM}, and containers need domain_type lxc")
-    if workspace.record() or workspace.topology.stack.hypervisor.uri != "auto":
-        raise RefusedError(
-            f"{stack}: Pulumi cannot reach VMs on the embedded hypervisor; run ./halab up --stack {stack}"
-        )
-    advice = f"start it with ./halab up --stack {stack}, or install libvirtd"
-    raise RefusedError(f"{stack}: no libvirtd answers on {hypervisors.SYSTEM}: {advice}")
+    choice = hypervisors.choose(workspace, containers=False)
+    if not choice.embedded:
+        return _answering(stack, choice)
+    if not (preview and hypervisors.answers(choice.uri)):
+        raise RefusedError(f"{stack}: this copy of __main__.py needs a system libvirtd; run ./halab up --stack {stack}")
+    plugins.install(pulumi_cli.home(), Path.cwd(), invocation.halab())
+    return choice

@@ -6,17 +6,15 @@ import atexit
 import os
 from collections.abc import Callable
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from halab import image
 from halab.admission import admission, hosts, impact, sharing
 from halab.components import definition, invocation, naming
 from halab.components.variant import load, stack_file
 from halab.embedded.engine.errors import LockedError
 from halab.embedded.hypervisor import Hypervisor
 from halab.errors import HalabError, RefusedError
-from halab.image import cache
-from halab.program import caller, placement
+from halab.program import building, caller, placement, unconfigured
 from halab.stack import account, consistency, hypervisors, intent, networks, nodes, pinned, startup, undo
 from halab.stack.connection import Connection
 from halab.stack.deployed import Deployed
@@ -32,37 +30,59 @@ from halab.status import resume
 
 @dataclass(frozen=True, slots=True)
 class Update:
-    """`deployed` is the cloud's part of the stack's state before the update."""
+    """`deployed` is the cloud's part of the stack's state before the update. `verifies` is `halab:verify`."""
 
     workspace: Workspace
     choice: Choice
-    domain_type: str
+    kind: nodes.Kind
     deployed: Deployed
     images: pinned.Images
+    verifies: bool
 
     @classmethod
     def plan(cls, workspace: Workspace, preview: bool, *, add_plugins: bool) -> Update:
         """Raises StackError or RefusedError."""
         stack = workspace.stack
         file = stack_file(workspace.project, stack)
-        if has_file := file.exists() and not invocation.prefix(stack):
+        if file.exists() and not invocation.prefix(stack) and not unconfigured.is_blank(file):
             load(workspace.project, stack)  # Pulumi passes only `halab:stack`, but the rest can have mistakes too
             for line in config.lookalikes(file):
                 invocation.warn(line)
+        verifies = invocation.flag("verify", default=True)
         refuse_newer(workspace.state, stack)
-        choice, domain_type = placement.choose(workspace, preview, add_plugins=add_plugins)
         state = Deployed.exported(caller.cli(), invocation.stack_reference())
         deployed = Deployed(naming.resources_of(stack, state.resources))
+        choice, kind = placement.choose(workspace, deployed, preview, add_plugins=add_plugins)
         if deployed.uri not in ("", choice.uri):
             advice = "nothing was changed; run it as the user, and with the HALAB_STATE, of the first up"
             raise RefusedError(f"{stack}: the cloud is on {deployed.uri}, but this would use {choice.uri}; {advice}")
-        containers = domain_type == nodes.CONTAINERS
-        if not (preview or has_file):  # `halab image build` needs a stack file
-            _build_images(workspace, deployed, containers)
-        images = pinned.select(workspace, deployed, containers=containers, preview=preview)
-        if not preview:
-            packages.download(workspace.topology, images, invocation.info)
-        return cls(workspace.timed(domain_type), choice, domain_type, deployed, images)
+        workspace = workspace.timed(kind.domain_type)
+        if not deployed.disks:
+            workspace = workspace.sized(kind.domain_type)
+        images = pinned.select(workspace, deployed, containers=kind.domain_type == nodes.CONTAINERS, preview=True)
+        return cls(workspace, choice, kind, deployed, images, verifies)
+
+    @property
+    def domain_type(self) -> str:
+        return self.kind.domain_type
+
+    def announce(self) -> None:
+        """Say where the nodes run, what they are, and why."""
+        cloud = f"{self.workspace.stack}: " if invocation.prefix(self.workspace.stack) else ""
+        invocation.info(f"{cloud}{self.choice}")
+        say = invocation.warn if self.domain_type == nodes.EMULATED else invocation.info
+        say(f"{cloud}{self.kind}")
+
+    def with_images(self) -> Update:
+        """The same with the missing images built, and the user's packages downloaded. Raises RefusedError."""
+        containers = self.domain_type == nodes.CONTAINERS
+        if missing := building.missing(self.workspace, self.deployed, containers=containers):
+            if not self.deployed.disks:  # A new cloud need not wait minutes for its refusal.
+                self.check()
+            building.build(self.workspace.stack, missing)
+        images = pinned.select(self.workspace, self.deployed, containers=containers)
+        packages.download(self.workspace.topology, images, invocation.info)
+        return replace(self, images=images)
 
     def check(self) -> None:
         """Raises RefusedError for a change that ./halab up would refuse. Changes nothing."""
@@ -101,6 +121,8 @@ class Update:
     def preview(self) -> None:
         """Check the update, and report those of its effects that no resource shows."""
         self.check()
+        if missing := building.missing(self.workspace, self.deployed, containers=self.domain_type == nodes.CONTAINERS):
+            invocation.info(f"the update first builds the images {', '.join(missing)}, which takes minutes")
         for line in pinned.outdated(self.workspace, self.images) if self.deployed.disks else ():
             invocation.info(line)
         if self.workspace.topology.stack.hosts:
@@ -110,8 +132,11 @@ class Update:
         elif stopped := self._stopped():
             invocation.warn(f"{', '.join(stopped)}: not running; the update starts them and fencing")
 
-    def begin(self, description: object) -> Callable[[], None]:
-        """Check, lock and record the cloud, and start its stopped parts. Returns what to call after the last step."""
+    def begin(self, description: object, *, verify: bool) -> Callable[[], None]:
+        """Check, lock and record the cloud, and start its stopped parts. Returns what to call after the last step.
+
+        With `verify`, that call verifies the stack's own cloud. A nested cloud has a resource for that.
+        """
         workspace, lock = self.workspace, ExitStack()
         stopped = workspace.as_deployed() if (workspace.paths.root / STOPPED).exists() else None
 
@@ -124,6 +149,10 @@ class Update:
             account.note(workspace)
             if invocation.prefix(workspace.stack):  # `pulumi destroy --run-program` goes on to `halab down`
                 lock.close()
+            elif verify and self.verifies and caller.updates():
+                from halab.program.acceptance import accept  # The checks are slow to import.
+
+                accept(workspace, booting=bool(stopped or started))
 
         backend = caller.file_backend(workspace.stack)
         try:
@@ -133,12 +162,11 @@ class Update:
         atexit.register(lock.close)
         pinned.record(workspace, self.images)
         startup.hypervisor(workspace, self.choice, self.domain_type)
-        if self.choice.embedded:
-            workspace.note(nodes=self.choice.why)
+        workspace.note(nodes=self.kind.why, domain_type=self.domain_type)
         if stopped:
             networks.repair(workspace, self.choice, self.deployed)
             resume.run(stopped, self.choice.uri, invocation.info)
-        self._start_stopped()
+        started = self._start_stopped()
         if undo.pending(workspace):
             with Connection(workspace) as connection:
                 for line in undo.replay(connection):
@@ -160,7 +188,7 @@ class Update:
         vms = Power(self.workspace.topology, self.choice.uri).vms() if domains else {}
         return {node: vm.state for node, vm in vms.items() if node in domains and not vm.runs}
 
-    def _start_stopped(self) -> None:
+    def _start_stopped(self) -> list[str]:
         """Pulumi compares the program with the state, so by itself it would leave a stopped cloud as it is."""
         stack, stopped = self.workspace.stack, self._stopped()
         if any(state != "absent" for state in stopped.values()):
@@ -175,15 +203,4 @@ class Update:
                 invocation.warn(f"{node} is {state} and did not start ({error}); pulumi up --refresh repairs it")
         if started:
             invocation.info(f"started {', '.join(started)}; ./halab status -s {stack} shows when their services are up")
-
-
-def _build_images(workspace: Workspace, deployed: Deployed, containers: bool) -> None:
-    kept = pinned.kept(workspace, deployed, containers=containers)
-    for name in pinned.names(workspace.topology):
-        layer = pinned.layer(workspace, name, containers=containers)
-        if name not in kept and cache.built(layer) is None:
-            invocation.info(f"building the image {name}, once for this host; this takes minutes")
-            try:
-                image.build([layer])
-            except image.ImageBuildError as error:
-                raise RefusedError(f"{workspace.stack}: {error}") from None
+        return started

@@ -1,4 +1,4 @@
-"""halab's providers for containers under the Pulumi CLI, which runs outside the stack's namespaces.
+"""halab's providers for the embedded hypervisor under the Pulumi CLI, which runs outside the stack's namespaces.
 
 `pulumi refresh` and `pulumi destroy` do not run the program, so the providers start the hypervisor themselves.
 """
@@ -21,7 +21,7 @@ from halab.errors import DONE, RefusedError
 from halab.provider import Call, Props, ProviderError
 
 
-class Containers(LibvirtProvider):
+class EmbeddedLibvirt(LibvirtProvider):
     """Starts the embedded hypervisor at its first operation, and stops it when the last object is deleted."""
 
     def __init__(self) -> None:
@@ -31,9 +31,9 @@ class Containers(LibvirtProvider):
     def _hypervisor(self) -> Hypervisor:
         uri = super()._configured().uri
         folder = Path(parse_qs(urlsplit(uri).query).get("socket", ["/"])[0]).parent.parent.parent
-        hypervisor = Hypervisor(folder.name, folder.parent.parent, kvm=False, containers=True)
+        hypervisor = Hypervisor(folder.name, folder.parent.parent, containers=uri.startswith("lxc"))
         if hypervisor.uri != uri:
-            raise HypervisorError(f"{uri} is not the address of an embedded hypervisor with containers")
+            raise HypervisorError(f"{uri} is not the address of an embedded hypervisor")
         return hypervisor
 
     def _configured(self) -> Host:
@@ -77,7 +77,7 @@ class Commands(CommandProvider):
 
     def _enter(self, stack: str) -> None:
         try:
-            hypervisor = Hypervisor(stack, kvm=False, containers=True)
+            hypervisor = Hypervisor(stack)
             hypervisor.start()
             hypervisor.enter_thread()
         except HypervisorError as error:
@@ -89,5 +89,5 @@ def serve(package: str, engine: str) -> int:
     """`engine`: the address of the Pulumi CLI."""
     if package not in OWN:
         raise RefusedError(f"PACKAGE: {package!r}: there are {', '.join(OWN)}")
-    plugin.run(Containers() if package == "libvirt" else Commands(), OWN[package], engine)
+    plugin.run(EmbeddedLibvirt() if package == "libvirt" else Commands(), OWN[package], engine)
     return DONE

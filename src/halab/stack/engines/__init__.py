@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+import shlex
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
+from halab import project
 from halab.components import plugins
 from halab.errors import RefusedError
 from halab.host import pulumi_cli
@@ -66,6 +68,8 @@ def runner(
     if engine.name == "cli":
         from halab.stack.engines.cli import PulumiCli
 
+        if hypervisor.embedded and not has_plugins(workspace.project):
+            plugins.install(pulumi_cli.home(), workspace.project, shlex.quote(str(project.own() / "halab")))
         return PulumiCli(workspace, environment(workspace, hypervisor.uri, domain_type), parallel)
     from halab.stack.engines.embedded import Embedded
 

@@ -1,0 +1,30 @@
+"""The verification with which a plain `pulumi up` ends."""
+
+from __future__ import annotations
+
+from halab.components import invocation
+from halab.errors import HalabError
+from halab.screen.progress import Callback
+from halab.stack.connection import Connection
+from halab.stack.workspace import Workspace
+from halab.status import waiting
+from halab.verify import command as verify
+
+
+def accept(workspace: Workspace, *, booting: bool) -> None:
+    """Raises HalabError unless the cloud passes every check. `booting`: whether the update has powered nodes on."""
+    stack = workspace.stack
+    show = invocation.progress()
+    if booting:
+        show("waiting for the services of the nodes that were started")
+        waiting.health(workspace, wait=True)
+    show("verifying the cloud")
+    with Connection(workspace) as connection:
+        report = verify.run(connection, Callback(None), settling=verify.SETTLING)
+    if report.ok:
+        invocation.info(f"{stack} is verified: {report.summary}")
+        return
+    lines = [f"{stack} is built, but failed its verification: {report.summary}"]
+    lines += [f"FAILED {finding.check}: {finding.evidence}" for finding in report.findings if not finding.ok]
+    lines += [f"next: {command}" for command in report.next_commands]
+    raise HalabError("\n".join(lines))

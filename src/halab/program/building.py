@@ -1,0 +1,40 @@
+"""Builds the images that a plain `pulumi up` lacks, with their progress in Pulumi's display."""
+
+from __future__ import annotations
+
+from halab import image
+from halab.components import invocation
+from halab.errors import RefusedError
+from halab.image import cache, spec
+from halab.stack import pinned
+from halab.stack.deployed import Deployed
+from halab.stack.workspace import Workspace
+
+#: A layer's progress is shown in steps of so many percent: without a terminal, each is a line.
+_STEP = 20
+
+
+def missing(workspace: Workspace, deployed: Deployed, *, containers: bool) -> dict[str, spec.Layer]:
+    """By the image's name."""
+    kept = pinned.kept(workspace, deployed, containers=containers)
+    names = [name for name in pinned.names(workspace.topology) if name not in kept]
+    layers = {name: pinned.layer(workspace, name, containers=containers) for name in names}
+    return {name: layer for name, layer in layers.items() if cache.built(layer) is None}
+
+
+def build(stack: str, layers: dict[str, spec.Layer]) -> None:
+    """Raises RefusedError."""
+    show = invocation.progress()
+    shown: dict[str, int] = {}
+
+    def report(progress: image.Progress) -> None:
+        percent = int(100 * progress.done) // _STEP * _STEP
+        if shown.get(progress.layer) != percent:
+            shown[progress.layer] = percent
+            show(f"image {progress.layer}: {percent} %, {progress.text}")
+
+    show(f"building the images {', '.join(layers)}, once for this host")
+    try:
+        image.build(layers.values(), report)
+    except image.ImageBuildError as error:
+        raise RefusedError(f"{stack}: {error}") from None
