@@ -138,6 +138,7 @@ class NetworksArgs(TypedDict, total=False):
     outer: str
     open: Sequence[OpenService]
     egress: bool
+    host_link: bool
 
 
 class ClusterArgs(TypedDict, total=False):

@@ -92,9 +92,16 @@ class Lab(pulumi.ComponentResource):
             for host in topology.stack.hosts or (None,)
         }
         self.fabric = next(iter(fabrics.values()))
+        has_layers = domain_type != "lxc" and not topology.stack.hosts and not self._prefix
+        layers = [self._snapshot_layers()] if has_layers else []
         self.machines = {
             node.name: Machine(
-                fabrics[topology.host_of(node.name)], node, seed(topology, node, secrets), domain_type, child
+                fabrics[topology.host_of(node.name)],
+                node,
+                seed(topology, node, secrets),
+                domain_type,
+                child,
+                below_disk=layers,
             )
             for node in topology.nodes
         }
@@ -104,6 +111,8 @@ class Lab(pulumi.ComponentResource):
             fenced = topology.stack.cluster.fencing is Fencing.XVM and topology.clusters
             after = [self._fence_daemon()] if fenced else []
         after += [self._egress_router()] if topology.stack.networks.egress else []
+        if topology.stack.networks.host_link and plugins.is_embedded(uri, self.name):
+            after.append(self._host_link())
         with_provider = pulumi.ResourceOptions(parent=self, providers=[self._commands])
         self.bootstrap = Bootstrap(plan, topology, secrets, self.machines, after, with_provider)
         self._ready = self._readiness(plan)
@@ -261,6 +270,34 @@ class Lab(pulumi.ComponentResource):
                 replace_on_changes=["stdin"],
                 replace_with=[network],
             ),
+        )
+
+    def _host_link(self) -> local.Command:
+        network = self.fabric.networks[self._topology.cloud.key]
+        halab = invocation.project_halab()
+        return local.Command(
+            f"{self._prefix}{naming.HOST_LINK}",
+            create=f"{halab} host-link start --stack {self.name}",
+            delete=f"{halab} host-link stop --stack {self.name}",
+            add_previous_output_in_env=False,
+            logging=local.Logging.STDERR,
+            opts=pulumi.ResourceOptions(
+                parent=self,
+                provider=self._commands,
+                depends_on=[network],
+                delete_before_replace=True,
+                replace_with=[network],
+            ),
+        )
+
+    def _snapshot_layers(self) -> local.Command:
+        """Stands for what snapshots leave in the pool. It is deleted after the nodes' disks, and before the pool."""
+        return local.Command(
+            naming.LAYERS,
+            delete=f"{invocation.project_halab()} sweep-layers --stack {self.name}",
+            add_previous_output_in_env=False,
+            logging=local.Logging.STDERR,
+            opts=pulumi.ResourceOptions(parent=self, provider=self._commands, depends_on=[self.fabric.pool]),
         )
 
     def _command_provider(self) -> Provider:

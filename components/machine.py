@@ -158,9 +158,16 @@ class Machine(pulumi.ComponentResource):
     """One node: its root volume, seed and domain. A change of its definition rebuilds it with an empty disk."""
 
     def __init__(
-        self, fabric: Fabric, node: Node, seed: Seed, domain_type: str, opts: pulumi.ResourceOptions | None = None
+        self,
+        fabric: Fabric,
+        node: Node,
+        seed: Seed,
+        domain_type: str,
+        opts: pulumi.ResourceOptions | None = None,
+        *,
+        below_disk: Iterable[pulumi.Resource] = (),
     ) -> None:
-        """`domain_type`: "kvm", "qemu" or, for a container, "lxc"."""
+        """`domain_type`: "kvm", "qemu" or, for a container, "lxc". `below_disk` is deleted after the root volume."""
         name = f"{fabric.prefix}{node.name}"
         super().__init__("halab:libvirt:Machine", name, opts=opts)
         self.node = node
@@ -180,7 +187,7 @@ class Machine(pulumi.ComponentResource):
             f"{name}-root",
             pool=fabric.pool.name,
             **kind.volume,
-            opts=_options(self, fabric.provider, ["*"], replacement_trigger=defined.epoch),
+            opts=_options(self, fabric.provider, ["*"], replacement_trigger=defined.epoch, depends_on=list(below_disk)),
         )
         macs = {nic.network: nic.mac for nic in node.nics} | dict(defined.nics)
         networks = [fabric.networks[key] for key in macs]

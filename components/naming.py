@@ -14,6 +14,8 @@ from halab.components.topology import Topology
 from halab.components.variant import LabHost
 
 CLOUD_TYPE = "halab:lab:Lab"
+#: Resources that a targeted run must include, because nodes and steps depend on them.
+LAYERS, HOST_LINK = "snapshot-layers", "host-link"
 
 
 def cloud_name(resource: str, args: Mapping[str, object], stack: str) -> str:

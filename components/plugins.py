@@ -17,8 +17,12 @@ OWN: Mapping[str, str] = {"libvirt": "0.5.4-halab", "command": "1.2.1-halab"}
 
 def version(package: str, uri: str, cloud: str) -> str | None:
     """The plugin version for a cloud at this libvirt URI; None leaves the choice to the package's SDK."""
-    embedded = uri.startswith("lxc") or uri.endswith(f"/stacks/{cloud}/run/libvirt/libvirt-sock")
-    return OWN[package] if embedded else None
+    return OWN[package] if is_embedded(uri, cloud) else None
+
+
+def is_embedded(uri: str, cloud: str) -> bool:
+    """Whether the URI is that of the cloud's embedded hypervisor."""
+    return uri.startswith("lxc") or uri.endswith(f"/stacks/{cloud}/run/libvirt/libvirt-sock")
 
 
 def install(home: Path, project: Path, halab: str) -> None:

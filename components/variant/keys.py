@@ -150,6 +150,7 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
                 "the services that the gateways expose, if the stack has them",
             ),
             "egress": (Flag(), "whether nodes and instances reach the networks beyond this host"),
+            "host_link": (Flag(), "whether [every program on this host](pulumi.md#other-providers) reaches the cloud"),
         },
     ),
     "cluster": _defaults(

@@ -172,13 +172,14 @@ class Networks:
     """`cloud` joins all nodes; `outer` is the outside, where only gateways have a foot. None: derived from the name.
 
     `open`: what of the cloud the outside reaches, where it runs. `egress`: whether nodes and instances reach what
-    this host reaches.
+    this host reaches. `host_link`: whether this host's own programs reach the cloud network.
     """
 
     cloud: IPv4Network | None = None
     outer: IPv4Network | None = None
     open: tuple[Service, ...] = (Service.NOVA, Service.HORIZON, Service.CONSOLE)
     egress: bool = False
+    host_link: bool = False
 
 
 @dataclass(frozen=True, slots=True)

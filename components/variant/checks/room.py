@@ -52,3 +52,6 @@ def fork(stack: Stack) -> Iterator[Finding]:
     if stack.cloud != stack.name and stack.hypervisor.uri != "embedded":
         rule = "a fork has the original's names and addresses, so hypervisor: {uri: embedded} is needed"
         yield Finding("cloud", stack.cloud, rule, ("hypervisor.uri",))
+    if stack.cloud != stack.name and stack.networks.host_link:
+        rule = "a fork has the original's addresses, so the host cannot tell them apart; use ./halab env"
+        yield Finding("networks.host_link", True, rule, ("cloud",))

@@ -24,7 +24,7 @@ from halab.host.budget import Use
 from halab.host.capacity import occupied
 from halab.image import cache
 from halab.provider import ProviderError
-from halab.stack import claims, egress, nodes, objects, pinned
+from halab.stack import claims, egress, host_link, nodes, objects, pinned
 from halab.stack.claims import EMBEDDED, Claim, Taken
 from halab.stack.deployed import Deployed
 from halab.stack.destroyed import is_destroyed
@@ -65,6 +65,9 @@ def look(workspace: Workspace, at: str, emulated: bool, deployed: Deployed | Non
             "another user's, take another name (./halab new NAME); if it is yours, set HALAB_STATE as it was"
         )
         return Obstacles((taken,), tuple(shortages), frozenset({taken}))
+    if at == EMBEDDED:
+        overlaps = tuple(_link_clashes(workspace))
+        return Obstacles(overlaps, tuple(shortages), frozenset(overlaps))
     strangers = {_strange(one, at): one.kind for one in bearing if one.stranger}
     clashes = (*strangers, *_clashes(workspace, at, others, bearing, _made(workspace, deployed)))
     # what is in the stack's pool takes no place of a volume of its own
@@ -224,8 +227,6 @@ def _clashes(
 ) -> Iterator[str]:
     mine = Claim.of(workspace.topology, at)
     theirs = [claim for one in others if (claim := one.claim)]
-    if at == EMBEDDED:
-        return
     own_ones = [one for one in bearing if not one.stranger]
     if own_ones and not made:
         more = f" and {len(own_ones) - 1} more" if own_ones[1:] else ""
@@ -240,6 +241,20 @@ def _clashes(
                 f"networks.{network.key}: this host already has a bridge {network.bridge}, which belongs to no "
                 "libvirt network"
             )
+
+
+def _link_clashes(workspace: Workspace) -> Iterator[str]:
+    """The host link adds a route to this host, which must not hide another."""
+    if not workspace.topology.stack.networks.host_link:
+        return
+    cidr = workspace.topology.cloud.cidr
+    for route in _not({host_link.device(workspace)}, routes.routes()):
+        if route.cidr.overlaps(cidr):
+            yield (
+                f"networks.host_link: true: the cloud's network {cidr} overlaps this host's route {route.cidr} "
+                f"({route.bridge or 'no device'}); choose another networks.cloud"
+            )
+            return
 
 
 def _where_its_state_is(workspace: Workspace) -> str:
@@ -262,7 +277,7 @@ def _not(bridges: set[str], taken: Iterable[Taken]) -> list[Taken]:
 
 def _instead(workspace: Workspace, at: str, clash: str, override: str) -> str:
     """Where networks would not clash, for the stack file."""
-    if not clash.startswith("networks."):
+    if at == EMBEDDED or not clash.startswith("networks."):
         return ""
     networks = workspace.topology.networks
     taken = _not({network.bridge for network in networks}, in_use(at))

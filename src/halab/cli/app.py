@@ -32,7 +32,7 @@ app = typer.Typer(
 _COMMANDS = (
     *("up", "stop", "down", "recover", "replace", "fork", "new", "schema", "list", "prune", "preview", "status"),
     *("dashboard", "verify", "compare", "env", "open", "ssh", "console", "logs", "node", "doctor", "graph", "bench"),
-    *("test", "plugin", "upload", "egress", "host"),
+    *("test", "plugin", "upload", "egress", "host", "host_link", "layers"),
 )
 for name in _COMMANDS:
     if hasattr(module := import_module(f"halab.cli.{name}"), "register"):

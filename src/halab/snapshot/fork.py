@@ -82,5 +82,6 @@ def document(original: str, first: Workspace) -> str:
     stack = tree(original.encode())["config"][CONFIG_KEY]
     stack["cloud"] = first.topology.stack.cloud
     stack["hypervisor"] = {**(stack.get("hypervisor") or {}), "uri": "embedded"}
+    (stack.get("networks") or {}).pop("host_link", None)
     head = f"# A fork of {first.stack} (./halab fork): nodes and libvirt objects have its names and addresses.\n"
     return head + str(yaml.safe_dump({"config": {CONFIG_KEY: stack}}, sort_keys=False))

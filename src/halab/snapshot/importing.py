@@ -180,6 +180,8 @@ def _description(offer: Offer, stack: str) -> str:
         changes["hypervisor.uri"] = hypervisors.EMBEDDED
     if found.host.domain_type == nodes.EMULATED and hypervisor.domain_type == "auto":
         changes["hypervisor.domain_type"] = nodes.EMULATED
+    if _stack(found.stack, description).networks.host_link:  # A file from elsewhere must not add routes to this host.
+        changes["networks.host_link"] = False
     for key, value in changes.items():
         description = edit.put(description, ("config", CONFIG_KEY, *key.split(".")), value)
     return DERIVED + description.removeprefix(DERIVED).removeprefix("\ufeff")

@@ -24,6 +24,7 @@ from halab.stack.keys import read_seed
 from halab.stack.workspace import DESCRIPTION, Workspace, write_text
 
 _PROVIDER = "pulumi:providers:libvirt"
+_OWN_COMMANDS = "(fence-daemon|egress|host-link) (start|stop)|sweep-layers"
 _TYPES = ("libvirt:", "command:", _PROVIDER, "pulumi:providers:command")
 
 
@@ -81,7 +82,7 @@ def _confined(resource: Resource, stack: str, uri: str) -> Resource:
         kept = {key: value for key, value in properties.items() if key not in ("interpreter", "environment", "dir")}
         for key in ("create", "update", "delete"):
             command = str(unwrap(kept.pop(key, "")))
-            if own := re.search(rf" (fence-daemon|egress) (start|stop) --stack {re.escape(stack)}$", command):
+            if own := re.search(rf" ({_OWN_COMMANDS}) --stack {re.escape(stack)}$", command):
                 kept[key] = f"./halab{own[0]}"
         return kept
 

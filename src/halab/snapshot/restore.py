@@ -22,7 +22,7 @@ from halab.snapshot.live import Live, pool_folder, uuid_of
 from halab.snapshot.manifest import DamagedError, Manifest
 from halab.snapshot.site import Site
 from halab.snapshot.store import Snapshot
-from halab.stack import egress, fence_daemon, intent, pinned, undo
+from halab.stack import egress, fence_daemon, host_link, intent, pinned, undo
 from halab.stack.connection import Connection, connected
 from halab.stack.intent import Intent, Phase
 from halab.stack.keys import read_seed
@@ -110,6 +110,7 @@ def _apply(site: Site, snapshot: Snapshot, found: Manifest) -> None:
             # as it was saved, which its file may not say any more
             site.workspace = workspace.as_deployed()
             egress.converge(site.workspace, site.uri)
+            host_link.converge(site.workspace, site.uri)
             held.put_back(site.workspace, found.record.get("held", {}))
         if boots:
             with site.step(f"{len(nodes)} {'containers' if found.containers else 'VMs'} started"):

@@ -18,7 +18,7 @@ from halab.embedded.providers.libvirt.host import Host, api, find
 from halab.embedded.providers.libvirt.network import network_xml, stop_bridgeless
 from halab.embedded.providers.libvirt.xml import node, render
 from halab.errors import HalabError, RefusedError
-from halab.stack import egress
+from halab.stack import egress, host_link
 from halab.stack.claims import on_this_host
 from halab.stack.deployed import DOMAIN, NETWORK, Deployed
 from halab.stack.hosts import attachment, shell
@@ -44,6 +44,7 @@ def repair(workspace: Workspace, choice: Choice, deployed: Deployed) -> list[str
     if fence.setting("interface") in found and not fence.held:
         fence.start(prefix or ())
     egress.resume(workspace, choice.uri)
+    host_link.converge(workspace, choice.uri)
     if found:
         workspace.note(verified="")
     return list(found.values())

@@ -8,7 +8,7 @@ from pathlib import Path
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.embedded.providers.libvirt.host import api
 from halab.provider import ProviderError
-from halab.stack import egress, nodes
+from halab.stack import egress, host_link, nodes
 from halab.stack.claims import on_this_host
 from halab.stack.hosts import attachment
 from halab.stack.hypervisors import Choice, every, opened
@@ -27,6 +27,8 @@ def hypervisor(workspace: Workspace, choice: Choice, domain_type: str) -> Hyperv
         embedded = Hypervisor(workspace.stack, workspace.state, kvm, containers=containers)
         embedded.start()
         egress.resume(workspace, embedded.uri)
+        host_link.prepare(workspace)
+        host_link.converge(workspace, embedded.uri)
         return embedded
     for uri in every(workspace.topology, choice.uri):
         provide_mac_folder(uri)

@@ -6,21 +6,18 @@ they are.
 
 from __future__ import annotations
 
-import os
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from halab import children
 from halab.embedded.hypervisor.links import links
-from halab.embedded.hypervisor.namespaces import in_network, inside, tail
+from halab.embedded.hypervisor.namespaces import host_network, in_network, own_network, tail
 from halab.embedded.hypervisor.paths import HypervisorError, Paths
 from halab.host.processes import Process, end, processes_with
 from halab.host.waiting import wait_for
 
 PROGRAM = "slirp4netns"
 _SETUP = Path(__file__).with_suffix(".sh")
-#: Where the host's network namespace is mounted in an embedded hypervisor.
-_OUTSIDE = "run/host-network"
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +62,10 @@ class Egress:
         """Does nothing if it runs and is on its bridge."""
         if self.processes() and self.links().get(config.port) == config.bridge:
             return
-        namespaces = {"INSIDE": f"/proc/{self.holder.pid}/ns/net" if self.holder else _own(), "OUTSIDE": self.outside()}
+        namespaces = {
+            "INSIDE": f"/proc/{self.holder.pid}/ns/net" if self.holder else own_network(),
+            "OUTSIDE": self.outside(),
+        }
         if not namespaces["OUTSIDE"]:
             raise HypervisorError(
                 f"the egress router of stack {self.paths.stack} cannot be started from inside the cloud's network; "
@@ -88,21 +88,8 @@ class Egress:
             raise HypervisorError(f"the egress router of stack {self.paths.stack} did not start: {tail(log)}")
 
     def outside(self) -> str:
-        """The path of the host's network namespace, or "" if it is unknown.
-
-        An engine runs its commands in the stack's namespace, so a call from outside keeps the host's for them.
-        """
-        if self.holder is None:
-            return _own()
-        kept, own = Path(f"/proc/{self.holder.pid}/root", _OUTSIDE), os.stat(_own())
-        if kept.exists() and kept.stat().st_dev == own.st_dev:
-            return str(kept)
-        if own.st_ino == self.holder.netns:
-            return ""
-        kept.touch()
-        if (done := children.ask([*inside(self.holder), "mount", "--bind", _own(), f"/{_OUTSIDE}"])).returncode:
-            raise HypervisorError(f"stack {self.paths.stack} cannot keep the host's network: {done.stderr.strip()}")
-        return str(kept)
+        """The path of the host's network namespace, or "" if it is unknown."""
+        return host_network(self.holder) if self.holder else own_network()
 
     def stop(self) -> None:
         if left := end(self.processes, grace=2.0):
@@ -111,8 +98,3 @@ class Egress:
     def remove(self) -> None:
         self.stop()
         self._link.unlink(missing_ok=True)
-
-
-def _own() -> str:
-    """The calling thread's network namespace, as a path that other processes can open."""
-    return f"{os.path.realpath('/proc/thread-self')}/ns/net"

@@ -12,6 +12,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from halab import children
+from halab.embedded.hypervisor import host_link
 from halab.embedded.hypervisor.daemons import START_LIMIT, answers, lay_out, qemu_gid, start_daemon
 from halab.embedded.hypervisor.egress import Egress
 from halab.embedded.hypervisor.fence import Fence, FenceConfig
@@ -107,6 +108,11 @@ class Hypervisor:
         with self._locked():
             self.fence.remove()
 
+    def unlink_host(self) -> None:
+        """Delete the host link, if there is one."""
+        if holder := _role(self.processes(), "holder"):
+            host_link.disconnect(holder)
+
     def stop(self) -> list[str]:
         """End every process of the stack, its VMs too: with the last one the namespaces, mounts and bridges vanish.
 
@@ -173,6 +179,7 @@ class Hypervisor:
         processes = self.processes()
         netns = self._recorded_netns(processes)
         Egress(self.paths).stop()
+        self.unlink_host()  # The kernel would delete it with the namespace, but only in the background.
         # libvirtd first, lest it note as a crash what is an end; then its VMs, the logs they write, the namespaces
         self.fence.stop()
         for process in _with_role(processes, ("lxc",)):

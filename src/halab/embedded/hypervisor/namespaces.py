@@ -14,6 +14,8 @@ from halab.host.processes import Process
 
 SETUP = Path(__file__).with_name("namespace.sh")
 _CLONE_NEWNET = 0x40000000
+#: Where the host's network namespace is mounted in a stack's mount namespace.
+_OUTSIDE = "run/host-network"
 
 
 def inside(process: Process) -> list[str]:
@@ -51,6 +53,29 @@ def hold(paths: Paths, neighbour: Process | None, *, kvm: bool, gid: int, lock: 
         done = children.run(command, stdout=out, stderr=out, env=environment, cwd="/", pass_fds=(lock,))
     if done.returncode:
         raise HypervisorError(f"cannot create the namespaces of stack {paths.stack}: {tail(log)}")
+
+
+def host_network(holder: Process) -> str:
+    """The path of the host's network namespace, or "" if it is unknown. Raises HypervisorError.
+
+    An engine runs its commands in the stack's namespace, so a call from outside keeps the host's for them.
+    """
+    kept = Path(f"/proc/{holder.pid}/root", _OUTSIDE)
+    own = os.stat(own_network())
+    if kept.exists() and kept.stat().st_dev == own.st_dev:
+        return str(kept)
+    if own.st_ino == holder.netns:
+        return ""
+    kept.touch()
+    mount = children.ask([*inside(holder), "mount", "--bind", own_network(), f"/{_OUTSIDE}"])
+    if mount.returncode:
+        raise HypervisorError(f"the stack's hypervisor cannot keep the host's network: {mount.stderr.strip()}")
+    return str(kept)
+
+
+def own_network() -> str:
+    """The calling thread's network namespace, as a path that other processes can open."""
+    return f"{os.path.realpath('/proc/thread-self')}/ns/net"
 
 
 def tail(log: Path, lines: int = 3) -> str:
