@@ -10,6 +10,43 @@ from halab.components.steps import Step, on
 from halab.components.topology import Topology
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
+_KEEP_TIME = "/usr/local/lib/halab/keep-time.sh"
+_BUTTONS = "/usr/local/lib/halab/acpi"
+_UNIT = """[Unit]
+Description={description}
+
+[Service]
+{commands}
+Restart=on-failure
+RestartSec=5
+
+[Install]
+WantedBy=multi-user.target
+"""
+
+
+def _unit(name: str, description: str, *commands: str) -> File:
+    return File(
+        f"/etc/systemd/system/{name}.service", _UNIT.format(description=description, commands="\n".join(commands))
+    )
+
+
+#: Only VMs start these units. The image loads no driver by itself, and runs no logind that would watch the button.
+_HARDWARE = (
+    _unit(
+        "halab-power-button",
+        "Shut down when the power button is pressed",
+        "ExecStartPre=/sbin/modprobe --all button evdev",
+        f"ExecStart=/usr/bin/busybox acpid -d -c {_BUTTONS}",
+    ),
+    File(
+        f"{_BUTTONS}/PWRF/00000080",
+        "#!/bin/sh\nexec systemctl --no-block start --job-mode=replace-irreversibly poweroff.target\n",
+        mode=0o755,
+    ),
+    _unit("halab-time", "Keep the time of day with the host's", f"ExecStart={_KEEP_TIME}"),
+    File(_KEEP_TIME, (Path(__file__).parent / "files" / "keep_time.sh").read_text(), mode=0o755),
+)
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
@@ -20,7 +57,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     found: list[Step] = []
     names = File("/etc/hosts", hosts(topology))
     for node in topology.nodes:
-        ready = Step(on(RECIPE, "ready", node.name), node.name, RECIPE, "ready", files=(names,), timeout=900)
+        ready = Step(on(RECIPE, "ready", node.name), node.name, RECIPE, "ready", files=(names, *_HARDWARE), timeout=900)
         secrets = Step(
             on(RECIPE, "secrets", node.name), node.name, RECIPE, "secrets", after=frozenset({ready.name}), timeout=120
         )

@@ -17,6 +17,15 @@ mark_emulation() {
     fi
 }
 
+# A container has no power button, and its clock is the host's.
+hardware() {
+    if in_container; then return; fi
+    # systemd reads a new unit by itself.
+    if has_started halab-time.service; then reload_units; fi
+    converge_unit halab-power-button.service /etc/systemd/system/halab-power-button.service
+    converge_unit halab-time.service /etc/systemd/system/halab-time.service /usr/local/lib/halab/keep-time.sh
+}
+
 ready() {
     local result=/run/cloud-init/result.json
     retry_until 600 "cloud-init's result" test -e "$result"
@@ -25,6 +34,7 @@ ready() {
     fi
     keepalive
     mark_emulation
+    hardware
     say "machine: up for $(($(ps -o etimes= -p 1))) s"
 }
 

@@ -4,25 +4,6 @@
 # start: TELEMETRY (ceilometer-compute's files, where it runs);
 # ready, on a controller: DATABASE_HOST, COUNT (computes).
 
-GUEST=/usr/share/halab/guest
-
-# A /dev/kvm that is there may still run nothing: the tiny guest has to say its boot id under it.
-kvm_works() {
-    [ -c /dev/kvm ] || return 1
-    # The guest runs on after it has spoken: how it ends says nothing.
-    grep -a -m 1 'boot id' < <(timeout 20 qemu-system-x86_64 -accel kvm -cpu host -m 128 -nodefaults -display none \
-        -serial stdio -no-reboot -kernel "$GUEST/vmlinux" -initrd "$GUEST/initrd" -append 'console=ttyS0 quiet' </dev/null)
-}
-
-virtualization() {
-    if kvm_works; then
-        printf '[libvirt]\nvirt_type = kvm\ncpu_mode = host-passthrough\n'
-    else
-        # MiB of translated code that an instance's QEMU keeps; it would take a gigabyte.
-        printf '[libvirt]\nvirt_type = qemu\ncpu_mode = none\ntb_cache_size = 64\n'
-    fi
-}
-
 # By it libvirt is let into that of other computes, and they into this one: where it looks for it (libvirtd(8)).
 libvirt_pem() {
     local folder=/etc/pki/libvirt
@@ -66,9 +47,8 @@ configure() {
         getent group "${VOLUMES%:*}" >/dev/null || groupadd --system --gid "${VOLUMES#*:}" "${VOLUMES%:*}"
         usermod --append --groups "${VOLUMES%:*}" libvirt-qemu
     fi
-    [ -e "$VIRTUALIZATION" ] || virtualization | put_file "$VIRTUALIZATION" root nova 0640
     [ -z "$INSTANCES" ] || mount_export nova "$INSTANCES"
-    say "nova-compute: configured, instances by $(sed -n 's/^virt_type = //p' "$VIRTUALIZATION")"
+    say "nova-compute: configured"
 }
 
 give_keys_to_libvirt() {

@@ -18,6 +18,7 @@ from halab.components.services import (
     openstack,
     ovn,
     rbd,
+    virtualization,
 )
 from halab.components.services.openstack import NOVA
 from halab.components.steps import Step, configured, contents, on
@@ -25,8 +26,6 @@ from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("nova-compute.sh"), (openstack.DATABASE, nova_novncproxy.PEM, nfs.MOUNT))
-#: What the node finds out about itself: whether KVM works there.
-VIRTUALIZATION = "/etc/nova/halab-virtualization.conf"
 #: The folder of instances, and its NFS export: a compute that is lost or left takes no disk with it. With Ceph the
 #: folder is the compute's own, and has no disks.
 INSTANCES, EXPORT = "/var/lib/nova/instances", "/srv/halab/nova"
@@ -154,7 +153,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     wait = evacuator.wait(topology, node)
     needs = str(Service.CEILOMETER_COMPUTE) if Service.CEILOMETER_COMPUTE in node.services else ovn.METADATA_AGENT
     own = config_path(node)
-    command = f"/usr/bin/nova-compute --config-file {own} --config-file {VIRTUALIZATION}"
+    command = f"/usr/bin/nova-compute --config-file {own} --config-file {virtualization.CONFIG}"
     return (
         File(own, config(topology, node), "root", NOVA.user, 0o640),
         # Nova takes a host with another identity for another compute of the same name, and refuses it.
@@ -195,7 +194,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     accounts = (rbd.NOVA, rbd.CINDER) if rbd.used(topology) else ()
     everywhere = {
         "CA_FILE": openstack.CA_FILE,
-        "VIRTUALIZATION": VIRTUALIZATION,
+        "VIRTUALIZATION": virtualization.CONFIG,
         "AGENT": _AGENT,
         "VOLUMES": f"cinder:{nfs.CINDER_ID}" if topology.running(Service.VOLUME) and not accounts else "",
         **nova_novncproxy.placed(topology, "libvirt-qemu"),
@@ -238,13 +237,14 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         configures = {on(ceilometer_compute.RECIPE, "configure", node.name)} if telemetry else set()
         # A compute that is too busy to greet its cluster within ten seconds is fenced.
         joined = {f"remote.joined@{one.members[0].name}" for one in topology.clusters if node in one.remotes}
+        accelerator = virtualization.step(node)
         agent_start = Step(
             name=on(RECIPE, "agent", node.name),
             node=node.name,
             recipe=RECIPE,
             action="agent",
             env={**env, **contents(files)},
-            after=frozenset({configure.name, "chassis.ready", *joined}),
+            after=frozenset({configure.name, accelerator.name, "chassis.ready", *joined}),
             timeout=openstack.START_LIMIT + 60,
         )
         start = Step(
@@ -256,7 +256,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             after=frozenset({agent_start.name, *conductors, *configures}),
             timeout=openstack.START_LIMIT + 60,
         )
-        found += [configure, agent_start, start]
+        found += [configure, accelerator, agent_start, start]
     ready = Step(
         name=f"{Service.COMPUTE}.ready",
         node=asked.name,

@@ -44,7 +44,7 @@ def status(
         return run(found, as_json=as_json)
     from halab.screen import text
     from halab.stack import nodes
-    from halab.status import advice, display, document
+    from halab.status import advice, display, document, instances
 
     with options.cloud(found) as cloud:
         report, kind = cloud.status(), nodes.foreseen(found)
@@ -52,7 +52,7 @@ def status(
     if as_json:
         print(json.dumps({**document.document(report), "domain_type": kind.domain_type, "next": command}, indent=1))
     else:
-        text.console().print(f"{kind}\n")
+        text.console().print(str(kind), *instances.summary(report.virtualization), "", sep="\n")
         text.console().print(display.screen(report))
         if command:
             options.reporter().say(f"next: {command}")

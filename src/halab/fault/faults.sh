@@ -18,12 +18,13 @@ unblock_ports() { for port; do for end in sport dport; do ip rule delete ipproto
 # The mark in /run goes with a restart, after which the clock is the hypervisor's again.
 skew_clock() {
     echo "$1" >"/run/$ID"
+    : >"/run/halab-time-held.$ID" # or halab-time.service would correct the clock
     date --set="$1 seconds"
 }
 restore_clock() {
     [[ -s /run/$ID ]] || return 0
     date --set="$((-$(<"/run/$ID"))) seconds"
-    rm "/run/$ID"
+    rm -f "/run/$ID" "/run/halab-time-held.$ID"
 }
 
 kill_process() { pkill -KILL -x "$1" || { echo "no process is named $1" >&2 && false; }; }

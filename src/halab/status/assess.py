@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from halab.components.topology import Topology
 from halab.components.variant import Service
-from halab.status import clusters, proxies, services
+from halab.status import clusters, instances, proxies, services
 from halab.status.answers import CloudAnswer, NodeAnswer
 from halab.status.limits import limits
 from halab.status.members import frozen_units
@@ -43,9 +43,10 @@ def report(
         ),
         fencing=tuple(line for one, state in known for line in clusters.fence_lines(topology, one, state, proofs)),
         clusters=tuple(f"{name}: quorum, coordinator {state.dc}" for name, state in states.items() if state.quorum),
-        problems=(*settings, *_frozen(topology, answers), *cloud.stranded),
+        problems=(*settings, *_frozen(topology, answers), *cloud.stranded, *instances.lost_kvm(topology, answers)),
         limits=limits(topology, containers=containers),
         history=tuple(line for state in states.values() for line in clusters.history(state)),
+        virtualization=tuple(instances.virtualization(topology, answers)),
     )
 
 

@@ -84,6 +84,12 @@ for service in $SERVICES; do
             aside ceph_daemon ceph-osd status
             aside limited ceph-status ceph status --format json
             ;;
+        nova-compute)
+            section virtualization
+            sed -n 's/^virt_type = /virt_type /p' /etc/nova/halab-virtualization.conf 2>/dev/null
+            sed 's/^/why /' /var/lib/halab/no-kvm 2>/dev/null
+            if [ -c /dev/kvm ]; then echo "device /dev/kvm"; fi
+            ;;
         nfs)
             if [ /srv/halab -ef /srv/halab-shared ]; then section shared; fi
             ;;

@@ -156,6 +156,15 @@ class FenceLine:
 
 
 @dataclass(frozen=True, slots=True)
+class Virtualization:
+    """How a compute runs instances. `virt_type`: kvm, qemu or unknown. `why` is the reason for emulation."""
+
+    node: str
+    virt_type: str
+    why: str
+
+
+@dataclass(frozen=True, slots=True)
 class Report:
     """`problems` belong to no single line. `history` holds past failures and `warnings` dangers; neither counts
     against health."""
@@ -170,6 +179,7 @@ class Report:
     limits: tuple[Limit, ...] = ()
     history: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
+    virtualization: tuple[Virtualization, ...] = ()
 
     @property
     def health(self) -> Health:

@@ -123,4 +123,5 @@ def scope(workspace: Workspace, node: Node) -> tuple[str, ...]:
     image = pinned.recorded(workspace).get(node.image)
     uploads = [*image.uploads(node.image)] if isinstance(image, Image) else []  # new after ./halab image update
     uploads = [naming.on_host(name, workspace.topology, workspace.topology.host_of(node.name)) for name in uploads]
-    return (*uploads, *(f"{node.name}-{part}" for part in ("root", "seed", "domain")), *sorted(steps))
+    machine = (f"{node.name}-{part}" for part in ("root", "seed", "domain"))
+    return (*uploads, naming.LAYERS, naming.HOST_LINK, *machine, *sorted(steps))

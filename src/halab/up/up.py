@@ -8,6 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
 from halab.admission import admission, doctor, hosts, impact, moves, sharing
+from halab.components import naming
 from halab.components.hosts import machines
 from halab.components.variant import stack_file
 from halab.components.variant.problems import did_you_mean, shown
@@ -98,7 +99,8 @@ def _targets(workspace: Workspace, until: tuple[str, ...]) -> tuple[str, ...]:
     router = ["egress-router"] if workspace.topology.stack.networks.egress else []
     attached = [f"host.attach@{machine.name}" for machine in machines(workspace.topology)]
     attached += ["host.tunnels"] if attached else ["fencing"]
-    return (*sorted(needed | stages), "bootstrap", *attached, *router, workspace.stack, "urn:pulumi:**libvirt:**")
+    fabric = (*attached, *router, naming.LAYERS, naming.HOST_LINK, "urn:pulumi:**libvirt:**")
+    return (*sorted(needed | stages), "bootstrap", workspace.stack, *fabric)
 
 
 @dataclass
