@@ -104,7 +104,7 @@ class CloudBase(Lab):
             stored=host.stored,
         )
         all_steps = pulumi.Output.all(*(step.id for step in self.bootstrap.commands.values()))
-        all_steps.apply(lambda _: self._finish(host))
+        self._finished: pulumi.Output[None] = all_steps.apply(lambda _: self._finish(host))
 
     async def _finish(self, host: Host) -> None:
         """A verification takes a while, during which the program's other resources must get their answers."""

@@ -18,6 +18,7 @@ import pytest
 
 from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers.libvirt.host import define
+from halab.project import cache_root
 from tests.engine.cli import build, home
 from tests.engine.noted_stack import ROOT, Stack
 from tests.engine.notes import NOTES
@@ -61,6 +62,7 @@ class Hand:
         (self.stack.project / "halab").symlink_to(ROOT / "halab")
         for key, value in {**SMALL, "hypervisor": {"uri": self.libvirt, "domain_type": "qemu"}}.items():
             self.stack.edit((key,), value)
+        self.stack.file.write_text(self.stack.file.read_text() + "  halab:verify: false\n")  # No node exists.
         self.backend.mkdir(parents=True)
         self.pulumi("stack", "init", self.stack.name)
 
@@ -107,7 +109,7 @@ class Hand:
 def errors(said: str) -> list[str]:
     """The lines with which the CLI ends, of what went wrong."""
     lines = [line.strip() for line in said.partition("Diagnostics:")[2].partition("Resources:")[0].splitlines()]
-    return [line for line in lines if line and not line.startswith(("warning:", "pulumi:pulumi:Stack"))]
+    return [line for line in lines if line and not line.startswith(("warning:", "hypervisor:", "pulumi:pulumi:Stack"))]
 
 
 # What the program refuses.
@@ -119,11 +121,16 @@ def hand(installed: Path, folder: Path) -> Hand:
     return Hand(Stack(folder, "collapsed"), installed, "embedded", folder / "state" / "pulumi")
 
 
-@pytest.mark.parametrize("command", [("preview",), ("up", "--yes"), ("up", "--yes", "--skip-preview")])
-def test_a_hypervisor_that_only_halab_starts_is_one_line(hand: Hand, command: tuple[str, ...]) -> None:
-    said = errors(hand.pulumi(*command, "--stack", "collapsed", code=1))
-    advice = "run ./halab up --stack collapsed"
-    assert said == [f"error: collapsed: Pulumi cannot reach VMs on the embedded hypervisor; {advice}"]
+@needs_libvirt
+def test_a_preview_of_vms_on_the_embedded_hypervisor_says_why_they_are_emulated_and_starts_nothing(hand: Hand) -> None:
+    cache = hand.stack.folder / "cache"
+    shutil.rmtree(cache / "images")
+    (cache / "venv").symlink_to(cache_root() / "venv")
+    said = hand.pulumi("preview", "--stack", "collapsed")
+    assert "warning: nodes: emulated VMs (the stack file says so)" in said
+    assert "the update first builds the images controller" in said
+    assert not hand.stack.workspace.paths.root.exists()
+    assert not (cache / "layers").exists()
 
 
 def test_a_mistake_in_the_stack_file_is_one_line(hand: Hand) -> None:
@@ -152,7 +159,8 @@ def test_what_an_up_lacks_is_one_line(installed: Path, folder: Path, host: Hyper
     assert said.startswith(f"error: {seed}: the keys of stack collapsed are damaged")
     shutil.rmtree(folder / "cache")
     (said,) = errors(hand.up(code=1))
-    assert said.startswith("error: image controller: not built")
+    assert said.startswith(f"error: {seed}: "), "the refusal does not wait for the images"
+    assert not (folder / "cache/layers").exists()
 
 
 def vm(hand: Hand) -> libvirt.virDomain:

@@ -6,7 +6,6 @@ import fcntl
 import hashlib
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -20,6 +19,7 @@ from halab.components.topology import derive
 from halab.components.variant import Variant, load
 from halab.image.cache import cache_root
 from halab.stack.workspace import Workspace
+from tests import snippets
 from tests.engine.cli import build, home
 from tests.engine.noted_stack import ROOT
 from tests.engine.notes import NOTES
@@ -103,12 +103,9 @@ def test_what_is_no_description_is_refused_by_name(run: Run, checkout: Path) -> 
         run("pulumi preview --stack any", checkout)
 
 
-def test_the_manuals_commands_leave_the_checkout_as_it_was(run: Run, checkout: Path, state: Path) -> None:
-    section = (ROOT / "docs" / "pulumi.md").read_text()
-    block = next(block for block in section.split("```") if "stack init" in block).replace("/var/lib/halab", str(state))
-    assert "pulumi up " in block
-    # no image, no libvirtd: what is left writes as much into the checkout
-    commands = re.sub(r"./halab (image build|doctor).*", "", block).replace("pulumi up ", "pulumi preview ")
+def test_the_manuals_commands_leave_the_checkout_as_it_was(run: Run, checkout: Path) -> None:
+    _login, create, update = snippets.commands("docs/pulumi.md", "stack init alice")
+    commands = f"{create}; {update.replace('pulumi up', 'pulumi preview')}"
     assert "to create" in run(commands, checkout)
     assert run("git status --porcelain", checkout) == ""
 
@@ -118,7 +115,7 @@ def test_pulumi_new_makes_a_project_whose_stacks_can_be_brought_up(run: Run, che
         folder = tmp_path / name
         # without a stack, for which it would install a Python environment
         said = run(f"pulumi new {checkout} --generate-only --yes --name {name} --dir {folder}", tmp_path)
-        assert "./halab image build" in said
+        assert "pulumi stack init NAME && pulumi up" in said
         assert "to create" in run("pulumi stack init collapsed; pulumi preview", folder)
     assert "collapsed" in run("./halab preview --model", tmp_path / "halab")
 

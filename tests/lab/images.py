@@ -10,7 +10,7 @@ if __name__ == "__main__":
     children.terminable()
     layers = [*map(spec.root, ("controller", "compute", "storage", "gateway"))]
     if sys.argv[1:] == ["all"]:
-        layers += [spec.root("controller-full")]
+        layers += [*map(spec.root, ("controller-full", "compute-full"))]
         layers += [*map(spec.disk, ("controller", "storage", "gateway"))]
     build(layers)
     if sys.argv[1:] == ["all"]:

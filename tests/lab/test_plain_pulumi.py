@@ -17,10 +17,8 @@ import pytest
 
 from halab import children
 from halab.host.probe import virt_type
-from halab.host.waiting import wait_for
 from halab.image import build as build_images
 from halab.image import cache_root, spec
-from halab.project import ROOT
 from tests.engine.cli import build, home
 from tests.engine.example_project import changes
 from tests.lab.cli import LIMIT, Cli
@@ -71,12 +69,13 @@ def has_its_data(cloud: Cli) -> bool:
     return cloud.ssh("controller-1", DATA).split() == ["kept", "kept"]
 
 
-def test_up_makes_containers_that_pass_verify_and_a_second_up_changes_nothing(cloud: Cli) -> None:
-    assert changes(pulumi(cloud, UP)) == {"created"}
+def test_up_makes_containers_that_pass_verify_and_a_second_up_would_change_nothing(cloud: Cli) -> None:
+    output = pulumi(cloud, UP)
+    assert changes(output) == {"created"}
+    assert "collapsed is verified" in output
     assert len(cloud.containers()) == 6
-    cloud.run("verify")
     cloud.ssh("controller-1", "mysql -e 'CREATE DATABASE kept'; echo kept >/srv/halab-shared/glance/kept")
-    assert changes(pulumi(cloud, UP)) == set()
+    assert changes(pulumi(cloud, "preview")) == set()
 
 
 def test_a_compute_is_added_beside_the_other_nodes_and_a_refresh_finds_no_drift(cloud: Cli) -> None:
@@ -85,7 +84,6 @@ def test_a_compute_is_added_beside_the_other_nodes_and_a_refresh_finds_no_drift(
     pulumi(cloud, UP)
     assert cloud.containers().items() - before.items() == {("compute-2", cloud.containers()["compute-2"])}
     pulumi(cloud, "refresh --yes --skip-preview --expect-no-changes")
-    cloud.run("verify")
 
 
 def test_other_memory_for_the_controllers_is_refused_and_nothing_is_lost(cloud: Cli) -> None:
@@ -132,12 +130,12 @@ def test_neither_fifteen_days_nor_a_rebuilt_image_cost_a_node_and_taking_the_ima
     assert has_its_data(cloud)
 
 
+@pytest.mark.long
 def test_after_a_reboot_of_the_host_up_brings_back_the_nodes_and_fencing(cloud: Cli) -> None:
     assert cloud.hypervisor.stop() == []
     said = pulumi(cloud, UP)
     assert "the update starts it, the nodes and fencing" in said
     assert cloud.hypervisor.fence.listening()
-    wait_for(lambda: children.ask([ROOT / "halab", "status"], env=cloud.environment).returncode == 0, 300, interval=2)
     cloud.run("status")
     assert has_its_data(cloud)
 

@@ -71,7 +71,7 @@ def test_a_stack_reference_reads_the_outputs(example: Example) -> None:
     (reader / "Pulumi.yaml").write_text("name: reader\nruntime: python\n")
     manual = (ROOT / "docs/pulumi.md").read_text().split("```")
     (snippet,) = (block.removeprefix("python") for block in manual if "StackReference(" in block)
-    snippet = snippet.replace("halab/lab", "two-clouds/dev")
+    snippet = snippet.replace("halab/alice", "two-clouds/dev")
     (reader / "__main__.py").write_text(f"import pulumi\n{snippet}\npulumi.export('read', clouds_yaml)\n")
     example.pulumi(f"stack init dev -C {reader}")
     example.pulumi(f"{UP} -C {reader}")

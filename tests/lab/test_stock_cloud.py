@@ -6,32 +6,23 @@ import json
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
 from typing import Any
 
 import pytest
 
-from halab.image import build, cache_root, spec
-from tests.stock.host import StockHost, booted
+from halab.image import spec
+from tests.stock.host import StockHost, booted, cached
 
 pytestmark = [
     pytest.mark.long,
     pytest.mark.timeout(3 * 3600),
     pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
 ]
-LEFTOVERS = (
-    "ls -d /var/lib/halab/stacks/* /etc/apparmor.d/libvirt/libvirt-* /sys/fs/cgroup/machine/* "
-    "/sys/kernel/security/apparmor/policy/namespaces/* 2>/dev/null || true; "
-    "pgrep -a 'qemu|libvirt|virtlogd|fence_virtd' || true; "
-    "systemctl list-units --type=scope --no-legend | grep halab || true"
-)
 
 
 @contextmanager
 def lab_host(*, containers: bool) -> Iterator[StockHost]:
-    """The host has no network, so it gets the nodes' images in its cache."""
-    images = build([spec.top(name, containers=containers) for name in ("controller", "compute")])
-    places = {image: Path("/var/cache/halab", image.relative_to(cache_root())) for image in images}
+    places = cached(spec.top(name, containers=containers) for name in ("controller", "compute"))
     with booted(places, 6144, real_time=not containers) as host:
         # In real time the host is too slow for the probe behind `auto`.
         kind = f"    hypervisor: {{domain_type: {'lxc' if containers else 'kvm'}}}"
@@ -59,7 +50,8 @@ def comes_back_after_a_reboot_and_goes_without_leftovers(host: StockHost) -> Non
     assert halab(host, "up")["checks"]
     assert "before_reboot" in host.run("./halab ssh -s small controller-1 -- \"mysql -e 'SHOW DATABASES'\"")
     assert halab(host, "down")["left"] == []
-    assert host.run(LEFTOVERS) == ""
+    assert host.leftovers() == []
+    assert host.run("ls /var/lib/halab/stacks") == ""
     assert host.denials() == []
 
 

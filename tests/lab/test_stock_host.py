@@ -12,8 +12,10 @@ from typing import Any
 import pytest
 
 from halab.image import build, spec
+from tests import snippets
 from tests.engine import egress_router
-from tests.stock.host import StockHost, booted
+from tests.stock.host import StockHost, booted, cached
+from tests.stock.user import User, pulumi_cli
 
 pytestmark = [
     pytest.mark.thorough,
@@ -26,7 +28,8 @@ Seen = dict[str, Any]
 
 @pytest.fixture(scope="module")
 def host() -> Iterator[StockHost]:
-    with booted({build([spec.installed("base")])[0] / "root": Path("/srv/tree")}, memory=2048) as made:
+    tree = {build([spec.installed("base")])[0] / "root": Path("/srv/tree")}
+    with pulumi_cli() as cli, booted(tree | cli | cached([spec.disk("controller")]), memory=4096) as made:
         yield made
 
 
@@ -78,6 +81,26 @@ def test_switching_a_fork_off_leaves_the_original_confined(embedded: dict[str, S
 def test_down_leaves_no_profile_log_or_control_group(embedded: dict[str, Seen]) -> None:
     vm = embedded["embedded_vm"]
     assert embedded["container"]["left"] == vm["left"] == vm["left of the fork"] == []
+
+
+def test_the_manual_s_pulumi_commands_run_a_node_on_kvm_save_it_and_leave_nothing(host: StockHost) -> None:
+    """The short form of test_stock_pulumi.py."""
+    root = User(host)
+    root.install_pulumi()
+    root.leave_services_out()
+    assert "nodes: VMs on KVM" in root.follow("README.md", "pulumi up")
+    qemu = host.run("pgrep qemu").strip()
+    assert ENFORCED.fullmatch(host.run(f"cat /proc/{qemu}/attr/current").strip())
+    assert "SCHED_OTHER" in host.run(f"chrt --pid {qemu}")
+    save, destroy = snippets.commands("docs/pulumi.md", "pulumi destroy")
+    root.run(f"{save} --as-it-is")
+    assert host.leftovers() != []
+    root.run(destroy)
+    assert host.leftovers() == []
+
+
+def test_doctor_has_installed_no_tool_of_the_tests(host: StockHost) -> None:
+    assert host.run("command -v haproxy corosync mariadbd chromium-headless-shell", 1) == ""
 
 
 def test_a_vm_starts_on_a_newly_installed_system_libvirtd_and_down_leaves_nothing(host: StockHost) -> None:

@@ -235,7 +235,7 @@ def test_plain_pulumi_up_starts_the_vms_and_the_fence_daemon_that_a_reboot_has_e
     for node in ALL:
         stack.virsh("destroy", f"halab-bare-{node}")
     stack.hypervisor.fence.stop()
-    said = pulumi(stack, "up -s bare --yes")
+    said = pulumi(stack, "up -s bare --yes --config verify=false")
     (stack.project / FILE).write_text(described)
     assert f"{', '.join(ALL)}: not running; the update starts them and fencing" in said
     assert stack.running() == ALL

@@ -35,20 +35,25 @@ config:
     cluster:
       manages: [galera, rabbitmq, haproxy]
 """
-PROGRAM = f"""
+PROGRAM = """
 import runpy
 import sys
 
-sys.path[:0] = [{str(ROOT)!r}, {str(ROOT / "src")!r}]
+sys.path[:0] = ["{checkout}", "{checkout}/src"]
 import halab.components.bootstrap
 import halab.components.plan
 from halab.components.steps import StepGraph
 
 plan = halab.components.plan.plan
-halab.components.plan.plan = lambda topology: StepGraph(tuple(plan(topology).by_name[step] for step in STEPS))
-halab.components.bootstrap._BOOT_TIMEOUT = BOOT_LIMIT
-runpy.run_path({str(ROOT / "__main__.py")!r})
+halab.components.plan.plan = lambda topology: StepGraph(tuple(plan(topology).by_name[step] for step in {steps!r}))
+halab.components.bootstrap._BOOT_TIMEOUT = "{boot_limit}"
+runpy.run_path("{checkout}/{main}")
 """
+
+
+def program_text(checkout: Path, steps: Sequence[str], boot_limit: str = "20m", main: str = "__main__.py") -> str:
+    """A program that runs the checkout's with only these steps."""
+    return PROGRAM.format(checkout=checkout, steps=tuple(steps), boot_limit=boot_limit, main=main)
 
 
 @contextmanager
@@ -85,7 +90,7 @@ class Trial:
 
     def program(self, *steps: str, boot_limit: str = "20m") -> None:
         """From now on the program has these steps, which are after no others."""
-        (self.project / "__main__.py").write_text(f"STEPS, BOOT_LIMIT = {steps!r}, {boot_limit!r}\n{PROGRAM}")
+        (self.project / "__main__.py").write_text(program_text(ROOT, steps, boot_limit))
 
     @property
     def hypervisor(self) -> Hypervisor:

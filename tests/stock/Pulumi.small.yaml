@@ -7,6 +7,7 @@ config:
       controller:
         count: 1
         memory: 1536
+        vcpus: 1
         cluster: core
         membership: full
         services: [galera, rabbitmq, memcached, haproxy, keystone]

@@ -9,7 +9,7 @@ import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -18,6 +18,7 @@ from halab.host.waiting import wait_for
 from halab.image import build, cache_root, spec
 from halab.project import ROOT
 from halab.selftest.checkout import copy_checkout
+from tests import snippets
 
 HERE = Path(__file__).parent
 #: What decides the packages and the Python environment that the tree has.
@@ -129,12 +130,20 @@ class StockHost:
         assert 'apparmor="STATUS"' in log, "AppArmor's messages do not reach the journal"
         return sorted({line for line in log.splitlines() if 'apparmor="DENIED"' in line})
 
+    def leftovers(self) -> list[str]:
+        """What a cloud on the embedded hypervisor has on the host, apart from its keys and logs."""
+        return self.run("sh tests/stock/leftovers.sh").splitlines()
+
     def install_libvirtd(self) -> None:
-        """As an admin would. halab has switched off the units that came with its own packages."""
-        self.run(
-            "DEBIAN_FRONTEND=noninteractive apt-get -qy --no-download install libvirt-daemon-system dnsmasq-base; "
-            "systemctl enable --now libvirtd.service virtlogd.socket"
-        )
+        """By the manual's commands, for the new user alice."""
+        self.run("useradd --create-home --shell /bin/bash alice")
+        for command in snippets.commands("docs/pulumi.md", "libvirt-daemon-system"):
+            self.run(f"DEBIAN_FRONTEND=noninteractive {command}")
+
+
+def cached(layers: Iterable[spec.Layer]) -> dict[Path, Path]:
+    """Images with their places in the host's cache: it has no network over which to build them."""
+    return {image: Path("/var/cache/halab", image.relative_to(cache_root())) for image in build(layers)}
 
 
 def _read(file: Path) -> bytes:

@@ -21,15 +21,13 @@ echo kernel.printk_ratelimit=0 | put /etc/sysctl.d/every-denial.conf
 systemctl enable systemd-networkd.service
 systemctl mask apt-daily{,-upgrade}.timer systemd-networkd-wait-online.service
 
-# Without a mirror, up ends after it has installed the packages.
-HALAB_MIRROR=file:/none ./halab up --overcommit || command -v fence_virtd
-# halab installs it only for a stack with networks.egress.
-apt-get -qy install slirp4netns
-rm -rf /var/lib/halab /var/cache/halab/pip
+# Its verdict is about the machine that builds this tree.
+./halab doctor --install --yes || command -v fence_virtd
+rm -rf ~/.pulumi /var/lib/halab /var/cache/halab/pip
 # Compiled now, not under emulation at the first import.
 (cd /var/cache/halab/venv/*/lib/*/site-packages && python3 -m compileall -q -j0 pulumi* asyncssh rich typer yaml lxml \
     cryptography grpc google pycdlib pymysql amqp libvirt.py)
 
 # For the tests that install a system libvirtd or set up a lab host, as an admin would.
 apt-get clean
-apt-get -qy install --download-only libvirt-daemon-system dnsmasq-base iputils-ping socat sudo
+apt-get -qy install --download-only libvirt-daemon-system dnsmasq-base uidmap iputils-ping socat sudo

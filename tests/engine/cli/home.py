@@ -13,10 +13,11 @@ from halab.host import pins
 from tests.engine.cli.build import cli
 
 
-def make(folder: Path, python: Path | None = None) -> Path:
+def make(folder: Path, python: Path | None = None, *, portable: bool = False) -> Path:
     """The folder, with everything in it that `pulumi` needs to run halab's program.
 
-    With `python`, programs run in that environment and get its halab instead of the checkout's.
+    With `python`, programs run in that environment and get its halab instead of the checkout's. A `portable`
+    folder is for another host, where it uses the checkout in which `pulumi` runs, and its .venv.
     """
     programs = folder / "bin"
     programs.mkdir(parents=True)
@@ -25,11 +26,11 @@ def make(folder: Path, python: Path | None = None) -> Path:
         os.link(cli(), programs / "pulumi")
     except OSError:
         shutil.copy(cli(), programs / "pulumi")
-    _script(programs / "pulumi-language-python", "language", python=python)
+    _script(programs / "pulumi-language-python", "language", python=python, portable=portable)
     for package, version in pins.PLUGINS.items():
         plugin = folder / "plugins" / f"resource-{package}-v{version}"
         plugin.mkdir(parents=True)
-        _script(plugin / f"pulumi-resource-{package}", "provider", package)
+        _script(plugin / f"pulumi-resource-{package}", "provider", package, portable=portable)
     return folder
 
 
@@ -44,10 +45,12 @@ def settings(folder: Path) -> dict[str, str]:
     }
 
 
-def _script(file: Path, module: str, *arguments: str, python: Path | None = None) -> None:
+def _script(file: Path, module: str, *arguments: str, python: Path | None = None, portable: bool = False) -> None:
     """A program that runs a module of this package, wherever it is started."""
     path = children.modules()["PYTHONPATH"]
-    if python:
+    if portable:
+        path, python = ".:src", Path(".venv/bin/python")
+    elif python:
         path = str(file.parents[1] / "modules")
         Path(path).mkdir()
         Path(path, "tests").symlink_to(Path(__file__).parents[2])
