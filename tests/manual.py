@@ -8,6 +8,7 @@ from pathlib import Path
 
 from halab.components.variant import Service, reference
 from halab.fault.catalog import FAULTS, Entry
+from halab.selftest.parts import PARTS
 
 DOCS = Path(__file__).parents[1] / "docs"
 _IMPOSSIBLE = {
@@ -40,7 +41,9 @@ def _fault(fault: Entry) -> str:
 def pages() -> dict[str, str]:
     """Each page that has a generated table, as it should be."""
     faults = ((f"`{fault.name}`", _fault(fault)) for fault in FAULTS)
+    parts = ((f"`{part.name}`", part.runs, str(part.minutes), "yes" * part.quiet) for part in PARTS)
     return {
+        "internals": _with_table("internals", ("part", "runs", "estimated minutes", "quiet"), parts),
         "services": _with_table(
             "services", ("service", "idle MiB", "VIP", "Pacemaker", "needs", "does not work"), map(_service, Service)
         ),

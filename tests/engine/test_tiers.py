@@ -13,7 +13,9 @@ import pytest
 
 from halab.errors import RefusedError
 from halab.host.waiting import wait_for
-from halab.selftest import Asked, Tier, _level, _tiers, levels, report
+from halab.selftest import levels
+from halab.selftest.command import Asked, _level, report
+from halab.selftest.tiers import Tier, run_tiers
 
 #: Stands for the build of the lab's images; it ends by itself only where they are `built`.
 BUILD = "echo $$ >.building && mv .building building; [ -e built ] || exec sleep 600"
@@ -52,7 +54,9 @@ def project(folder: Path, result: str) -> Path:
 
 @pytest.fixture(autouse=True)
 def _build(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("halab.selftest._in_background", lambda at, _: subprocess.Popen(["sh", "-c", BUILD], cwd=at))
+    monkeypatch.setattr(
+        "halab.selftest.tiers._in_background", lambda at, _: subprocess.Popen(["sh", "-c", BUILD], cwd=at)
+    )
 
 
 def test_images_are_built_beside_another_tier_and_the_lab_comes_last(
@@ -60,7 +64,7 @@ def test_images_are_built_beside_another_tier_and_the_lab_comes_last(
 ) -> None:
     (tmp_path / "end").touch()
     (tmp_path / "built").touch()
-    done = _tiers(project(tmp_path, "not Path('up').exists()"), ["recipe", "lab"], levels.ALL)
+    done = run_tiers(project(tmp_path, "not Path('up').exists()"), ["recipe", "lab"], levels.ALL, tmp_path / "journal")
     assert [(tier.name, tier.passed, tier.failed) for tier in done] == [("recipe", 1, 0), ("lab", 1, 0)]
     said = capfd.readouterr().out
     assert said.index("=== recipe") < said.index("1 passed") < said.index("=== lab") < said.rindex("1 passed")
@@ -68,7 +72,7 @@ def test_images_are_built_beside_another_tier_and_the_lab_comes_last(
 
 
 def test_once_a_cheaper_tier_has_failed_the_lab_is_not_begun(tmp_path: Path) -> None:
-    done = _tiers(project(tmp_path, "not 'well'"), ["recipe", "lab"], levels.ALL)
+    done = run_tiers(project(tmp_path, "not 'well'"), ["recipe", "lab"], levels.ALL, tmp_path / "journal")
     assert [(tier.name, tier.passed, tier.failed) for tier in done] == [("recipe", 0, 1)]
     assert not (tmp_path / "up").exists()
     assert not Path("/proc", (tmp_path / "building").read_text().strip()).exists()
@@ -92,7 +96,7 @@ def test_an_interrupted_lab_takes_down_what_it_brought_up(tmp_path: Path) -> Non
     interrupter = Thread(target=when_up)
     interrupter.start()
     with pytest.raises(KeyboardInterrupt):
-        _tiers(project(tmp_path, "'well'"), ["lab"], levels.ALL)
+        run_tiers(project(tmp_path, "'well'"), ["lab"], levels.ALL, tmp_path / "journal")
     interrupter.join()
     assert (tmp_path / "down").exists()
 
@@ -114,7 +118,7 @@ def test_each_level_runs_the_tests_of_the_levels_before_it(tmp_path: Path) -> No
     (tmp_path / "tests/pure").mkdir(parents=True)
     (tmp_path / "tests/pure/test_it.py").write_text(LEVELS)
     every = (levels.DEFAULT, levels.ALL, levels.LONG)
-    assert [_tiers(tmp_path, ["pure"], level)[0].passed for level in every] == [1, 2, 3]
+    assert [run_tiers(tmp_path, ["pure"], level, tmp_path / "journal")[0].passed for level in every] == [1, 2, 3]
     assert (levels.FAST.markers, levels.FAST.builds) == (levels.DEFAULT.markers, ())
 
 

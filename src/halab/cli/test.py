@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 
 from halab.cli import options
+from halab.selftest.parts import PARTS
 
 HELP = options.prose(
     """Run halab's own tests: the linters, the quick tests, and the default cloud through up, a fault and down.
@@ -16,7 +17,9 @@ takes. Tests with clouds need the host that `up` needs, and leave your own stack
 installs the programs that the tests use."""
 )
 
-EPILOG = """Examples:
+_PARTS = options.prose(f"The parts of --long: {', '.join(part.name for part in PARTS)}.")
+
+EPILOG = f"""Examples:
 
 ./halab test --fast             no cloud, and nothing is compiled
 
@@ -24,11 +27,15 @@ EPILOG = """Examples:
 
 ./halab test --tier recipe      one tier of --all: lint, pure, recipe, program, engine or lab; may be repeated
 
+./halab test --part faults      one part of --long, about an hour; may be repeated
+
 ./halab test --long --tier lab --match stock_cloud
 
 ./halab test --all-variants     every architecture: up, verify, a fault, verify, down
 
 HALAB_TEST_VARIANT=keepalived ./halab test --tier lab
+
+{_PARTS}
 
 The last line counts the tests of all tiers; the exit code is 1 if a test failed."""
 
@@ -50,9 +57,11 @@ def run_tests(
     ] = False,
     tier: Annotated[list[str] | None, typer.Option(metavar="TIER", help="Run only this tier.")] = None,
     match: Annotated[str, typer.Option(metavar="WORDS", help="Run only the tests that pytest's -k selects.")] = "",
+    part: Annotated[list[str] | None, typer.Option(metavar="NAME", help="Run only this part of --long.")] = None,
 ) -> int:
-    found = options.workspace(options.DEFAULT_STACK)
-    from halab.selftest import Asked, levels, run
+    workspace = options.workspace(options.DEFAULT_STACK)
+    from halab.selftest import levels
+    from halab.selftest.command import Asked, run
 
     named = tuple(level for level, given in ((levels.FAST, fast), (levels.ALL, every), (levels.LONG, long)) if given)
-    return run(found, Asked(named, tuple(tier or ()), match, all_variants, install))
+    return run(workspace, Asked(named, tuple(tier or ()), match, all_variants, install, tuple(part or ())))

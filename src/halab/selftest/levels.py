@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from halab.selftest.parts import Part
 
 TIERS = ("lint", "pure", "recipe", "program", "engine", "lab")
 
@@ -10,7 +13,8 @@ TIERS = ("lint", "pure", "recipe", "program", "engine", "lab")
 @dataclass(frozen=True, slots=True)
 class Level:
     """`markers`: pytest's expression for its tests (tests/conftest.py). `minutes`: on two cores, with a full cache and
-    with an empty one. `builds`: for a tier, the module that builds what it needs, with its arguments.
+    with an empty one. `builds`: for a tier, the module that builds what it needs, with its arguments. `parts`: where
+    there are any, only their tests run.
     """
 
     name: str
@@ -21,18 +25,22 @@ class Level:
     builds: tuple[tuple[str, tuple[str, ...]], ...] = ()
     compiles: str = ""
     complete: bool = False
+    parts: tuple[Part, ...] = ()
 
     def announcement(self, packages: list[str]) -> list[str]:
         """What a run says before it begins. `packages`: those that it is about to install."""
         warm, cold = self.minutes
+        about = "an estimated" if self.parts else "about"
         return [
             f"{self.name}: {self.runs}",
             f"  installs: {' '.join(packages) or 'no packages'}",
             f"  builds, unless the cache has it: {self.compiles or 'nothing'}",
-            f"  takes: about {warm} min on two cores, {cold} min with an empty cache",
+            f"  takes: {about} {warm} min on two cores, {cold} min with an empty cache",
         ]
 
 
+#: An estimate for the images that the tests of a part build.
+_IMAGE_MINUTES = 5
 _QUICK = "not thorough and not long"
 _EVERYTHING = "the Pulumi CLI with Go, eight images, a Debian 13 host"
 _BUILDS = (("engine", ("tests.engine.cli.build",)), ("lab", ("tests.lab.images", "all")))
@@ -63,3 +71,22 @@ LONG = Level(
     compiles=_EVERYTHING,
     complete=True,
 )
+
+
+def of_parts(parts: Sequence[Part]) -> Level:
+    """LONG, reduced to these parts and to what they need."""
+    used_tiers = {selection.tier for part in parts for selection in part.selections}
+    tiers = tuple(tier for tier in TIERS if tier in used_tiers)
+    builds = list(dict.fromkeys(build for part in parts for build in part.builds))
+    test_minutes = sum(part.minutes for part in parts)
+    build_minutes = sum(build.minutes for build in builds) + _IMAGE_MINUTES
+    return replace(
+        LONG,
+        name=LONG.name + "".join(f" --part {part.name}" for part in parts),
+        runs="; ".join([*(part.runs for part in parts), "a skipped test fails the run"]),
+        minutes=(test_minutes, test_minutes + build_minutes),
+        tiers=tiers,
+        builds=tuple((tiers[0], (build.module,)) for build in builds),
+        compiles=", ".join([*(build.makes for build in builds), "the images that its tests use"]),
+        parts=tuple(parts),
+    )
