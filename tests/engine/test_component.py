@@ -10,9 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from halab.components import naming
 from halab.embedded.engine.engine import Engine
 from halab.errors import RefusedError
-from halab.labels import type_of
+from halab.labels import name_of, type_of
 from halab.stack.engines.cli import PulumiCli
 from halab.stack.engines.embedded import Embedded
 from tests.engine import installation
@@ -96,7 +97,8 @@ def test_a_released_stack_keeps_its_nodes_and_its_fence_daemon(commit: str, fold
     assert summary.ok, summary.failures
     kept = ["libvirt:index/domain:Domain", "libvirt:index/volume:Volume"]
     kept += ["command:local:Command"] if commit != "3a86c31" else []  # 0.2.0 changed the daemon's configuration
-    assert {(type_of(urn), operation) for operation, urn, _ in summary.steps if type_of(urn) in kept} == {
+    released = [step for step in summary.steps if name_of(step[1]) != naming.LAYERS]
+    assert {(type_of(urn), operation) for operation, urn, _ in released if type_of(urn) in kept} == {
         (type_, "same") for type_ in kept
     }
 

@@ -12,9 +12,11 @@ from halab.components.variant import load
 from halab.embedded.hypervisor import container
 from halab.errors import RefusedError
 from halab.fault.catalog import FAULTS
+from halab.host import probe
 from halab.host.probe import Probe
 from halab.stack import engines, nodes
-from halab.stack.workspace import Workspace
+from halab.stack.deployed import DOMAIN, Deployed
+from halab.stack.workspace import Workspace, write_json
 
 PROJECT = Path(__file__).parents[2]
 
@@ -79,3 +81,30 @@ def test_containers_refuse_the_faults_that_need_a_disk_or_a_clock_of_their_own(s
     topology = stack(state).topology
     refused = [fault.name for fault in FAULTS if fault.why_not(topology, "lxc") != fault.why_not(topology, "kvm")]
     assert refused == ["disk-full", "clock-jump"]
+
+
+@pytest.mark.parametrize("domain_type", ["kvm", "qemu"])
+def test_vms_keep_their_kind_whatever_a_later_probe_says(
+    state: Path, monkeypatch: pytest.MonkeyPatch, domain_type: str
+) -> None:
+    host(monkeypatch, kvm=domain_type != "kvm")
+    domain = {
+        "type": DOMAIN,
+        "urn": f"urn:pulumi:a::halab::{DOMAIN}::gateway-1-domain",
+        "inputs": {"type": domain_type},
+    }
+    assert nodes.choose(stack(state), deployed=Deployed([domain])).domain_type == domain_type
+    write_json(stack(state).checkpoint, {"checkpoint": {"latest": {"resources": [domain]}}})
+    assert nodes.choose(stack(state)).domain_type == nodes.expected(stack(state)) == domain_type
+
+
+@pytest.mark.parametrize(("emulated_seconds", "usable"), [(3.0, False), (30.0, True)])
+def test_a_slow_kvm_counts_if_emulation_is_slower_still(
+    monkeypatch: pytest.MonkeyPatch, emulated_seconds: float, usable: bool
+) -> None:
+    def boot(qemu: str, kernel: Path, work: Path, accelerator: str, limit: float) -> tuple[bool, str, float]:
+        seconds = 12.0 if accelerator == "kvm" else emulated_seconds
+        return seconds < limit, "", min(seconds, limit)
+
+    monkeypatch.setattr(probe, "_boot_kernel", boot)
+    assert probe.probe("qemu", [Path("vmlinux")]).kvm is usable

@@ -10,6 +10,8 @@ from typing import Any
 
 import pytest
 
+from halab.components.topology import derive
+from halab.components.variant import Role, load
 from halab.components.variant.timers import PROFILES, Profile
 from tests.released import (
     FIRST_RELEASES,
@@ -59,6 +61,10 @@ def test_every_released_stack_file_key_takes_its_released_values(commit: str) ->
     if commit in FIRST_RELEASES:
         for name in ("token", "stonith", "recheck", "remote_monitor", "haproxy_check", "galera_suspect"):
             keys[f"timers.{name}"]["default"] = getattr(PROFILES[Profile.PATIENT], name)
+    # Their clouds have no recorded vCPUs, and keep those of a stack file that is only read.
+    (vcpus,) = {node.vcpus for node in derive(load(PROJECT, "collapsed")).nodes}
+    for role in Role:
+        keys[f"roles.{role}.vcpus"]["default"] = vcpus
     assert breaks(surface(commit)["stack_file"], keys) == []
 
 
@@ -136,7 +142,6 @@ def documented_keys() -> dict[str, set[str]]:
     for command, text in re.findall(r"^- \*\*([a-z ]+)\*\*: (.*(?:\n  .*)*)", page, re.MULTILINE):
         like = [keys for other, keys in found.items() if text.startswith(f"like {other}")]
         found[command] = set(re.findall(r"`(\w+)`", re.sub(r"\[[^]]*\]", "", text))).union(*like)
-    found["fork"] |= {"folder", "bytes"}  # printed, but not on the page
     return found
 
 

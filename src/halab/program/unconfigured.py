@@ -70,7 +70,8 @@ def _file(name: str) -> Path:
 
 def _read(file: Path) -> dict[str, Any]:
     content = file.read_bytes() if file.exists() else b""
-    return document.tree(content) if content.strip() else {}
+    has_yaml = any(line.partition(b"#")[0].strip() for line in content.splitlines())
+    return document.tree(content) if has_yaml else {}
 
 
 def _deployed(name: str) -> dict[str, Any]:

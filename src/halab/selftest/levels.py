@@ -42,7 +42,7 @@ class Level:
 #: An estimate for the images that the tests of a part build.
 _IMAGE_MINUTES = 5
 _QUICK = "not thorough and not long"
-_EVERYTHING = "the Pulumi CLI with Go, eight images, a Debian 13 host"
+_EVERYTHING = "the Pulumi CLI with Go, nine images, a Debian 13 host"
 _BUILDS = (("engine", ("tests.engine.cli.build",)), ("lab", ("tests.lab.images", "all")))
 FAST = Level("test --fast", "the linters, and the quick tests that need no cloud", _QUICK, (5, 6), TIERS[:-1])
 DEFAULT = Level(
@@ -55,7 +55,7 @@ DEFAULT = Level(
 )
 ALL = Level(
     "test --all",
-    "all that CI runs: four architectures, the examples, the Pulumi CLI, a stock host; a skipped test fails the run",
+    "all that CI runs: three architectures, an evacuation, the Pulumi CLI, a stock host; a skipped test fails the run",
     "not long",
     (50, 75),
     builds=_BUILDS,

@@ -240,7 +240,7 @@ PARTS = (
             Selection("stock_export", minutes=10),
             Selection("hosts", minutes=30),
         ),
-        builds=(_STOCK_HOST,),
+        builds=(_PULUMI_CLI, _STOCK_HOST),
         quiet=True,
     ),
     Part(
