@@ -93,7 +93,7 @@ def _fence_device(parent: ET.Element, topology: Topology, device: fencing.Device
     parameters = {
         "key_file": fencing.key_file(device.host),
         "ipport": str(fencing.port(topology, device.host)),
-        "timeout": "20",
+        **fencing.timeouts(device),
         "pcmk_host_map": ";".join(f"{node.name}:{node.domain}" for node in device.nodes),
         "pcmk_host_check": "static-list",
         "pcmk_action_limit": "-1",

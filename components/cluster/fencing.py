@@ -18,6 +18,12 @@ KEY, KEY_FILE = "FENCE_KEY", "/etc/cluster/fence_xvm.key"
 PORTS = range(12000, 15000)
 #: The first of the ports at which each lab host relays IPMI from the members to the BMCs.
 _RELAYS = 18000
+#: Seconds for which fence_xvm waits for the daemon, and then again for the result.
+_WAIT = 20
+#: The same where a failure powers the host off. libvirt on a living host gives a hung QEMU 10 s before it kills it.
+_WAIT_BEFORE_BMC = 14
+#: Pacemaker repeats an agent only if it failed within 70 % of this: after an error, but not after the whole wait.
+_LIMIT_BEFORE_BMC = 19
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +46,14 @@ def devices(topology: Topology, cluster: Cluster) -> tuple[Device, ...]:
             found += [Device(f"{name}-{host.name}", 1, host, nodes) for name in names]
             found += [Device(f"fence-bmc-{host.name}", 2, host, nodes)] if host.bmc else []
     return tuple(found)
+
+
+def timeouts(device: Device) -> dict[str, str]:
+    """The parameters that say when a device of level 1 has failed."""
+    if device.host is None or device.host.bmc is None:
+        return {"timeout": str(_WAIT)}
+    limit = str(_LIMIT_BEFORE_BMC)
+    return {"timeout": str(_WAIT_BEFORE_BMC), "pcmk_off_timeout": limit, "pcmk_reboot_timeout": limit}
 
 
 def levels(topology: Topology, cluster: Cluster) -> dict[str, dict[int, list[str]]]:

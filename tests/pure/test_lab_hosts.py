@@ -180,6 +180,22 @@ def test_each_host_has_its_own_port_and_key_and_its_bmc_is_a_second_level() -> N
     }
 
 
+@pytest.mark.parametrize("profile", ["fast", "patient"])
+def test_only_before_a_bmc_a_silent_daemon_is_asked_once_but_long_enough_for_a_hung_qemu(profile: str) -> None:
+    topology = example(**{"hypervisor.hosts.lab-3.bmc": BMC, "timers": {"profile": profile}})
+    tree = etree.fromstring(cib.document(topology, topology.clusters[0], managed(topology)))
+
+    def timeouts(device: str) -> dict[str, int]:
+        pairs = tree.xpath(f"//primitive[@id='{device}']//nvpair[contains(@name, 'timeout')]")
+        return {pair.get("name"): int(pair.get("value")) for pair in pairs}
+
+    assert timeouts("fence-a-lab-2") == {"timeout": 20}
+    before_bmc = timeouts("fence-a-lab-3")
+    assert 10 < before_bmc["timeout"] < 20
+    for limit in (before_bmc["pcmk_off_timeout"], before_bmc["pcmk_reboot_timeout"]):
+        assert 0.7 * limit < before_bmc["timeout"] < limit
+
+
 @pytest.mark.parametrize(("path", "nodes"), [(1400, 1350), (1500, 1450), (9000, 1500)])
 def test_the_nodes_mtu_leaves_room_for_the_tunnel(path: int, nodes: int) -> None:
     topology = example(**{"hypervisor.mtu": path})
