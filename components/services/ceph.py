@@ -15,6 +15,8 @@ RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 MONITOR, MANAGER, OSD = "ceph-mon", "ceph-mgr", "ceph-osd"
 #: GiB of a node's disk that its OSD leaves to the system and the monitor.
 _SYSTEM = 4
+#: Seconds between two monitors' clocks above which Ceph warns, and on several hosts the most as a share of a lease.
+_SKEW, _SKEW_PER_LEASE = 2.0, 0.75
 _ADMIN, _MONITORS = "CEPH_ADMIN_KEY", "CEPH_MON_KEY"
 _ACCOUNTS = "/etc/ceph/halab-accounts.keyring"
 _CLEAN = Path(__file__).parent / "files" / "ceph_clean.py"
@@ -24,6 +26,17 @@ _EVERYTHING = dict.fromkeys(("mon", "mgr", "osd"), "allow *")
 def osd_id(node: Node) -> int:
     """A rebuilt node's OSD gets the same id again."""
     return node.ordinal - 1
+
+
+def _allowed_skew(topology: Topology) -> float:
+    """A monitor that is a whole lease ahead gets only leases that have ended.
+
+    The warning cannot come much earlier: a VM may read its time in whole seconds at boot, and nothing corrects it.
+    """
+    timers = topology.timing.ceph
+    if timers and topology.stack.hypervisor.hosts:
+        return min(_SKEW, _SKEW_PER_LEASE * timers.lease)
+    return _SKEW
 
 
 def config(topology: Topology, node: Node) -> str:
@@ -38,10 +51,10 @@ def config(topology: Topology, node: Node) -> str:
                 "osd_pool_default_pg_autoscale_mode": "off",
                 "auth_allow_insecure_global_id_reclaim": "false",
                 "log_to_stderr": "true",
-                # In a container this is the host's disk, and all nodes have the host's clock.
+                # In a container this is the host's disk.
                 "mon_data_avail_warn": "2",
                 "mon_data_avail_crit": "1",
-                "mon_clock_drift_allowed": "2",
+                "mon_clock_drift_allowed": f"{_allowed_skew(topology):g}",
                 # A busy host delays some operations. By default one of them is a health warning for a day.
                 "bluestore_slow_ops_warn_lifetime": "60",
                 "bluestore_slow_ops_warn_threshold": "20",

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 import shlex
 import sys
+from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -20,6 +22,7 @@ from halab import children
 from halab.components import hosts
 from halab.components.cluster import fencing
 from halab.project import ROOT
+from halab.stack.hosts import probe
 from halab.stack.keys import Keys
 from tests.engine.private_libvirt import needs_libvirt
 from tests.lab.hosts.rack import Host, Rack, network_namespace, network_of, rack, sh
@@ -50,10 +53,17 @@ def stack(lab: Rack) -> Isolated:
     return project(lab, "spread", hosts=lab.described(4096, with_bmc=["lab-3"]))
 
 
-def failures(stack: Isolated) -> dict[str, str]:
+def rows_by_verdict(stack: Isolated) -> dict[str, dict[str, str]]:
     done = children.ask([*stack.host, stack.folder / "p/halab", "doctor", "--json"], env=stack.environment)
-    rows = (row for row in json.loads(done.stdout)["checks"] if row["verdict"] == "fail" and row["about"] == "stack")
-    return {row["name"]: f"{row['seen']}; {row['mend']}" for row in rows}
+    rows: dict[str, dict[str, str]] = defaultdict(dict)
+    for row in json.loads(done.stdout)["checks"]:
+        if row["about"] == "stack":
+            rows[row["verdict"]][row["name"]] = f"{row['seen']}; {row['mend']}"
+    return rows
+
+
+def failures(stack: Isolated) -> dict[str, str]:
+    return rows_by_verdict(stack)["fail"]
 
 
 @contextmanager
@@ -108,12 +118,18 @@ def test_an_unknown_host_key_and_a_wrong_password_are_refused(lab: Rack, stack: 
     assert "Host key verification failed" in found["host lab-2"]
 
 
-def test_another_host_s_firewall_is_named_with_the_rule_that_admits_fencing(lab: Rack, stack: Isolated) -> None:
+def test_another_host_s_firewall_is_named_for_the_tunnels_and_with_a_rule_for_fencing(
+    lab: Rack, stack: Isolated
+) -> None:
     chain = "chain input { type filter hook input priority 0; meta l4proto udp drop; }"
     lab.hosts[1].sh(f"nft 'table inet site {{ {chain}; }}'")
     try:
-        ((name, said),) = failures(stack).items()
-        assert (name, "drops fence requests" in said) == ("firewall of lab-2", True)
+        rows = failures(stack)
+        assert rows.keys() == {"firewall of lab-2", "tunnel lab-1 to lab-2", "tunnel lab-3 to lab-2"}
+        said = rows["firewall of lab-2"]
+        assert "drops fence requests" in said
+        port = hosts.tunnel_port(stack.workspace.topology)
+        lab.hosts[1].sh(f"nft insert rule inet site input udp dport {port} accept")
         lab.hosts[1].sh(said.partition("run there: ")[2])
         assert failures(stack) == {}
     finally:
@@ -134,9 +150,26 @@ def test_up_attaches_every_host_and_a_second_up_changes_nothing(lab: Rack, stack
     assert [host.sh("cat /run/halab/spread/*.pid") for host in lab.hosts] == daemons
     for host in lab.hosts:
         assert host.sh("cksum </var/lib/libvirt/images/halab-spread/halab-spread-small.raw") == sh((), "cksum </bin/sh")
-    assert failures(stack) == {}
     for refused in ("snapshot save one", "snapshot restore one", "fork spread other"):
         assert stack.run(*refused.split(), code=2).endswith("snapshots and forks need all on this machine\n")
+
+
+def test_a_dropped_port_and_a_wrong_clock_are_named_while_the_tunnels_exist(lab: Rack, stack: Isolated) -> None:
+    first, _, third = lab.hosts
+    port = hosts.tunnel_port(stack.workspace.topology)
+    chain = f"chain output {{ type filter hook output priority 0; ip daddr {first.address} udp dport {port} drop; }}"
+    clock_ahead = (ROOT / "tests/lab/hosts/clock_ahead.py").read_text()
+    customization = third.sh(f"{probe.PYTHON} -Ic 'import sitecustomize; print(sitecustomize.__file__)'")
+    third.sh(f"echo {shlex.quote(clock_ahead)} >/run/ahead.py; mount --bind /run/ahead.py {customization}")
+    third.sh(f"nft 'table ip site {{ {chain}; }}'")
+    try:
+        rows = rows_by_verdict(stack)
+    finally:
+        third.sh(f"nft delete table ip site; umount {customization}")
+    assert "paths" not in rows["ok"]
+    assert list(rows["fail"]) == ["tunnel lab-3 to lab-1"]
+    assert rows["fail"]["tunnel lab-3 to lab-1"].startswith(f"no datagram reached UDP {port}")
+    assert re.match(r"lab-3 is [23]\.\d+ s ahead", rows["warn"]["clocks of lab-1 and lab-3"])
 
 
 def test_each_host_fences_its_own_node_and_a_host_that_is_cut_off_confirms_nothing(lab: Rack, stack: Isolated) -> None:

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Network
 
-from halab.admission import sharing
+from halab.admission import clocks, datagrams, sharing
 from halab.components import bmc, hosts
 from halab.components.hosts import Attachment
 from halab.components.topology import Topology
@@ -21,11 +21,17 @@ from halab.host.doctor import Check, Verdict, failed
 from halab.provider import ProviderError
 from halab.stack import nodes, objects
 from halab.stack.deployed import Deployed
-from halab.stack.hosts import attachment, ipmi, shell
+from halab.stack.hosts import attachment, ipmi, probe, shell
 from halab.stack.workspace import Workspace
 
 #: The Debian package of each program that a host needs.
-_PACKAGES = {"nft": "nftables", "ping": "iputils-ping", "fence_virtd": "fence-virtd", "socat": "socat"}
+_PACKAGES = {
+    "nft": "nftables",
+    "ping": "iputils-ping",
+    "fence_virtd": "fence-virtd",
+    "socat": "socat",
+    probe.PYTHON: "python3",
+}
 #: What `--overcommit` lets pass.
 ROOM = "room on "
 
@@ -42,7 +48,7 @@ class Seen:
 
 
 def checks(workspace: Workspace, deployed: Deployed | None = None) -> list[Check]:
-    """A row for each host, for each thing that one lacks, and for the paths."""
+    """A row for each host, for each thing that one lacks, and for the paths and clocks."""
     topology = workspace.topology
     if not topology.stack.hosts:
         return []
@@ -50,7 +56,10 @@ def checks(workspace: Workspace, deployed: Deployed | None = None) -> list[Check
     seen = shell.each(lambda machine: _look(workspace, machine, owner), hosts.attachments(topology))
     found = [check for one in seen for check in one.checks]
     usable = [one.machine for one in seen if one.facts is not None and "ping" not in one.facts["missing"]]
-    return [*found, *_paths(topology, usable), *_processors(topology, seen), *_bmcs(topology)]
+    tunnel_rows, clock_rows = _probed(topology, seen)
+    path_rows = [*_paths(topology, usable), *tunnel_rows]
+    path_troubles = [row for row in path_rows if row.verdict is not Verdict.OK]
+    return [*found, *(path_troubles or path_rows), *clock_rows, *_processors(topology, seen), *_bmcs(topology)]
 
 
 def require(workspace: Workspace, *, overcommit: bool, deployed: Deployed | None = None) -> None:
@@ -63,7 +72,9 @@ def require(workspace: Workspace, *, overcommit: bool, deployed: Deployed | None
 
 def _look(workspace: Workspace, machine: Attachment, owner: objects.Owner) -> Seen:
     name, topology = f"host {machine.host}", workspace.topology
-    programs = ["nft", "ping", *(["fence_virtd"] if machine.groups else []), *(["socat"] if machine.relays else [])]
+    programs = ["nft", "ping", probe.PYTHON]
+    programs += ["fence_virtd"] if machine.groups else []
+    programs += ["socat"] if machine.relays else []
     facts: dict[str, list[str]] = defaultdict(list)
     try:
         machine = attachment.resolved(machine)
@@ -170,6 +181,22 @@ def _paths(topology: Topology, machines: Sequence[Attachment]) -> Iterator[Check
     if pairs and min(pairs.values()) == size:
         seen = f"{size} bytes pass between {', '.join(sorted(names))}; the nodes' MTU is {topology.mtu}"
         yield Check("paths", Verdict.OK, f"{seen}; the tunnels use UDP {hosts.tunnel_port(topology)}")
+
+
+def _probed(topology: Topology, seen: Sequence[Seen]) -> tuple[list[Check], list[Check]]:
+    """The rows about the tunnels' port, and those about the clocks. `judge` fails a host that cannot take part."""
+    facts = {
+        host.machine.host: host.facts
+        for host in seen
+        if host.facts and probe.PYTHON not in host.facts["missing"] and host.machine.address in host.facts["address"]
+    }
+    try:
+        with probe.started(host.machine for host in seen if host.machine.host in facts) as probes:
+            offsets = {running.machine.host: clocks.measure(running.clock) for running in probes}
+            return list(datagrams.checks(probes, facts)), clocks.checks(topology, offsets)
+    except HalabError as error:
+        fix = "make sure that root can run python3 there, then run ./halab doctor again"
+        return [Check("tunnels and clocks", Verdict.FAIL, str(error), fix)], []
 
 
 def _processors(topology: Topology, seen: Sequence[Seen]) -> Iterator[Check]:

@@ -22,6 +22,8 @@ inspect() {
     sed -n '/^model name/{s/^[^:]*: /processor=/p;q}' /proc/cpuinfo
     [ ! -c /dev/kvm ] || echo kvm=yes
     [ ! -d "$folder" ] || echo attached=yes
+    if nft list table ip "$table.cut" &>/dev/null; then echo cut=yes; fi
+    nft list table ip "$table" 2>/dev/null | grep -oE '([0-9]+\.){3}[0-9]+' | sed 's/^/admitted=/' || :
     ip -o -4 address | awk '{ sub("/.*", "", $4); print "address=" $4 }'
     ip -o -4 route | awk '$1 ~ "^[0-9]" { for (i = 2; i < NF; i++) if ($i == "dev") print "route=" $1 " " $(i + 1) }'
     ss -Hlun | awk '{ sub(".*:", "", $4); print "port=" $4 }'

@@ -17,7 +17,7 @@ from halab.errors import HalabError
 _T = TypeVar("_T")
 _R = TypeVar("_R")
 _SCRIPT = Path(__file__).with_name("host.sh")
-_AS_ROOT = 'if [ "$(id -u)" = 0 ]; then exec bash -s; else exec sudo -n bash -s; fi'
+_AS_ROOT = 'if [ "$(id -u)" = 0 ]; then exec {program}; else exec sudo -n {program}; fi'
 _TIMEOUT = 120.0
 
 
@@ -33,11 +33,19 @@ class NoBridgeError(HalabError):
 _ERRORS: dict[int, type[HalabError]] = {255: UnreachableError, 69: NoBridgeError}
 
 
+def _on_host(uri: str, line: str) -> list[str]:
+    return [str(SSH), *login(uri), line] if is_remote(uri) else ["sh", "-c", line]
+
+
+def root_command(uri: str, program: Iterable[str]) -> list[str]:
+    """What to start on this machine so that the program runs as root on the host."""
+    return _on_host(uri, _AS_ROOT.format(program=shlex.join(program)))
+
+
 def command(uri: str, line: str, stdin: str = "") -> str:
     """The output of a shell command. Raises HalabError with the last line of its errors."""
-    words = [str(SSH), *login(uri), line] if is_remote(uri) else ["sh", "-c", line]
     try:
-        done = children.ask(words, stdin=None, input=stdin, timeout=_TIMEOUT)
+        done = children.ask(_on_host(uri, line), stdin=None, input=stdin, timeout=_TIMEOUT)
     except subprocess.TimeoutExpired:
         raise UnreachableError(f"no answer within {_TIMEOUT:.0f} s") from None
     if done.returncode:
@@ -54,7 +62,7 @@ def run(uri: str, action: str, **variables: object) -> str:
 
 def as_root(uri: str, script: str) -> str:
     """Raises HalabError."""
-    return command(uri, _AS_ROOT, f"PATH=$PATH:/usr/sbin:/sbin\n{script}")
+    return command(uri, _AS_ROOT.format(program="bash -s"), f"PATH=$PATH:/usr/sbin:/sbin\n{script}")
 
 
 def each(work: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:
