@@ -31,7 +31,7 @@ def osd_id(node: Node) -> int:
 def _allowed_skew(topology: Topology) -> float:
     """A monitor that is a whole lease ahead gets only leases that have ended.
 
-    The warning cannot come much earlier: a VM may read its time in whole seconds at boot, and nothing corrects it.
+    The warning cannot come much earlier: a VM's hardware clock lags its host's by up to a second.
     """
     timers = topology.timing.ceph
     if timers and topology.stack.hypervisor.hosts:

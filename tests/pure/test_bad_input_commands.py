@@ -113,10 +113,8 @@ def test_no_command_that_is_about_a_stack_is_left_out_of_these() -> None:
     found = {f"{name} {inner}".strip() for name, group in groups.items() for inner, one in group.items() if about(one)}
     tried = {" ".join(command[: 1 + (command[0] in ("fault", "image", "node", "snapshot"))]) for command in COMMANDS}
     # A doctor has rows in place of lines, hidden commands are for halab's program, and an import has its own file.
-    assert (
-        found - {"doctor", "fence-daemon start", "fence-daemon stop", "upload", "egress", "host", "snapshot import"}
-        == tried
-    )
+    hidden = {"fence-daemon start", "fence-daemon stop", "upload", "egress", "host", "host-link", "sweep-layers"}
+    assert found - hidden - {"doctor", "snapshot import"} == tried
 
 
 def about(command: Any) -> bool:

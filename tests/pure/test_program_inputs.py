@@ -19,6 +19,7 @@ from halab.image.cache import FILES
 from halab.program import placement, plain
 from halab.stack import hypervisors
 from halab.stack.deployed import Deployed
+from halab.stack.nodes import Kind
 from halab.stack.workspace import Workspace
 from tests.pure.conftest import PROJECT
 
@@ -54,8 +55,8 @@ def test_without_halab_the_stack_files_word_is_taken(collapsed: Topology) -> Non
 @pytest.mark.parametrize(
     ("uri", "said"),
     [
-        ("auto", "collapsed: no libvirtd answers on qemu:///system: start it with ./halab up --stack collapsed, or .*"),
-        ("embedded", "collapsed: Pulumi cannot reach VMs on the embedded hypervisor; run ./halab up --stack collapsed"),
+        ("auto", "collapsed: this copy of __main__.py needs a system libvirtd; run ./halab up --stack collapsed"),
+        ("embedded", "collapsed: this copy of __main__.py needs a system libvirtd; run ./halab up --stack collapsed"),
         ("system", "collapsed: no libvirtd answers on qemu:///system: virsh -c qemu:///system version says why"),
     ],
 )
@@ -77,7 +78,7 @@ def test_a_preview_may_look_at_a_cloud_on_the_embedded_hypervisor(
     monkeypatch.setattr(hypervisors, "answers", lambda uri: True)
     uri, _ = program.hypervisor(on(collapsed, "embedded", "qemu"), preview=True)
     assert uri.startswith("qemu+unix:///system?socket=")
-    with pytest.raises(RefusedError, match="cannot reach VMs"):
+    with pytest.raises(RefusedError, match="needs a system libvirtd"):
         program.hypervisor(on(collapsed, "embedded", "qemu"), preview=False)
 
 
@@ -131,7 +132,8 @@ def test_what_pulumi_does_not_hand_over_of_a_stack_file_is_looked_at_too(
 def nested(monkeypatch: pytest.MonkeyPatch) -> Workspace:
     """A cloud of VMs in the stack `dev`, which has no resources yet."""
     monkeypatch.setattr("pulumi.get_stack", lambda: "dev")
-    monkeypatch.setattr(placement, "choose", lambda *_, **__: (hypervisors.Choice(False, "qemu:///system", ""), "kvm"))
+    chosen = hypervisors.Choice(False, "qemu:///system", ""), Kind("kvm", "")
+    monkeypatch.setattr(placement, "choose", lambda *_, **__: chosen)
     monkeypatch.setattr(Deployed, "exported", lambda *_: Deployed())
     return Workspace.load(PROJECT, "collapsed")
 
@@ -139,13 +141,14 @@ def nested(monkeypatch: pytest.MonkeyPatch) -> Workspace:
 def test_an_up_builds_the_missing_images_of_a_nested_cloud_and_a_preview_does_not(
     nested: Workspace, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def build(layers: list[spec.Layer]) -> None:
+    def build(layers: list[spec.Layer], on_progress: object) -> None:
         raise image.ImageBuildError(f"image {layers[0].name}: the disk is full")
 
     monkeypatch.setattr(image, "build", build)
+    monkeypatch.setattr(plain.Update, "check", lambda update: None)
     assert plain.Update.plan(nested, True, add_plugins=True).images
     with pytest.raises(RefusedError, match=r"^collapsed: image compute: the disk is full$"):
-        plain.Update.plan(nested, False, add_plugins=True)
+        plain.Update.plan(nested, False, add_plugins=True).with_images()
 
 
 def test_the_suggested_consent_accepts_one_change_and_keeps_that_of_another_nested_cloud(

@@ -20,7 +20,7 @@ OPTIONAL = {Service.KEEPALIVED, Service.GARBD, Service.TIEBREAKER, Service.EVACU
 
 @pytest.fixture
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    monkeypatch.setattr(new, "_taken", lambda *_: [])
+    monkeypatch.setattr(new, "taken_by_others", lambda *_: [])
     (tmp_path / "stacks").mkdir()
     for file in ROOT.glob("stacks/Pulumi.*.yaml"):
         if file.name.split(".")[1] in set(Variant):

@@ -35,6 +35,6 @@ def build(stack: str, layers: dict[str, spec.Layer]) -> None:
 
     show(f"building the images {', '.join(layers)}, once for this host")
     try:
-        image.build(layers.values(), report)
+        image.build(list(layers.values()), report)
     except image.ImageBuildError as error:
         raise RefusedError(f"{stack}: {error}") from None

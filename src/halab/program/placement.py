@@ -7,10 +7,10 @@ import shutil
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components import invocation, plugins
+from halab.components import invocation
 from halab.embedded.hypervisor import Hypervisor
 from halab.errors import RefusedError
-from halab.host import doctor, pulumi_cli
+from halab.host import doctor
 from halab.stack import engines, hypervisors, nodes
 from halab.stack.claims import on_this_host
 from halab.stack.deployed import Deployed
@@ -27,8 +27,7 @@ def choose(workspace: Workspace, deployed: Deployed, preview: bool, *, add_plugi
     if forced := os.environ.get(DOMAIN_TYPE):
         stack = replace(stack, hypervisor=replace(stack.hypervisor, domain_type=forced))
         workspace = replace(workspace, topology=replace(workspace.topology, stack=stack))
-    listed = engines.has_plugins(Path.cwd())
-    possible = listed or add_plugins
+    possible = add_plugins or engines.has_plugins(Path.cwd())
     # Without its packages, a host would seem to have neither KVM nor containers.
     if hypervisors.choose(workspace, containers=possible).embedded:
         _require_packages(stack.name)
@@ -39,8 +38,7 @@ def choose(workspace: Workspace, deployed: Deployed, preview: bool, *, add_plugi
     choice = hypervisors.choose(workspace, containers=containers)
     if not (containers or choice.embedded):
         return _answering(stack.name, choice), kind
-    if not listed:
-        plugins.install(pulumi_cli.home(), Path.cwd(), invocation.halab())
+    engines.provide_plugins(Path.cwd(), invocation.halab())
     return Choice(True, Hypervisor(stack.name, workspace.state, containers=containers).uri, choice.why), kind
 
 
@@ -69,5 +67,5 @@ def for_vms(workspace: Workspace, preview: bool) -> Choice:
         return _answering(stack, choice)
     if not (preview and hypervisors.answers(choice.uri)):
         raise RefusedError(f"{stack}: this copy of __main__.py needs a system libvirtd; run ./halab up --stack {stack}")
-    plugins.install(pulumi_cli.home(), Path.cwd(), invocation.halab())
+    engines.provide_plugins(Path.cwd(), invocation.halab())
     return choice

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from halab.selftest.parts import Part
+from halab.selftest.parts import PARTS, Part
 
 TIERS = ("lint", "pure", "recipe", "program", "engine", "lab")
 
@@ -62,11 +62,12 @@ ALL = Level(
     compiles=_EVERYTHING,
     complete=True,
 )
+_PART_MINUTES = sum(part.minutes for part in PARTS)
 LONG = Level(
     "test --long",
     "all that CI runs, whole clouds on the stock host, and other slow tests; a skipped test fails the run",
     "",
-    (480, 510),
+    (ALL.minutes[0] + _PART_MINUTES, ALL.minutes[1] + _PART_MINUTES),
     builds=_BUILDS,
     compiles=_EVERYTHING,
     complete=True,

@@ -43,6 +43,12 @@ def has_plugins(project: Path) -> bool:
     return all(version in text for version in plugins.OWN.values())
 
 
+def provide_plugins(folder: Path, halab: str) -> None:
+    """Add halab's plugins to Pulumi's cache, unless the project lists them. They will run the shell words `halab`."""
+    if not has_plugins(folder):
+        plugins.install(pulumi_cli.home(), folder, halab)
+
+
 def choose(asked: Asked, domain_type: str = "") -> Engine:
     """Raises RefusedError when the CLI was asked for and is not complete."""
     if asked == "embedded":
@@ -68,8 +74,8 @@ def runner(
     if engine.name == "cli":
         from halab.stack.engines.cli import PulumiCli
 
-        if hypervisor.embedded and not has_plugins(workspace.project):
-            plugins.install(pulumi_cli.home(), workspace.project, shlex.quote(str(project.own() / "halab")))
+        if hypervisor.embedded:
+            provide_plugins(workspace.project, shlex.quote(str(project.own() / "halab")))
         return PulumiCli(workspace, environment(workspace, hypervisor.uri, domain_type), parallel)
     from halab.stack.engines.embedded import Embedded
 
