@@ -20,7 +20,7 @@ from halab.components.topology import Topology, derive
 from halab.components.variant import Service, Variant, load
 from halab.components.variant.timers import Profile
 from halab.stack.keys import Keys
-from tests.program.recorder import PROJECT, Recorded, is_secret, record, stack_config
+from tests.program.recorder import PROJECT, Recorded, Registration, is_secret, record, stack_config
 
 #: pulumi_command warns of a resource of its own, which nobody here uses, whenever it is imported.
 pytestmark = pytest.mark.filterwarnings("ignore:This resource is deprecated:DeprecationWarning:pulumi_command")
@@ -47,6 +47,27 @@ def run(request: pytest.FixtureRequest, no_host: Path) -> tuple[Topology, StepGr
 
 
 Run = tuple[Topology, StepGraph, Recorded]
+
+
+def daemons(recorded: Recorded) -> dict[str, Registration]:
+    """The local commands that start something."""
+    return {
+        name: command for name, command in recorded.of("command:local:Command").items() if "create" in command.inputs
+    }
+
+
+def test_the_layers_of_snapshots_are_deleted_after_the_disks_and_before_the_pool(run: Run) -> None:
+    topology, _, recorded = run
+    layers = recorded.of("command:local:Command")["snapshot-layers"]
+    assert layers.dependencies == {recorded.of(f"{LIBVIRT}pool:Pool")["pool"].urn}
+    for node in topology.nodes:
+        assert layers.urn in recorded.of(f"{LIBVIRT}volume:Volume")[f"{node.name}-root"].dependencies
+
+
+def test_another_machine_type_in_the_state_replaces_no_domain(run: Run) -> None:
+    for domain in run[2].of(f"{LIBVIRT}domain:Domain").values():
+        assert "machine" in domain.request.ignoreChanges
+        assert "machine" not in domain.replace_on_changes
 
 
 def test_a_preview_on_a_fresh_host_writes_nothing(no_host: Path, run: Run) -> None:
@@ -76,7 +97,7 @@ def test_there_is_one_command_per_step_with_exactly_its_edges(run: Run) -> None:
     commands = recorded.commands
     assert commands.keys() == graph.by_name.keys()
     domains = {node.name: recorded.of(LIBVIRT + "domain:Domain")[f"{node.name}-domain"].urn for node in topology.nodes}
-    fencing = {one.urn for one in recorded.of("command:local:Command").values()}
+    fencing = {one.urn for one in daemons(recorded).values()}
     for step in graph.steps:
         expected = {commands[name].urn for name in step.after} or {domains[step.node], *fencing}
         members = {domains[name] for name in step.members}
@@ -171,7 +192,7 @@ def test_secrets_are_in_the_one_step_that_hands_them_over_and_wrapped(run: Run) 
         assert command.inputs["create"].endswith(f"bash -s {step.action}")
     for seed in recorded.of(LIBVIRT + "cloudInitDisk:CloudInitDisk").values():
         assert is_secret(seed.inputs["userData"])
-    for local in recorded.of("command:local:Command").values():
+    for local in daemons(recorded).values():
         assert is_secret(local.inputs["stdin"])
 
 
@@ -215,7 +236,7 @@ def test_every_seed_is_cloud_config_for_its_node(run: Run) -> None:
 
 def test_a_stack_with_a_cluster_has_one_fencing_daemon_on_its_own_bridge(run: Run) -> None:
     topology, _, recorded = run
-    found = recorded.of("command:local:Command")
+    found = daemons(recorded)
     assert len(found) == bool(topology.clusters)
     for one in found.values():
         assert one.inputs["create"].endswith(f"start --stack {topology.stack.name}")
@@ -225,7 +246,7 @@ def test_a_stack_with_a_cluster_has_one_fencing_daemon_on_its_own_bridge(run: Ru
 
 def test_each_clusters_members_may_fence_what_their_own_cluster_fences(run: Run) -> None:
     topology, _, recorded = run
-    for one in recorded.of("command:local:Command").values():
+    for one in daemons(recorded).values():
         groups = {group["name"]: group for group in json.loads(one.plain("stdin"))["groups"]}
         assert groups.keys() == {cluster.name for cluster in topology.clusters}
         for cluster in topology.clusters:

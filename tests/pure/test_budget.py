@@ -86,3 +86,7 @@ OURS = parse_mountinfo(
 def test_a_process_is_of_the_hypervisor_whose_folder_is_its_run(theirs: str, expected: str | None) -> None:
     found = root_of(theirs, OURS)
     assert (str(found) if found else None) == expected
+
+
+def test_a_running_container_counts_with_twice_its_use_up_to_its_limit() -> None:
+    assert [budget.memory_of_container(3072, used << 20) for used in (1000, 2000)] == [2000, 3072]

@@ -321,8 +321,10 @@ def _takes(stack: Known, emulated: bool) -> int:
     )
 
 
-def _machine(one: Running) -> int:
-    return one.memory + one.translations + budget.QEMU_OVERHEAD
+def _machine(machine: Running) -> int:
+    if machine.container:
+        return budget.memory_of_container(machine.memory, machine.rss)
+    return machine.memory + machine.translations + budget.QEMU_OVERHEAD
 
 
 def _disk(workspace: Workspace, at: str, others: Sequence[Known]) -> Iterator[str]:

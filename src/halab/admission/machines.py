@@ -30,6 +30,7 @@ class Running:
     translations: int
     rss: int
     root: Path | None
+    container: bool = False
 
 
 def running() -> list[Running]:
@@ -75,7 +76,9 @@ def _process(pid: int, here: Sequence[Mount], roots: dict[int, Path | None]) -> 
         return []
     if root and kind == "lxc":
         given = re.search(r"<memory unit='KiB'>(\d+)", (root / "etc" / "lxc" / f"{domain}.xml").read_text())
-        return [Running(pid, domain, int(given[1]) // 1024 if given else 0, 0, _of_container(pid), root)]
+        return [
+            Running(pid, domain, int(given[1]) // 1024 if given else 0, 0, _of_container(pid), root, container=True)
+        ]
     resident = int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * _PAGE
     return [Running(pid, domain, *sizes(argv), resident, root)]
 

@@ -37,6 +37,14 @@ def memory(topology: Topology, emulated: bool) -> int:
     return sum(memory_of(node, emulated) for node in topology.nodes)
 
 
+def memory_of_container(limit: int, used: int) -> int:
+    """MiB that are kept free for a running container: twice the bytes that it has `used`, up to its `limit` in MiB.
+
+    A VM fills all its memory with cached files in time, but the host can reclaim a container's cache.
+    """
+    return min(limit, 2 * used // 1024**2)
+
+
 def allowance(node: Node) -> int:
     """Bytes that the disk of a node is expected to grow to, beside its image."""
     return int(node.disk * _GIB * WRITTEN)
