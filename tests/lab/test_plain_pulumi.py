@@ -131,6 +131,14 @@ def test_neither_fifteen_days_nor_a_rebuilt_image_cost_a_node_and_taking_the_ima
 
 
 @pytest.mark.long
+def test_an_update_that_removes_a_node_says_that_it_has_verified_nothing(cloud: Cli) -> None:
+    pulumi(cloud, "config set --path stack.roles.compute.count 1")
+    assert "collapsed is not verified" in pulumi(cloud, UP)
+    assert "compute-2" not in cloud.containers()
+    cloud.run("verify")
+
+
+@pytest.mark.long
 def test_after_a_reboot_of_the_host_up_brings_back_the_nodes_and_fencing(cloud: Cli) -> None:
     assert cloud.hypervisor.stop() == []
     said = pulumi(cloud, UP)

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from halab.embedded.hypervisor.paths import Paths
 from halab.image import build, spec
 from tests import snippets
 from tests.engine import egress_router
@@ -41,7 +42,7 @@ def observe(host: StockHost, *scenarios: str) -> dict[str, Seen]:
 @pytest.fixture(scope="module")
 def embedded(host: StockHost) -> dict[str, Seen]:
     """Before the host has a system libvirtd."""
-    return observe(host, "container", "embedded_vm")
+    return observe(host, "container")
 
 
 def test_the_hypervisor_starts_before_the_kernel_has_loaded_its_bridge_module(embedded: dict[str, Seen]) -> None:
@@ -67,20 +68,18 @@ def test_a_container_gets_no_swap(embedded: dict[str, Seen]) -> None:
     assert embedded["container"]["swap"] == "0"
 
 
-def test_a_vm_of_the_embedded_hypervisor_runs_on_kvm_in_an_enforced_profile(embedded: dict[str, Seen]) -> None:
-    assert embedded["embedded_vm"]["speaks"]
-    assert ENFORCED.fullmatch(embedded["embedded_vm"]["label"])
+def test_down_leaves_no_profile_log_or_control_group_of_a_container(embedded: dict[str, Seen]) -> None:
+    assert embedded["container"]["left"] == []
 
 
-def test_switching_a_fork_off_leaves_the_original_confined(embedded: dict[str, Seen]) -> None:
-    seen = embedded["embedded_vm"]
+@pytest.mark.long
+def test_switching_a_fork_off_leaves_the_original_confined_and_down_leaves_nothing(host: StockHost) -> None:
+    seen = observe(host, "embedded_vm")["embedded_vm"]
+    assert seen["speaks"]
+    assert ENFORCED.fullmatch(seen["label"])
     assert seen["fork"] == "running"
     assert seen["label after the fork is off"] == seen["label"]
-
-
-def test_down_leaves_no_profile_log_or_control_group(embedded: dict[str, Seen]) -> None:
-    vm = embedded["embedded_vm"]
-    assert embedded["container"]["left"] == vm["left"] == vm["left of the fork"] == []
+    assert seen["left"] == seen["left of the fork"] == []
 
 
 def test_the_manual_s_pulumi_commands_run_a_node_on_kvm_save_it_and_leave_nothing(host: StockHost) -> None:
@@ -88,14 +87,18 @@ def test_the_manual_s_pulumi_commands_run_a_node_on_kvm_save_it_and_leave_nothin
     root = User(host)
     root.install_pulumi()
     root.leave_services_out()
-    assert "nodes: VMs on KVM" in root.follow("README.md", "pulumi up")
+    *preparation, up = snippets.commands("README.md", "pulumi up")
+    root.run("; ".join(preparation))
+    assert "nodes: VMs on KVM" in root.run(f"{up} --skip-preview")
+    # Its boot would take half of the host's only processor.
+    host.run(f"virsh -c {Paths.of('collapsed', Path('/var/lib/halab')).uri} suspend halab-collapsed-controller-1")
     qemu = host.run("pgrep qemu").strip()
     assert ENFORCED.fullmatch(host.run(f"cat /proc/{qemu}/attr/current").strip())
     assert "SCHED_OTHER" in host.run(f"chrt --pid {qemu}")
     save, destroy = snippets.commands("docs/pulumi.md", "pulumi destroy")
     root.run(f"{save} --as-it-is")
     assert host.leftovers() != []
-    root.run(destroy)
+    root.run(f"{destroy} --skip-preview")
     assert host.leftovers() == []
 
 

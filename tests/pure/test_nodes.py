@@ -98,7 +98,7 @@ def test_vms_keep_their_kind_whatever_a_later_probe_says(
     assert nodes.choose(stack(state)).domain_type == nodes.expected(stack(state)) == domain_type
 
 
-@pytest.mark.parametrize(("emulated_seconds", "usable"), [(3.0, False), (30.0, True)])
+@pytest.mark.parametrize(("emulated_seconds", "usable"), [(3.0, False), (30.0, True), (300.0, True)])
 def test_a_slow_kvm_counts_if_emulation_is_slower_still(
     monkeypatch: pytest.MonkeyPatch, emulated_seconds: float, usable: bool
 ) -> None:

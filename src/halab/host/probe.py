@@ -167,10 +167,10 @@ def probe(qemu: str, candidates: Sequence[Path]) -> Probe:
             alive, seen, seconds = _boot_kernel(qemu, kernel, work, "kvm", KERNEL_LIMIT)
             if not alive:
                 bootable, _, emulated_seconds = _boot_kernel(qemu, kernel, work, "tcg", _CONTROL_LIMIT)
-                if not bootable:
-                    continue
                 if emulated_seconds > KERNEL_LIMIT:  # On a busy host, KVM gets as long as emulation took.
                     alive, seen, seconds = _boot_kernel(qemu, kernel, work, "kvm", emulated_seconds)
+                if not (alive or bootable):
+                    continue
             return Probe(alive, f"kernel {kernel} with halab's test init", seen, round(seconds, 2))
         alive, seen, seconds = _boot_sector(qemu, work)
         return Probe(

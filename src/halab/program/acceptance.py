@@ -6,14 +6,22 @@ from halab.components import invocation
 from halab.errors import HalabError
 from halab.screen.progress import Callback
 from halab.stack.connection import Connection
+from halab.stack.deployed import Deployed
 from halab.stack.workspace import Workspace
 from halab.status import waiting
 from halab.verify import command as verify
 
 
-def accept(workspace: Workspace, *, booting: bool) -> None:
+def accept(workspace: Workspace, before: Deployed, *, booting: bool) -> None:
     """Raises HalabError unless the cloud passes every check. `booting`: whether the update has powered nodes on."""
     stack = workspace.stack
+    if before.steps - workspace.plan.by_name.keys():
+        # A cluster would still count the members that are about to go, and a failure here would keep them for good.
+        invocation.warn(
+            f"{stack} is not verified, because Pulumi removes nodes and services only after the program has ended; "
+            f"next: ./halab verify --stack {stack}"
+        )
+        return
     show = invocation.progress()
     if booting:
         show("waiting for the services of the nodes that were started")

@@ -152,7 +152,7 @@ class Update:
             elif verify and self.verifies and caller.updates():
                 from halab.program.acceptance import accept  # The checks are slow to import.
 
-                accept(workspace, booting=bool(stopped or started))
+                accept(workspace, self.deployed, booting=bool(stopped or started))
 
         backend = caller.file_backend(workspace.stack)
         try:

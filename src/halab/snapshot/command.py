@@ -18,9 +18,8 @@ from halab.snapshot.restore import restore as restore_cloud
 from halab.snapshot.save import save as save_cloud
 from halab.snapshot.site import Site, refuse_hosts
 from halab.snapshot.store import Snapshot
-from halab.stack import consistency, hypervisors, intent, nodes
+from halab.stack import backend, consistency, hypervisors, nodes
 from halab.stack.connection import refuse_stopped
-from halab.stack.destroyed import is_destroyed
 from halab.stack.workspace import DERIVED, DESCRIPTION, Workspace
 
 
@@ -80,10 +79,9 @@ def restore(
     """`first` is called when the stack has been admitted, before anything is changed."""
     began, saved = time.monotonic(), store.read(snapshot)
     kind, engine = saved.host.domain_type, str(saved.record["engine"])
-    if workspace.in_users_backend:  # With a wrong passphrase, Pulumi could not read the restored state.
-        consistency.require_passphrase(workspace)
-    elif intent.read(workspace) is None and not is_destroyed(workspace):
+    if backend.noted(workspace.state, workspace.stack):
         workspace.require_state()
+        consistency.require_passphrase(workspace)  # With another, Pulumi could not read the restored state.
     nodes.refuse_other(workspace, kind, f"snapshot {saved.name} is of {nodes.WORDS[kind]}")
     choice = hypervisors.choose(workspace, containers=saved.containers)
     if workspace.record() is None and (saved.imported or saved.containers):

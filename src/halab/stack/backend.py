@@ -33,13 +33,22 @@ def state_file(backend: Path, stack: str) -> Path:
     return backend / ".pulumi" / "stacks" / NAME / f"{stack}.json"
 
 
-def of(state: Path, stack: str) -> Path:
-    """The backend in which halab's commands read and write the stack's state."""
+def noted(state: Path, stack: str) -> Path | None:
+    """The user's backend that the stack's last `pulumi up` used, if the stack still exists there."""
     with suppress(OSError, ValueError, KeyError, TypeError):
         backend = Path(json.loads((state / "stacks" / stack / FILE).read_bytes())["folder"])
-        file = state_file(backend, stack)
-        if _is_manageable(file, file.stat().st_mtime_ns):
+        if state_file(backend, stack).exists():
             return backend
+    return None
+
+
+def of(state: Path, stack: str) -> Path:
+    """The backend in which halab's commands read and write the stack's state."""
+    if backend := noted(state, stack):
+        file = state_file(backend, stack)
+        with suppress(OSError):
+            if _is_manageable(file, file.stat().st_mtime_ns):
+                return backend
     return own(state)
 
 
@@ -59,11 +68,11 @@ def _is_manageable(file: Path, _modified: int) -> bool:
     """A restore and a `down` replace the whole state, so Pulumi would forget any resource of the user's in it."""
     try:
         deployment = json.loads(file.read_bytes())["checkpoint"].get("latest") or {}
-    except (ValueError, KeyError):
-        return True  # Whoever opens it reports the damage.
-    secrets_provider = (deployment.get("secrets_providers") or {}).get("type", "passphrase")
-    resources = deployment.get("resources") or []
-    return secrets_provider == "passphrase" and all(_belongs_to(file.stem, resource) for resource in resources)
+        secrets_provider = (deployment.get("secrets_providers") or {}).get("type", "passphrase")
+        resources = deployment.get("resources") or []
+        return secrets_provider == "passphrase" and all(_belongs_to(file.stem, resource) for resource in resources)
+    except (ValueError, KeyError, TypeError, AttributeError):
+        return False  # A damaged state is for Pulumi to report.
 
 
 def _belongs_to(cloud: str, resource: Mapping[str, Any]) -> bool:

@@ -78,6 +78,10 @@ class Deployed:
         return {node: str(disk.get("replacementTrigger", "")) for node, disk in self.disks.items()}
 
     @property
+    def steps(self) -> frozenset[str]:
+        return frozenset(self._named("command:remote:Command"))
+
+    @property
     def volumes(self) -> frozenset[str]:
         """Their names in libvirt."""
         return frozenset(str(properties(volume).get("name")) for volume in self._named(VOLUME).values())

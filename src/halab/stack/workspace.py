@@ -180,7 +180,8 @@ class Workspace:
     def require_state(self) -> None:
         """Raises RefusedError for a cloud of `pulumi up` whose state halab cannot change."""
         record = self.record()
-        if record and record.engine == "cli" and not self.checkpoint.exists():
+        by_pulumi = backend.noted(self.state, self.stack) or (record and record.engine == "cli")
+        if by_pulumi and not self.checkpoint.exists():
             raise RefusedError(f"{self.stack}: {backend.OUT_OF_REACH}")
 
     @property

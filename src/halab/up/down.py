@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from halab.admission import admission
-from halab.embedded.engine.errors import LockedError, StateError
+from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import locked
 from halab.embedded.hypervisor import Fence, Hypervisor
 from halab.errors import HalabError
@@ -213,8 +213,7 @@ def _forget(workspace: Workspace) -> None:
     """Delete keys, state and record; also the passphrase once no stack has a state."""
     shutil.rmtree(workspace.paths.keys, ignore_errors=True)
     if workspace.in_users_backend:  # The user has created that stack, so it stays.
-        with suppress(StateError):
-            consistency.empty(workspace)
+        consistency.empty(workspace)
     _unlink(workspace.paths.root, backend.FILE)
     pulumi = backend.own(workspace.state) / ".pulumi"
     for path in pulumi.glob(f"*/halab/{workspace.stack}.*"):
