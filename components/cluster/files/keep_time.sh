@@ -51,5 +51,5 @@ while :; do
     sample
     earliest=$((hardware + offset - TOLERANCE)) latest=$((hardware + offset + SECOND + TOLERANCE))
     if ((after < earliest || before > latest)); then correct; fi
-    pause 0.9
+    pause 1.7 # No whole number, so that the samples fall on every part of a second.
 done

@@ -16,7 +16,7 @@ from halab.stack import account, image, nodes
 from halab.stack.connection import Connection
 from halab.stack.workspace import now
 from halab.status import waiting
-from halab.verify import Context, Finding, Report
+from halab.verify import Context, Finding, Report, speed
 from halab.verify.checks import CHECKS, about
 from halab.verify.context import Check
 from halab.verify.report import Status, TempestResult
@@ -49,7 +49,10 @@ def run(
 ) -> Report:
     """`tests`: tempest's tests, which run after the checks."""
     workspace, tree = connection.workspace, image.tree("tempest", reporter.console) if tests else None
-    found = context(connection, settling)
+    slow = connection.domain_type == nodes.KVM and connection.wait(
+        speed.is_slow(connection.topology, connection.remote)
+    )
+    found = context(connection, settling, slow=slow)
     report = connection.wait(verify.run(found, checks, partial(show, reporter)))
     if tests and tree and report.complete:
         # A run would take the projects of a concurrent run for its own, and delete them.
@@ -65,10 +68,10 @@ def run(
     return report
 
 
-def context(connection: Connection, settling: float = 0.0) -> Context:
-    """What checks need of a connection. They have to run on its event loop."""
+def context(connection: Connection, settling: float = 0.0, *, slow: bool = False) -> Context:
+    """What checks need of a connection. They have to run on its event loop. `slow` nodes get more time."""
     workspace = connection.workspace
-    timeout, lag = _EMULATED if connection.domain_type == nodes.EMULATED else _NATIVE
+    timeout, lag = _EMULATED if slow or connection.domain_type == nodes.EMULATED else _NATIVE
     names: dict[str, frozenset[str]] = {}
     for step in workspace.plan.steps:
         names[step.node] = names.get(step.node, frozenset()).union(step.secrets)
