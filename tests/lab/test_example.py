@@ -53,7 +53,7 @@ def run(folder: Path) -> Iterator[Callable[..., str]]:
     assert left == []
 
 
-@pytest.mark.thorough
+@pytest.mark.long
 def test_the_example_passes_under_xdist(run: Callable[..., str], folder: Path) -> None:
     (folder / "lab/conftest.py").write_text(CONFTEST.format("golden=False, fence_proof=False"))
     assert " 1 passed" in run("-n", "2")

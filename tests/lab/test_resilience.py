@@ -89,6 +89,7 @@ def test_after_a_reboot_of_the_host_up_starts_vms_and_fencing_again(stack: Trial
     assert stack.hypervisor.fence.listening()
 
 
+@pytest.mark.long
 def test_networks_that_were_taken_away_are_brought_back_under_the_vms_that_run(stack: Trial) -> None:
     before = stack.vms()
     bridge = stack.virsh("net-info", "halab-bare-cloud").split("Bridge:")[1].split()[0]

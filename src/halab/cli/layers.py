@@ -12,9 +12,12 @@ def register(app: typer.Typer) -> None:
 
 
 def sweep_layers(stack: options.Stack = options.DEFAULT_STACK) -> None:
-    """Remove the snapshots' unused layers from a stack's pool."""
+    """Remove the snapshots' unused layers from a stack's pool, and the AppArmor profiles of its deleted VMs."""
     from halab.embedded.hypervisor.paths import Paths
     from halab.snapshot import layers
+    from halab.up import traces
 
     if Paths.of(stack).root.exists():  # `pulumi destroy` may follow a `halab down`.
-        layers.sweep(options.deployed(stack))
+        workspace = options.deployed(stack)
+        layers.sweep(workspace)
+        traces.remove_profiles(workspace)

@@ -53,6 +53,13 @@ def remove(traces: Traces) -> list[str]:
     return [*(f"log {log}" for log in _logs(traces)), *(f"AppArmor profile {profile}" for profile in profiles)]
 
 
+def remove_profiles(workspace: Workspace) -> None:
+    """Those of the stack's VMs that no longer run. The logs stay, as after any `pulumi destroy`."""
+    if record := workspace.record():
+        uri = workspace.paths.uri if record.hypervisor == claims.EMBEDDED else record.hypervisor
+        remove(Traces(uuids=of(workspace, uri, Owner.of(workspace), ()).uuids))
+
+
 def _logs(traces: Traces) -> list[Path]:
     logs = SYSTEM_LOGS.iterdir() if traces.domains else ()
     return [log for log in logs if (found := _LOG.fullmatch(log.name)) and found[1] in traces.domains]

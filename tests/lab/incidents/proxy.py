@@ -96,7 +96,7 @@ class TestProxy:
         assert (result["rebooted"], list(result["fenced"]), result["lost"]) == ([node], [], 0)
         assert "ordering cycle" not in sh(cloud, node, "journalctl --boot=-1 _PID=1")
 
-    @pytest.mark.thorough
+    @pytest.mark.long
     def test_no_login_hangs_after_the_database_s_vip_has_left_a_node_that_lives_on(self, cloud: Cloud) -> None:
         node, resource = holder(cloud, Service.GALERA), cloud.topology.vip(Service.GALERA).resource
         assert client(cloud, "logins")["slowest"] < 30
@@ -108,7 +108,7 @@ class TestProxy:
             sh(cloud, node, f"crm_resource --clear --resource {resource}")
         cloud.wait_healthy(300)
 
-    @pytest.mark.thorough
+    @pytest.mark.long
     def test_a_session_ends_whose_answer_was_sent_after_its_vip_had_moved(self, cloud: Cloud) -> None:
         node, resource = holder(cloud, Service.GALERA), cloud.topology.vip(Service.GALERA).resource
         with cloud.mysql() as session, ThreadPoolExecutor() as pool:
@@ -131,7 +131,7 @@ class TestProxy:
         assert wait_for(lambda: "runs, but does not answer" in sh(cloud, node, "crm_mon -1"), 60, interval=1)
         cloud.wait_healthy(300)
 
-    @pytest.mark.thorough
+    @pytest.mark.long
     def test_reads_at_a_node_that_is_cut_off_are_repeated_elsewhere_within_a_minute(self, cloud: Cloud) -> None:
         proxy = holder(cloud, Service.PLACEMENT)
         victim = next(node for node in CONTROLLERS if node != proxy)
