@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 from halab import children
-from halab.components.arguments import _merge
+from halab.components.arguments import merge
 from tests.engine.cli import home
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
@@ -38,7 +38,7 @@ def upgrade():
 def change(cloud: Cli, keys: str) -> None:
     """Merges the keys into the stack file; null removes a key."""
     file = cloud.folder / "p/stacks" / f"Pulumi.{cloud.stack}.yaml"
-    tree = _merge(yaml.safe_load(file.read_text()), {"config": {"halab:stack": yaml.safe_load(keys)}})
+    tree = merge(yaml.safe_load(file.read_text()), {"config": {"halab:stack": yaml.safe_load(keys)}})
     file.write_text(yaml.safe_dump(tree))
 
 
