@@ -9,7 +9,7 @@ from halab.components.topology import Topology
 from halab.stack.remote import RemoteError
 from halab.verify import speed
 
-SILENT = RemoteError("no answer")
+SILENT = RemoteError("controller-1", "no answer")
 
 
 @pytest.mark.parametrize(

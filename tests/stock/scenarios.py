@@ -54,11 +54,11 @@ _CALL = Call("urn:pulumi:stock::halab::stock::stock", None, lambda _severity, _l
 
 
 class Cloud:
-    """One node of the default stack, with the cloud's pool and network."""
+    """One node, with its cloud's pool and network. It is of `cloned`, since a test edits the default stack's file."""
 
     def __init__(self, name: str, domain_type: str, uri: str = "") -> None:
         self.type = domain_type
-        self.workspace = Workspace(ROOT, derive(replace(load(ROOT, "collapsed"), name=name)), state_folder())
+        self.workspace = Workspace(ROOT, derive(replace(load(ROOT, "cloned"), name=name)), state_folder())
         self.topology = self.workspace.topology
         self.node = replace(self.topology.node("gateway-1"), memory=160)
         self.own = Hypervisor(name, containers=domain_type == "lxc")
