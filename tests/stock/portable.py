@@ -12,7 +12,7 @@ from halab.snapshot import store
 from halab.stack import startup
 from tests.stock import scenarios
 
-TEXT = (ROOT / "stacks/Pulumi.collapsed.yaml").read_text()
+TEXT = (ROOT / "stacks/Pulumi.cloned.yaml").read_text()
 
 
 def stopped_container() -> dict[str, object]:

@@ -19,6 +19,6 @@ hosts.attachments = lambda *given: (replace(one, libvirt="test+unix:///default")
 machine.Fabric._upload = lambda self, *_: upload(
     self, "small", ImageFile(Path(os.path.realpath("/bin/sh")), "small"), "raw"
 )
-lab.Machine = lambda fabric, *_: SimpleNamespace(domain=fabric.pool)
+lab.Machine = lambda fabric, *_, **__: SimpleNamespace(domain=fabric.pool)
 cloud.plan = lambda topology: StepGraph(())
 runpy.run_path(str(ROOT / "__main__.py"))
