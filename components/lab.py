@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
@@ -211,13 +211,7 @@ class Lab(pulumi.ComponentResource):
             add_previous_output_in_env=False,
             # `stop` reminds of the keys that a destroy leaves, but a nested cloud leaves none.
             logging=local.Logging.NONE if self._prefix else local.Logging.STDERR,
-            opts=pulumi.ResourceOptions(
-                parent=self,
-                provider=self._commands,
-                depends_on=[network, *(machine.domain for machine in self.machines.values())],
-                delete_before_replace=True,
-                replace_with=[network],
-            ),
+            opts=self._tied_to([network], after=[machine.domain for machine in self.machines.values()]),
         )
 
     def _tunnels(self, fabrics: Mapping[str, Fabric]) -> local.Command:
@@ -235,13 +229,7 @@ class Lab(pulumi.ComponentResource):
                     stdin=pulumi.Output.secret(attachment.json()),
                     add_previous_output_in_env=False,
                     logging=local.Logging.STDERR,
-                    opts=pulumi.ResourceOptions(
-                        parent=self,
-                        provider=self._commands,
-                        depends_on=[*networks, *domains],
-                        delete_before_replace=True,
-                        replace_with=[*networks],
-                    ),
+                    opts=self._tied_to(networks, after=domains),
                 )
             )
         return local.Command(
@@ -262,14 +250,7 @@ class Lab(pulumi.ComponentResource):
             stdin=json.dumps({"uri": self._uri, "router": egress.router(self._topology)}),
             add_previous_output_in_env=False,
             logging=local.Logging.STDERR,
-            opts=pulumi.ResourceOptions(
-                parent=self,
-                provider=self._commands,
-                depends_on=[network],
-                delete_before_replace=True,
-                replace_on_changes=["stdin"],
-                replace_with=[network],
-            ),
+            opts=self._tied_to([network], replace_on_changes=["stdin"]),
         )
 
     def _host_link(self) -> local.Command:
@@ -281,13 +262,24 @@ class Lab(pulumi.ComponentResource):
             delete=f"{halab} host-link stop --stack {self.name}",
             add_previous_output_in_env=False,
             logging=local.Logging.STDERR,
-            opts=pulumi.ResourceOptions(
-                parent=self,
-                provider=self._commands,
-                depends_on=[network],
-                delete_before_replace=True,
-                replace_with=[network],
-            ),
+            opts=self._tied_to([network]),
+        )
+
+    def _tied_to(
+        self,
+        networks: Sequence[pulumi.Resource],
+        *,
+        after: Sequence[pulumi.Resource] = (),
+        replace_on_changes: list[str] | None = None,
+    ) -> pulumi.ResourceOptions:
+        """The options of a command whose effect is lost with the bridge of one of these networks."""
+        return pulumi.ResourceOptions(
+            parent=self,
+            provider=self._commands,
+            depends_on=[*networks, *after],
+            delete_before_replace=True,
+            replace_on_changes=replace_on_changes,
+            replace_with=[*networks],
         )
 
     def _snapshot_layers(self) -> local.Command:
