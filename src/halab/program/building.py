@@ -17,8 +17,7 @@ _STEP = 20
 def missing(workspace: Workspace, deployed: Deployed, *, containers: bool) -> dict[str, spec.Layer]:
     """By the image's name."""
     kept = pinned.kept(workspace, deployed, containers=containers)
-    names = [name for name in pinned.names(workspace.topology) if name not in kept]
-    layers = {name: pinned.layer(workspace, name, containers=containers) for name in names}
+    layers = pinned.unpinned_layers(workspace, kept, containers=containers)
     return {name: layer for name, layer in layers.items() if cache.built(layer) is None}
 
 

@@ -28,8 +28,7 @@ def ensure(workspace: Workspace, reporter: Reporter, *, containers: bool = False
     kept = pinned.kept(workspace, Deployed.of(workspace), containers=containers)
     for line in pinned.outdated(workspace, kept):
         reporter.warn(line, "note: ")
-    names = [name for name in pinned.names(workspace.topology) if name not in kept]
-    layers = {name: pinned.layer(workspace, name, containers=containers) for name in names}
+    layers = pinned.unpinned_layers(workspace, kept, containers=containers)
     missing = [name for name, layer in layers.items() if cache.built(layer) is None]
     for name in missing:
         if not containers and (folder := cache.image_directory(layers[name].name)).exists():

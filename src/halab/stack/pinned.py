@@ -43,6 +43,12 @@ def layer(workspace: Workspace, name: str, *, containers: bool) -> spec.Layer:
     return spec.top(source(workspace, name, containers=containers), containers=containers)
 
 
+def unpinned_layers(workspace: Workspace, pinned: Images, *, containers: bool) -> dict[str, spec.Layer]:
+    """By name, the layer of each image that the stack uses and has not pinned."""
+    unpinned = [name for name in names(workspace.topology) if name not in pinned]
+    return {name: layer(workspace, name, containers=containers) for name in unpinned}
+
+
 def newest(name: str, *, containers: bool) -> Image | Tree | None:
     """The cache's last build from today's sources, None without one."""
     folder = cache.built(spec.top(name, containers=containers))
