@@ -2,11 +2,15 @@
 
 import json
 import os
+import pty
 import pwd
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
+from halab import children
 from halab.errors import NewerError, RefusedError
 from halab.project import ROOT
 from halab.stack import backend, consistency, record
@@ -55,6 +59,26 @@ def test_without_a_terminal_the_user_s_passphrase_has_to_be_set(state: Path, mon
     with pytest.raises(RefusedError, match="PULUMI_CONFIG_PASSPHRASE: not set"):
         after_pulumi_up(state).passphrase()
     assert not (state / "passphrase").exists()
+
+
+def test_a_terminal_is_asked_for_the_user_s_passphrase_once_and_does_not_show_it(state: Path) -> None:
+    after_pulumi_up(state)
+    program = f"""
+from pathlib import Path
+from halab.stack.workspace import Workspace
+for _ in range(2):
+    print(Workspace.load(Path("{ROOT}"), "collapsed", Path("{state}")).passphrase())"""
+    command = ["setsid", "--ctty", "--wait", sys.executable, "-c", program]
+    keyboard, terminal = pty.openpty()
+    with (
+        subprocess.Popen(command, stdin=terminal, stdout=subprocess.PIPE, env=children.modules()) as process,
+        open(terminal, "rb"),
+        open(keyboard, "r+b", buffering=0) as user,
+    ):
+        assert user.read(100) == b"Pulumi's passphrase for the stack collapsed: "
+        user.write(b"correct horse\n")
+        assert process.communicate(timeout=60)[0] == b"correct horse\n" * 2
+        assert user.read(100) == b"\r\n"
 
 
 def test_an_emptied_stack_keeps_its_salt(state: Path) -> None:
