@@ -17,6 +17,7 @@ from halab.components.plan import plan
 from halab.project import ROOT
 from halab.stack.own import bundles, wheels
 from halab.stack.own.bundles import Entry
+from tests import released
 from tests.pure.test_own_files import own_cache, put, wheel  # noqa: F401
 from tests.pure.test_own_settings import DEBUG, having
 
@@ -66,6 +67,18 @@ def test_a_setting_outlasts_a_regenerated_file_and_its_removal_leaves_that_file(
     assert node.run("merge", f"/{path}", given="[DEFAULT]\na = 1\n") == "[DEFAULT]\na = 1\ndebug = true\n"
     assert node.apply({}) == ["keystone"]
     assert ((node.root / path).read_text(), (node.root / path).stat().st_mode & 0o777) == ("[DEFAULT]\na = 1\n", 0o640)
+
+
+@pytest.mark.parametrize("commit", released.LATER_RELEASES)
+def test_the_changes_that_a_release_has_placed_can_be_taken_back(node: Node, commit: str) -> None:
+    node.root.mkdir()
+    subprocess.run(["tar", "-xf", released.HERE / commit / "own-changes.tar.xz"], cwd=node.root, check=True)
+    changed_files = [node.root / "etc/keystone/keystone.conf", node.root / "etc/glance/old"]
+    (import_path,) = node.root.rglob("*.pth")
+    assert [file.read_text() for file in changed_files] == ["[DEFAULT]\ndebug = true\n", "mine"]
+    assert sorted(node.apply({})) == ["glance", "keystone", "placement"]
+    assert [file.read_text() for file in changed_files] == ["[DEFAULT]\n", "Debian's"]
+    assert not import_path.exists()
 
 
 def test_a_running_ring_refuses_another_cipher(node: Node) -> None:

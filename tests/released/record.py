@@ -279,6 +279,7 @@ def _record(commit: str) -> None:
     else:
         surface |= _json_sections(commit) | _interface_sections()
         _placement(HERE / commit / "three-hosts.yaml")
+        importlib.import_module("tests.released.own_changes").record(HERE / commit / "own-changes.tar.xz")
     sections = (
         f'"{name}": {{\n'
         + ",\n".join(f" {json.dumps(key)}: {json.dumps(value)}" for key, value in rows.items())
