@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import atexit
 import codecs
+import gc
 import io
 import locale
 import os
@@ -26,6 +28,8 @@ def prepare() -> None:
     # Providers fork children; gRPC's fork handlers would only print about it.
     os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
     threading.excepthook = _thread_died
+    # Otherwise Python searches the objects of every imported module for garbage as it exits, several times.
+    atexit.register(gc.freeze)
 
 
 def _plain(error: UnicodeError) -> tuple[str, int]:
