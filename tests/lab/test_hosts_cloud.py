@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
-from time import sleep
+from time import monotonic, sleep
 from typing import Any
 
 import pytest
@@ -90,6 +90,15 @@ def reaches(host: Host, address: str) -> bool:
     return children.ask([*host.inside, "ping", "-c1", "-w3", address]).returncode == 0
 
 
+def cut_until_the_vip_has_moved(lab: Rack, host: Host, vip: str) -> None:
+    """The host's BMC must have powered it off by then."""
+    began = monotonic()
+    host.cut()
+    assert wait_for(lambda: reaches(lab.hosts[0], vip), 600)
+    print(f"[lab] {vip} answers {monotonic() - began:.0f} s after the cut")
+    assert not host.on
+
+
 @contextmanager
 def watched(cloud: Isolated, victim: str) -> Iterator[Callable[[str], str]]:
     """The block runs under `fault watch`, which must pass. Only the function that it gets may change the stack."""
@@ -165,10 +174,9 @@ def test_a_lost_host_counts_as_off_only_after_a_person_has_confirmed_it(lab: Rac
 def test_a_host_that_is_cut_off_is_powered_off_by_its_bmc_before_its_vip_moves(lab: Rack, cloud: Isolated) -> None:
     vip, host = move_vip(cloud, "controller-3"), lab.hosts[2]
     with watched(cloud, "controller-3") as halab:
-        host.cut()
-        assert wait_for(lambda: health(cloud, "controller-3") == "OFFLINE", 600, interval=5)
-        assert not host.on
-        assert wait_for(lambda: reaches(lab.hosts[0], vip) and status(cloud)["health"] == "degraded", 600, interval=5)
+        cut_until_the_vip_has_moved(lab, host, vip)
+        assert health(cloud, "controller-3") == "OFFLINE"
+        assert wait_for(lambda: status(cloud)["health"] == "degraded", 600, interval=5)
         host.boot()
         assert (said := halab(RESTART)).endswith("exit 0\n"), said
 
