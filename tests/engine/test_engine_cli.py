@@ -162,7 +162,7 @@ def same_states(pair: tuple[Lab, Cli]) -> None:
         assert ours[urn] == resource, urn
 
 
-@pytest.mark.parametrize("name", long_except(SCENARIOS, "a machine and its stages", "secrets", "renamed by alias"))
+@pytest.mark.parametrize("name", long_except(SCENARIOS, "a machine and its stages", "renamed by alias"))
 def test_both_engines_take_the_same_steps_to_the_same_state(name: str, pair: tuple[Lab, Cli]) -> None:
     lab, cli = pair
     for number, graph in enumerate(SCENARIOS[name]):

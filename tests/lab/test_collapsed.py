@@ -127,8 +127,9 @@ def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Clo
         assert attached.openstack().authorize()
     assert fork.ssh("controller-1", row).split() == ["7", "saved"]
     assert fork.json("preview")["changes"].keys() <= {"same"}
-    result = fork.json("fault", "run", "network-cut", "--no-restore", "--limit", "400")
-    assert list(result["fenced"]) == result["victims"]
+    forked_compute = fork.containers()["compute-1"]
+    fork.ssh("controller-1", "stonith_admin --fence compute-1")
+    assert forked_compute not in fork.containers().values()
     fork.down()
     assert cli(cloud).containers() == original
     assert sh(cloud, "controller-1", row).split() == ["8", "later"]
@@ -177,6 +178,12 @@ def test_after_a_down_an_up_brings_the_golden_cloud_back(cloud: Cloud) -> None:
 
 
 @pytest.mark.thorough
+def test_a_controller_that_is_cut_off_is_fenced(cloud: Cloud) -> None:
+    result = cli(cloud).json("fault", "run", "network-cut", "--no-restore", "--limit", "400")
+    assert list(result["fenced"]) == result["victims"]
+
+
+@pytest.mark.long
 def test_all_off_runs_in_containers_and_says_what_they_cannot_show(cloud: Cloud) -> None:
     said = cli(cloud).run("fault", "run", "all-off", "--no-restore", "--limit", "400")
     assert "0 lost" in said

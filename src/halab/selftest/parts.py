@@ -215,6 +215,7 @@ PARTS = (
             Selection("emulated", minutes=20),
             Selection("remote_uri", minutes=20),
             Selection("guest", minutes=5),
+            Selection("image_boot", minutes=3, long_only=True),
             Selection("guest_hardware", minutes=5),
         ),
         quiet=True,

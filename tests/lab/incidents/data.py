@@ -74,7 +74,7 @@ class TestNoFalseSuccessAndNoLoss:
             cli(cloud).run("recover")
         cloud.wait_healthy(300)
 
-    @pytest.mark.thorough
+    @pytest.mark.long
     def test_recover_names_the_member_in_standby_that_galera_waits_for(self, cloud: Cloud) -> None:
         # The last member to leave could start alone, so that is the one in standby.
         ban = "pcs resource ban galera-clone controller-{} --wait"
@@ -90,7 +90,7 @@ class TestNoFalseSuccessAndNoLoss:
             cli(cloud).run("recover")
         cloud.wait_healthy(300)
 
-    @pytest.mark.thorough
+    @pytest.mark.long
     def test_after_two_controllers_were_off_up_brings_the_cloud_back_without_failure_records(
         self, cloud: Cloud
     ) -> None:
