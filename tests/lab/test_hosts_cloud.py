@@ -90,15 +90,6 @@ def reaches(host: Host, address: str) -> bool:
     return children.ask([*host.inside, "ping", "-c1", "-w3", address]).returncode == 0
 
 
-def cut_until_the_vip_has_moved(lab: Rack, host: Host, vip: str) -> None:
-    """The host's BMC must have powered it off by then."""
-    began = monotonic()
-    host.cut()
-    assert wait_for(lambda: reaches(lab.hosts[0], vip), 600)
-    print(f"[lab] {vip} answers {monotonic() - began:.0f} s after the cut")
-    assert not host.on
-
-
 @contextmanager
 def watched(cloud: Isolated, victim: str) -> Iterator[Callable[[str], str]]:
     """The block runs under `fault watch`, which must pass. Only the function that it gets may change the stack."""
@@ -174,9 +165,13 @@ def test_a_lost_host_counts_as_off_only_after_a_person_has_confirmed_it(lab: Rac
 def test_a_host_that_is_cut_off_is_powered_off_by_its_bmc_before_its_vip_moves(lab: Rack, cloud: Isolated) -> None:
     vip, host = move_vip(cloud, "controller-3"), lab.hosts[2]
     with watched(cloud, "controller-3") as halab:
-        cut_until_the_vip_has_moved(lab, host, vip)
-        assert health(cloud, "controller-3") == "OFFLINE"
-        assert wait_for(lambda: status(cloud)["health"] == "degraded", 600, interval=5)
+        began = monotonic()
+        host.cut()
+        assert wait_for(lambda: health(cloud, "controller-3") == "OFFLINE", 600, interval=5)
+        assert not host.on
+        assert wait_for(lambda: reaches(lab.hosts[0], vip), 600)
+        print(f"[lab] {vip} answers at most {monotonic() - began:.0f} s after the cut")
+        assert wait_for(lambda: reaches(lab.hosts[0], vip) and status(cloud)["health"] == "degraded", 600, interval=5)
         host.boot()
         assert (said := halab(RESTART)).endswith("exit 0\n"), said
 
