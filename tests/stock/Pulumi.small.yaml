@@ -15,4 +15,4 @@ config:
     cluster:
       manages: [galera, rabbitmq, memcached, haproxy]
     # The stock host is emulated, and frequent checks would starve the services that are starting.
-    timers: {profile: patient, haproxy_check: 10, remote_monitor: 60}
+    timers: {profile: patient, haproxy_check: 10, remote_monitor: 60, vip_monitor: 300, recheck: 900}

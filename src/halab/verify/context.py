@@ -150,10 +150,14 @@ def converging(check: Check) -> Check:
 
     @wraps(check)
     async def ask(context: Context) -> list[Finding]:
+        began = time.monotonic()
         found = await check(context)
         first, deadline = {one.check: one.evidence for one in found if not one.ok}, time.monotonic() + context.lag
         while not all(one.ok for one in found) and time.monotonic() < deadline:
-            await asyncio.sleep(min(context.lag / 20, 5.0))
+            # A slow answer is from a busy node, which needs the time between two questions to catch up.
+            respite = min(time.monotonic() - began, context.lag / 8)
+            await asyncio.sleep(max(respite, min(context.lag / 20, 5.0)))
+            began = time.monotonic()
             found = await check(context)
         return [
             replace(one, evidence=f"{one.evidence} (at first: {first[one.check]})")
