@@ -64,7 +64,8 @@ def test_a_developer_who_is_only_in_the_group_libvirt_gets_kvm_and_the_host_s_pr
     assert [provider["version"] for provider in alice.resources("pulumi:providers:libvirt")] == [
         pins.PLUGINS["libvirt"]
     ]
-    assert alice.run("./halab ssh -s alice controller-1 -- 'systemd-detect-virt; nproc'").split() == ["kvm", "3"]
+    # One of the host's three processors is isolated.
+    assert alice.run("./halab ssh -s alice controller-1 -- 'systemd-detect-virt; nproc'").split() == ["kvm", "2"]
     assert host.denials() == []
 
 

@@ -12,7 +12,7 @@ from halab.stack.workspace import Workspace
 
 def planned(state: Path, cores: int, stack: str = "collapsed", domain_type: str = "kvm") -> Workspace:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("os.cpu_count", lambda: cores)
+        patch.setattr("os.sched_getaffinity", lambda _pid: set(range(cores)))
         return Workspace.load(ROOT, stack, state).timed(domain_type).sized(domain_type)
 
 
@@ -35,6 +35,11 @@ def test_the_busy_nodes_share_the_cores_unless_the_file_has_a_number(
     state: Path, stack: str, cores: int, expected: list[int]
 ) -> None:
     assert vcpus(planned(state, cores, stack)) == expected
+
+
+def test_isolated_processors_do_not_count(state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("os.cpu_count", lambda: 64)
+    assert vcpus(planned(state, cores=8)) == [2, 1, 1]
 
 
 @pytest.mark.parametrize("domain_type", ["lxc", "qemu"])

@@ -100,7 +100,8 @@ class Workspace:
         stack = self.topology.stack
         if domain_type != "kvm" or stack.hosts or not self._is_new():
             return self
-        chosen = vcpus.suitable(stack, cores=os.cpu_count() or 1)
+        # The scheduler puts no VM on a processor that `isolcpus` or a cpuset has set aside.
+        chosen = vcpus.suitable(stack, cores=len(os.sched_getaffinity(0)))
         return replace(self, topology=derive(replace(stack, default_vcpus=chosen)))
 
     def _is_new(self) -> bool:
