@@ -254,7 +254,7 @@ PARTS = (
     Part(
         "stock-pulumi",
         "the manual's Pulumi commands on the stock host",
-        (Selection("stock_pulumi", minutes=60),),
+        (Selection("stock_pulumi", minutes=52),),
         builds=(_PULUMI_CLI, _STOCK_HOST),
         quiet=True,
     ),
