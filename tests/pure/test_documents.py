@@ -49,7 +49,7 @@ def test_every_command_and_option_that_a_page_shows_exists(page: Path) -> None:
 
 def test_the_generated_tables_are_today_s() -> None:
     for name, content in manual.pages().items():
-        assert (manual.DOCS / f"{name}.md").read_text() == content, "python -m tests.manual"
+        assert (manual.DOCS / f"{name}.md").read_text() == content, "PYTHONPATH=src .venv/bin/python -m tests.manual"
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)

@@ -68,7 +68,7 @@ def test_every_key_has_a_rule_that_is_tried() -> None:
 
 def test_the_page_of_the_keys_is_the_keys_of_today() -> None:
     page = PAGE.read_text()
-    assert page == renewed(page), "run python -m tests.manual"
+    assert page == renewed(page), "run PYTHONPATH=src .venv/bin/python -m tests.manual"
 
 
 def test_every_rule_takes_its_own_default() -> None:
