@@ -209,6 +209,12 @@ PARTS = (
         quiet=True,
     ),
     Part(
+        "nested-kvm",
+        "an instance on the KVM of an emulated compute",
+        (Selection("nested_kvm", minutes=45),),
+        quiet=True,
+    ),
+    Part(
         "vms",
         "emulated VMs, here and on a remote hypervisor; guests",
         (
