@@ -87,13 +87,13 @@ def _primitive(
     _operations(element, id_, operations)
 
 
-def _fence_device(parent: ET.Element, topology: Topology, device: fencing.Device) -> None:
+def _fence_device(parent: ET.Element, topology: Topology, cluster: Cluster, device: fencing.Device) -> None:
     """`retrans`: tenths of a second until the agent repeats a lost request, or tries its busy port again."""
     prompt = {"pcmk_reboot_action": "off", "retrans": "2"} if topology.timing.prompt_fencing else {}
     parameters = {
         "key_file": fencing.key_file(device.host),
         "ipport": str(fencing.port(topology, device.host)),
-        **fencing.timeouts(device),
+        **fencing.timeouts(topology, cluster, device),
         "pcmk_host_map": ";".join(f"{node.name}:{node.domain}" for node in device.nodes),
         "pcmk_host_check": "static-list",
         "pcmk_action_limit": "-1",
@@ -230,7 +230,10 @@ def configuration(topology: Topology, cluster: Cluster, managed: Iterable[Resour
     ET.SubElement(root, "nodes")
     section = ET.SubElement(root, "resources")
     for device in fencing.devices(topology, cluster):
-        (_fence_device if device.level == 1 else _bmc_device)(section, topology, device)
+        if device.level == 1:
+            _fence_device(section, topology, cluster, device)
+        else:
+            _bmc_device(section, topology, device)
     for node in cluster.remotes:
         _remote(section, topology, node)
     for vip in vips:

@@ -6,7 +6,8 @@ by both and then on by both. Prompt fencing has one device that only powers off,
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+import math
+from dataclasses import dataclass, replace
 
 from halab.components.topology import Cluster, Node, Topology, digest
 from halab.components.variant import LabHost, Service
@@ -20,10 +21,13 @@ PORTS = range(12000, 15000)
 _RELAYS = 18000
 #: Seconds for which fence_xvm waits for the daemon, and then again for the result.
 _WAIT = 20
-#: The same where a failure powers the host off. libvirt on a living host gives a hung QEMU 10 s before it kills it.
-_WAIT_BEFORE_BMC = 14
-#: Pacemaker repeats an agent only if it failed within 70 % of this: after an error, but not after the whole wait.
-_LIMIT_BEFORE_BMC = 19
+#: The least of Pacemaker's limits where a failure powers the host off. The wait within it is then 14 s, which outlasts
+#: the 10 s that libvirt on a living host gives a hung QEMU.
+_LEAST_LIMIT_BEFORE_BMC = 19
+#: Pacemaker repeats an agent that has failed within this share of its limit.
+_REPEATS_WITHIN = 0.7
+#: Seconds for the agent's own work, and for its result to reach the member that asked.
+_ANSWER = 6
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,12 +52,33 @@ def devices(topology: Topology, cluster: Cluster) -> tuple[Device, ...]:
     return tuple(found)
 
 
-def timeouts(device: Device) -> dict[str, str]:
-    """The parameters that say when a device of level 1 has failed."""
+def timeouts(topology: Topology, cluster: Cluster, device: Device) -> dict[str, str]:
+    """The parameters that say when a device of level 1 has failed.
+
+    Before a BMC, the agent waits for so much of the limit that it is repeated after an error, but not after silence.
+    """
     if device.host is None or device.host.bmc is None:
         return {"timeout": str(_WAIT)}
-    limit = str(_LIMIT_BEFORE_BMC)
-    return {"timeout": str(_WAIT_BEFORE_BMC), "pcmk_off_timeout": limit, "pcmk_reboot_timeout": limit}
+    # From the power-off of a living member until corosync has dropped it, the others can exchange no request or result.
+    # A limit that ends sooner turns a fencing that has worked into a failure, and that powers a healthy host off.
+    limit = max(_LEAST_LIMIT_BEFORE_BMC, math.ceil(_detection(topology, cluster)) + _ANSWER)
+    wait = math.floor(_REPEATS_WITHIN * limit) + 1
+    return {"timeout": str(wait), "pcmk_off_timeout": str(limit), "pcmk_reboot_timeout": str(limit)}
+
+
+def _detection(topology: Topology, cluster: Cluster) -> float:
+    """The most seconds until corosync has dropped a silent member, also where `settings` replace its timers."""
+    totem = {
+        setting.option: int(setting.value)
+        for setting in topology.stack.settings
+        if (setting.service, setting.section) == ("corosync", "totem") and str(setting.value).isdecimal()
+    }
+    timing = replace(
+        topology.timing,
+        token=totem.get("token", topology.timing.token),
+        token_coefficient=totem.get("token_coefficient", topology.timing.token_coefficient),
+    )
+    return timing.detection(len(cluster.members)) + totem.get("consensus", 0) / 1000
 
 
 def levels(topology: Topology, cluster: Cluster) -> dict[str, dict[int, list[str]]]:

@@ -124,6 +124,10 @@ def test_it_comes_up_verified_with_the_fence_proof_across_hosts(cloud: Isolated)
     assert sorted(record.fenced) == ["controller-1", "controller-2", "controller-3"]
     assert [(node["host"], node["health"]) for node in report["nodes"]] == [(f"lab-{n}", "healthy") for n in (1, 2, 3)]
     assert "mtu 1450" in cloud.ssh("controller-2", "ip link show eth0")
+    # After such a timeout, only another member's attempt would have kept lab-3's BMC from powering a healthy host off.
+    for member in record.fenced:
+        fencer_log = cloud.ssh(member, "journalctl --identifier pacemaker-fenced --output cat")
+        assert re.findall("Peer's .* targeting controller-3 .* timed out", fencer_log) == []
 
 
 def test_logs_and_consoles_come_from_the_other_hosts_without_a_bmc_s_password(lab: Rack, cloud: Isolated) -> None:

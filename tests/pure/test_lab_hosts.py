@@ -180,19 +180,41 @@ def test_each_host_has_its_own_port_and_key_and_its_bmc_is_a_second_level() -> N
     }
 
 
-@pytest.mark.parametrize("profile", ["fast", "patient"])
-def test_only_before_a_bmc_a_silent_daemon_is_asked_once_but_long_enough_for_a_hung_qemu(profile: str) -> None:
-    topology = example(**{"hypervisor.hosts.lab-3.bmc": BMC, "timers": {"profile": profile}})
+def fence_timeouts(device: str, changes: dict[str, Any]) -> dict[str, int]:
+    topology = example(**{"hypervisor.hosts.lab-3.bmc": BMC, **changes})
     tree = etree.fromstring(cib.document(topology, topology.clusters[0], managed(topology)))
+    pairs = tree.xpath(f"//primitive[@id='{device}']//nvpair[contains(@name, 'timeout')]")
+    return {pair.get("name"): int(pair.get("value")) for pair in pairs}
 
-    def timeouts(device: str) -> dict[str, int]:
-        pairs = tree.xpath(f"//primitive[@id='{device}']//nvpair[contains(@name, 'timeout')]")
-        return {pair.get("name"): int(pair.get("value")) for pair in pairs}
 
-    assert timeouts("fence-a-lab-2") == {"timeout": 20}
-    before_bmc = timeouts("fence-a-lab-3")
-    assert 10 < before_bmc["timeout"] < 20
+@pytest.mark.parametrize(("profile", "wait"), [("fast", 14), ("upstream", 14), ("patient", 22)])
+def test_only_before_a_bmc_a_silent_daemon_is_asked_once_but_long_enough_for_a_hung_qemu(
+    profile: str, wait: int
+) -> None:
+    changes = {"timers": {"profile": profile}}
+    assert fence_timeouts("fence-a-lab-2", changes) == {"timeout": 20}
+    before_bmc = fence_timeouts("fence-a-lab-3", changes)
+    assert before_bmc["timeout"] == wait
     for limit in (before_bmc["pcmk_off_timeout"], before_bmc["pcmk_reboot_timeout"]):
+        assert 0.7 * limit < wait < limit
+
+
+@pytest.mark.parametrize(
+    ("changes", "blocked_seconds"),
+    [
+        ({"timers": {"profile": "patient"}}, 23.43),
+        ({"timers": {"profile": "fast", "token": 30000}}, 66),
+        ({"settings": {"corosync": {"totem": {"token": 30000}}}}, 66),
+        ({"settings": {"corosync": {"totem": {"token": "20000", "token_coefficient": 10000}}}}, 66),
+        ({"settings": {"corosync": {"totem": {"consensus": 40000}}}}, 40.8),
+    ],
+)
+def test_a_bmc_is_not_used_while_corosync_holds_back_the_result_of_a_fencing(
+    changes: dict[str, Any], blocked_seconds: float
+) -> None:
+    before_bmc = fence_timeouts("fence-a-lab-3", changes)
+    for limit in (before_bmc["pcmk_off_timeout"], before_bmc["pcmk_reboot_timeout"]):
+        assert limit > blocked_seconds + 5
         assert 0.7 * limit < before_bmc["timeout"] < limit
 
 
