@@ -15,6 +15,7 @@ from halab.fault.scenario import prepare
 from halab.fault.targets import Targets
 from halab.fault.verbs import Verbs
 from halab.stack import undo
+from halab.stack.remote import Outcome
 from tests.pure import test_faults
 from tests.pure.standins.hypervisor import StandIn
 
@@ -47,6 +48,27 @@ def test_a_cluster_that_was_all_off_reboots_fenced_nodes_again_once_it_runs(clou
     for verb in ("off", "on"):
         do(cloud, verb, "controller-1 controller-2 controller-3")
     assert cloud.hypervisor.done[-2:] == ["on controller-3", "controller-1: fence_to_reboot"]
+
+
+@pytest.mark.parametrize(
+    ("statuses", "undone"),
+    [((102, 102, 102), False), ((102, 0, 0), True), ((124, 102, 102), True)],
+    ids=["no Pacemaker", "one without Pacemaker", "one timed out"],
+)
+def test_a_power_on_waits_for_the_cluster_only_if_the_power_off_may_have_changed_it(
+    cloud: StandIn, monkeypatch: pytest.MonkeyPatch, statuses: tuple[int, ...], undone: bool
+) -> None:
+    answers = iter(statuses)
+
+    async def execute(_node: str, _script: str, **_options: object) -> Outcome:
+        return Outcome(next(answers), "", "")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(cloud.hypervisor, "execute", execute)
+        do(cloud, "off", "compute-1")
+    do(cloud, "on", "compute-1")
+    assert ("controller-1: fence_to_reboot" in cloud.hypervisor.done) == undone
+    assert not undo.pending(cloud.workspace)
 
 
 def test_a_join_removes_only_the_cuts_of_its_node(cloud: StandIn, on_host: list[str]) -> None:

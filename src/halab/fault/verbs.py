@@ -25,6 +25,8 @@ _OFF, _FROZEN, _CUT, _FENCING = "off", "frozen", "cut", "fencing"
 #: Seconds for a node to shut down and boot, and to answer one request. Emulated VMs get ten times as long.
 _BOOT, _ANSWER = 300.0, 5.0
 _POLL = 0.5
+#: The exit status of Pacemaker's tools on a node where it does not run.
+_NO_PACEMAKER = 102
 _BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
 
 
@@ -170,10 +172,14 @@ class Verbs:
         held = self._held(_FENCING, cluster.name)
         members, earlier = sorted(self._members(cluster), key=victims.__contains__), held.steps
         for member in members:
+            before = held.steps
             held.replace([Undo(Action.PERSISTENT, member.name, faults.script("fence_to_reboot"))])
             with suppress(HalabError):
-                self._ask(member, faults.script("fence_to_off"))
-                return True
+                outcome = member.run(faults.script("fence_to_off"), check=False, timeout=_ANSWER * self._slower)
+                if outcome.status == 0:
+                    return True
+                if outcome.status == _NO_PACEMAKER:  # Nothing was changed, and an undo would wait for that Pacemaker.
+                    held.replace(before)
         if members and not earlier:
             self._say(f"no member of the cluster {cluster.name} answers; when it runs, it may power the nodes on")
         return False
