@@ -211,7 +211,7 @@ PARTS = (
     Part(
         "nested-kvm",
         "an instance on the KVM of an emulated compute",
-        (Selection("nested_kvm", minutes=45),),
+        (Selection("nested_kvm", minutes=35),),
         quiet=True,
     ),
     Part(
