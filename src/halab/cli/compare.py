@@ -18,8 +18,9 @@ Shows the results that ./halab fault run has stored on this host, and those in d
 first brings each stack up, runs the faults in random order, and takes the stack down. It restores a cloud only after a
 run has failed.
 
-Given two stacks, it shows how their files differ, the median and range of each outage on this host, and whether the
-runs support a difference. That takes five runs of each stack."""
+Given two stacks, it shows how their files differ, the median and range of each probe's lost service on this host,
+whether the runs support a difference, and on which settings it lies. That takes five runs of each stack, with victims
+of the same role. It also writes all that as one HTML file. With --run, neither stack may be up."""
 )
 
 EPILOG = """Examples:
@@ -57,7 +58,10 @@ def compare(
         Literal["fast", "upstream", "patient"] | None, typer.Option(help="Run under this timer profile.")
     ] = None,
     baseline: Annotated[
-        Path | None, typer.Option(metavar="FILE", help="Fail if this host's results are worse than a comparison.json.")
+        Path | None, typer.Option(metavar="FILE", help="Fail if this host's results are worse than those in FILE.")
+    ] = None,
+    report: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="Write two stacks' HTML file here; default: beside the results.")
     ] = None,
     write: Annotated[
         bool, typer.Option("--write", help="Write comparison.json, comparison.md and headline.svg in docs/.")
@@ -80,7 +84,9 @@ def compare(
         if stack or write or baseline:
             raise RefusedError("--stack, --write and --baseline do not apply to two stacks side by side")
         first, second = map(options.workspace, pair)
-        return run_pair(first, second, campaign, carry_out=carry_out, as_json=as_json)
+        return run_pair(first, second, campaign, carry_out=carry_out, as_json=as_json, report=report)
+    if report:
+        raise RefusedError("--report needs two stacks side by side, as in ./halab compare plain mine")
     chosen = stack or list(Variant)
     found = {name: options.workspace(name) for name in dict.fromkeys([*Variant, *chosen] if write else chosen)}
     written = list(found.values()) if write else []

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Annotated
 
 import typer
@@ -11,9 +12,10 @@ from halab.cli import options
 HELP = options.prose(
     """Break a cloud on purpose and measure, from outside, what its clients notice.
 
-Probes send overlapping requests all the time: a ping, a page of keystone, a token, a login, an image listing, an SQL
-write, a RabbitMQ message and an RPC call. With instances they also request an instance's page, and create and delete
-ports, volumes and servers. An outage lasts from the first failed request to the first answer after the last failure."""
+Probes send overlapping requests all the time: a ping, a page of keystone, a token, a login, an image listing, a change
+of a project, an SQL write, a RabbitMQ message and an RPC call. With instances they also request an instance's page, and
+create and delete ports, volumes and servers. A probe's lost service is the time in which its requests failed or
+stalled. The nodes' logs divide that time into phases, each with the setting that governs it."""
 )
 
 app = typer.Typer(
@@ -35,7 +37,8 @@ def list_(stack: options.Stack = options.DEFAULT_STACK, as_json: options.Json = 
 
 @app.command(
     "run",
-    epilog="Exit code 1 unless all checks pass: recovery in time, no lost data, and one owner for each VIP.",
+    epilog="Exit code 1 unless all checks pass: recovery in time, no lost data, no crashed daemon, and one owner for "
+    "each VIP. A missed goal is named in the last line, and with --strict it is a failure too.",
 )
 def run(
     names: Annotated[list[str], typer.Argument(metavar="NAME", help="Fault names; see ./halab fault list.")],
@@ -49,6 +52,7 @@ def run(
     limit: Annotated[
         int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not healthy by then.")
     ] = 1800,
+    strict: Annotated[bool, typer.Option("--strict", help="Exit with 1 if a goal is missed.")] = False,
     as_json: options.Json = False,
     confirmed: Annotated[str, typer.Option(hidden=True, help="Inject the fault only if it does exactly this.")] = "",
 ) -> int:
@@ -59,7 +63,28 @@ def run(
     from halab.fault.command import run
     from halab.fault.experiment import Options
 
-    return run(found, names, Options(snapshot if restore else "", seed, limit, confirmed, node=node), as_json=as_json)
+    chosen = Options(snapshot if restore else "", seed, limit, confirmed, node=node)
+    return run(found, names, chosen, as_json=as_json, strict=strict)
+
+
+@app.command("report", epilog="Example: ./halab fault report --output node-lost.html")
+def report(
+    file: Annotated[
+        Path | None,
+        typer.Argument(metavar="[FILE]", help="A result or a history; default: the stack's latest run."),
+    ] = None,
+    stack: options.Stack = options.DEFAULT_STACK,
+    output: Annotated[
+        Path | None, typer.Option("--output", "-o", metavar="FILE", help="Write here; default: beside the history.")
+    ] = None,
+) -> int:
+    """Write a run as one HTML file that needs no network: every request, the fault, and each node's events.
+
+    Scenarios from Python and pytest have a history too. The cloud need not be up."""
+    workspace = options.workspace(stack)
+    from halab.fault.report.command import report
+
+    return report(workspace, file, output)
 
 
 @app.command(
@@ -79,7 +104,8 @@ def watch(
     goal: Annotated[
         list[str] | None,
         typer.Option(
-            metavar="PROBE=SECONDS", help="Fail after a longer outage; also healthy=SECONDS. May be repeated."
+            metavar="PROBE=SECONDS",
+            help="Fail if the probe loses more; also PROBE.span=SECONDS and healthy=SECONDS. May be repeated.",
         ),
     ] = None,
     as_json: options.Json = False,

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from halab.compare.comparison import CHANGED
-from halab.compare.figures import Figures, Series
-from halab.fault.result import label
+from halab.compare.comparison import CHANGED, HEALTHY
+from halab.compare.figures import OUTAGE, Figures, Series
+from halab.fault.result import LONGEST, SPAN, label
 from halab.screen.text import duration
 
 #: A median may exceed the baseline's worst run by this fraction, or by so many seconds if that is more.
@@ -29,10 +29,27 @@ def regressions(faults: Mapping[str, Mapping[str, Series]], baseline: Figures) -
 def _worse(now: Series, before: Series) -> Iterator[str]:
     if now.problems and not before.problems:
         yield f"a run failed: {next(iter(now.problems.values()))}"
-    for measure, allowed in before.seconds.items():
-        if allowed is None or measure not in now.seconds:
-            continue
-        if (median := now.median.get(measure)) is None:
-            yield "the cloud did not recover"
-        elif median > allowed + max(_FRACTION * allowed, _SECONDS):
-            yield f"{label(measure)}: a median of {duration(median)}; the baseline's worst was {duration(allowed)}"
+    for role, figures in now.roles.items():
+        victims = f" with a victim of role {role}" if len(now.roles) > 1 else ""
+        for measure, allowed in _allowed(before, role).items():
+            if allowed is None or measure not in figures.median:
+                continue
+            if (median := figures.median[measure]) is None:
+                yield f"the cloud did not recover{victims}"
+            elif median > allowed + max(_FRACTION * allowed, _SECONDS):
+                name = label(measure.removesuffix(LONGEST))
+                yield f"{name}: a median of {duration(median)}{victims}; the baseline's worst was {duration(allowed)}"
+
+
+def _allowed(before: Series, role: str) -> Mapping[str, float | None]:
+    """The baseline's worst figures for victims of that role, or for all where it does not tell them apart.
+
+    An older baseline has only the longest outages, so only those are compared with it. Spans are left to the rank
+    test of two stacks: one late stall multiplies a span, which a baseline of few runs would call a regression.
+    """
+    if before.measure == OUTAGE:
+        worst = before.roles[role].worst if role in before.roles else {}
+        names = {name: name if name == HEALTHY else name + LONGEST for name in before.seconds}
+        return {measure: worst.get(measure, before.seconds[name]) for name, measure in names.items()}
+    worst = before.roles[role].worst if role in before.roles else before.seconds
+    return {measure: seconds for measure, seconds in worst.items() if not measure.endswith((LONGEST, SPAN))}

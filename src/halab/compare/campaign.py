@@ -14,12 +14,16 @@ from halab.fault.result import Result
 
 @dataclass(frozen=True, slots=True)
 class Campaign:
-    """An empty `faults` means all. `profile`: the timers to run under, or "" for those of each stack's file."""
+    """An empty `faults` means all. `profile`: the timers to run under, or "" for those of each stack's file.
+
+    `per_role`: whether the victims of each role get that many `runs`, as a verdict on two stacks needs.
+    """
 
     faults: Sequence[str] = ()
     runs: int = 1
     seed: int = 0
     profile: str = ""
+    per_role: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,8 +43,13 @@ def runs(topology: Topology, entries: Iterable[Entry], campaign: Campaign) -> li
     """One stack's runs in random order. A fault that can hit any node hits all in turn, and each at least once."""
     found, own = [], (str(campaign.seed), topology.stack.name, topology.timing.profile)
     for entry in entries:
-        victims = entry.victims(topology) or [""]
-        for number, node in enumerate(islice(cycle(victims), max(campaign.runs, len(victims)))):
+        groups: dict[str, list[str]] = {}
+        for victim in entry.victims(topology) or [""]:
+            groups.setdefault(victim.rpartition("-")[0] if campaign.per_role else "", []).append(victim)
+        turns = (
+            node for victims in groups.values() for node in islice(cycle(victims), max(campaign.runs, len(victims)))
+        )
+        for number, node in enumerate(turns):
             found.append(Run(entry, node, int.from_bytes(digest(*own, entry.name, str(number))[:4]) >> 1))
     random.Random(" ".join(own)).shuffle(found)
     return found
@@ -48,5 +57,6 @@ def runs(topology: Topology, entries: Iterable[Entry], campaign: Campaign) -> li
 
 def pending(planned: Iterable[Run], stored: Iterable[Result], versions: Mapping[str, str]) -> list[Run]:
     """The runs that have no result from this commit yet. A failed run counts as done: it is a result too."""
-    done = {(result.fault, result.seed) for result in stored if result.versions.get("halab") == versions["halab"]}
+    current = (result for result in stored if result.versions.get("halab") == versions["halab"])
+    done = {(result.fault, result.seed) for result in current if not (result.starved and result.ok)}
     return [run for run in planned if (run.entry.name, run.seed) not in done]

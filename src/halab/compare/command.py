@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
 from rich.console import Console
+from rich.text import Text
 
 from halab.api import inputs
 from halab.api.cloud import Cloud
@@ -20,18 +22,26 @@ from halab.compare import pages as display
 from halab.compare.campaign import Campaign, Run
 from halab.compare.comparison import Comparison
 from halab.compare.figures import Figures
+from halab.compare.report import pair_page
 from halab.components.variant.problems import shown
 from halab.errors import DONE, FAILED, HalabError, RefusedError
 from halab.fault import display as fault_display
 from halab.fault import experiment, result
 from halab.fault.catalog import FAULTS, Entry, find
+from halab.fault.report.command import require_report_file
+from halab.fault.report.command import write as write_report
 from halab.fault.result import Result
 from halab.host import owner
 from halab.screen import text
 from halab.screen.progress import Reporter
-from halab.stack import nodes, provenance, values
+from halab.stack import masking, nodes, provenance, values
 from halab.stack.timing import whole
 from halab.stack.workspace import Workspace
+
+#: Bytes; the figures of all faults on five stacks take less than one MiB.
+_LARGEST_BASELINE = 16 << 20
+#: A run during which the host was starved is tried so many times in all.
+_ATTEMPTS = 3
 
 
 def run(
@@ -52,9 +62,7 @@ def run(
         find(name, "--fault")
     docs = (workspaces[0].project / "stacks").resolve().with_name("docs")
     kept = _kept(docs / "comparison.json")
-    if against and not against.is_file():
-        raise RefusedError(f"--baseline: {shown(str(against), 200)}: a file like docs/comparison.json is needed")
-    before = _kept(against) if against else None
+    before = _baseline(against) if against else None
     if written:
         owner.require_writable(docs / "comparison.json")
         for stack in (workspace.topology.stack for workspace in workspaces):
@@ -69,16 +77,35 @@ def run(
     return _show(found, problems, console, as_json)
 
 
-def run_pair(first: Workspace, second: Workspace, campaign: Campaign, *, carry_out: bool, as_json: bool) -> int:
+def run_pair(
+    first: Workspace,
+    second: Workspace,
+    campaign: Campaign,
+    *,
+    carry_out: bool,
+    as_json: bool,
+    report: Path | None = None,
+) -> int:
     """Raises RefusedError for an unknown fault. Without `carry_out`, the name of a stored watch is known too."""
     console = text.console(error=as_json)
+    if report:
+        require_report_file(report, "--report")
     stored = {run.fault for run in result.read_all(first.state, [first.stack, second.stack])}
     for name in campaign.faults:
         for workspace in (first, second) if carry_out or name not in stored else ():
             if why := find(name, "--fault").why_not(workspace.topology, nodes.expected(workspace)):
                 raise RefusedError(f"--fault: {name!r}: does not apply to stack {workspace.stack}: {why}")
-    problems = _all([first, second], campaign, console) if carry_out else []
-    return _show(pair.compare(_side(first), _side(second), campaign.faults), problems, console, as_json)
+    problems = _all([first, second], replace(campaign, per_role=True), console) if carry_out else []
+    sides = _side(first), _side(second)
+    compared = pair.compare(*sides, campaign.faults)
+    folder = result.folder(first.state, second.stack)
+    if report is None and compared.outages and os.access(folder, os.W_OK):
+        report = folder / f"against-{first.stack}.html"
+    if report:
+        first_mask, second_mask = masking.for_text(first), masking.for_text(second)
+        samples = list(pair.samples(*sides, campaign.faults))
+        write_report(report, pair_page(compared, samples, lambda line: first_mask(second_mask(line))))
+    return _show(compared, problems, console, as_json, report)
 
 
 def _side(workspace: Workspace) -> pair.Side:
@@ -88,19 +115,36 @@ def _side(workspace: Workspace) -> pair.Side:
     )
 
 
-def _show(found: Comparison | pair.Pair, problems: Sequence[str], console: Console, as_json: bool) -> int:
+def _show(
+    found: Comparison | pair.Pair, problems: Sequence[str], console: Console, as_json: bool, report: Path | None = None
+) -> int:
     if as_json:
-        print(json.dumps({**asdict(found), "problems": problems}, indent=1, default=str))
+        written = {} if isinstance(found, Comparison) else {"report": report}
+        print(json.dumps({**asdict(found), **written, "problems": problems}, indent=1, default=str))
     else:
         console.print(display.screen(found) if isinstance(found, Comparison) else pair_display.screen(found))
+        if report:
+            console.print(Text(f"report: {report}"), soft_wrap=True)
     for problem in problems:
         console.print(problem, style="bold red")
     return FAILED if problems else DONE
 
 
-def _kept(file: Path) -> Figures:
+def _baseline(file: Path) -> Figures:
+    named = f"--baseline: {shown(str(file), 200)}"
+    if not file.is_file():
+        raise RefusedError(f"{named}: a file like docs/comparison.json is needed")
+    if file.stat().st_size > _LARGEST_BASELINE:
+        raise RefusedError(f"{named}: at most {_LARGEST_BASELINE >> 20} MiB are read")
+    before = _kept(file, figures.read_baseline)
+    if not any(before.faults.values()):
+        raise RefusedError(f"{named}: it has no fault's figures; ./halab compare --json prints a baseline")
+    return before
+
+
+def _kept(file: Path, read: Callable[[str], Figures] = figures.read) -> Figures:
     try:
-        return figures.read(file.read_text(encoding="utf-8-sig"))
+        return read(file.read_text(encoding="utf-8-sig"))
     except FileNotFoundError:
         return Figures()
     except OSError as error:
@@ -120,7 +164,7 @@ def _found(workspaces: Sequence[Workspace], kept: Figures, *, plain: bool = Fals
     """`plain`: only the runs that may be published."""
     times = {workspace.stack: found for workspace in workspaces if (found := _whole_up(workspace))}
     if plain:
-        results = [run for workspace in workspaces for run in _current(workspace) if not run.changes]
+        results = [run for workspace in workspaces for run in _current(workspace) if not (run.changes or run.starved)]
     else:
         results = result.read_all(workspaces[0].state, [workspace.stack for workspace in workspaces])
     return _compare(workspaces, results, times, kept)
@@ -215,15 +259,24 @@ def _on_one_cloud(workspace: Workspace, runs: Sequence[Run], console: Console) -
                 for run in runs:
                     options, restore = experiment.Options(restore, run.seed, node=run.node), "golden"
                     with attempt(f"{workspace.stack}: {run.entry.name}"):
-                        (found,) = experiment.run(cloud, [run.entry], options, reporter.say)
-                        console.print(fault_display.outcome(found))
-                        if not found.ok:
-                            raise HalabError(found.problem)
+                        _measure(cloud, run.entry, options, reporter)
                         restore = ""
         finally:
             with attempt(f"{workspace.stack}: down"):
                 cloud.down()
     return problems
+
+
+def _measure(cloud: Cloud, entry: Entry, options: experiment.Options, reporter: Reporter) -> None:
+    """Raises HalabError if the run fails."""
+    for _ in range(_ATTEMPTS):
+        (measured,) = experiment.run(cloud, [entry], options, reporter.say)
+        reporter.console.print(fault_display.outcome(measured), fault_display.last_line(measured))
+        if not measured.ok:
+            raise HalabError(measured.problem)
+        if not measured.starved:
+            return
+        options = replace(options, restore="")
 
 
 def _comparable(workspace: Workspace, faults: Sequence[str], console: Console) -> Iterator[Entry]:

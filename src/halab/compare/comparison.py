@@ -9,10 +9,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from halab.compare.figures import Cost, Figures, Series
+from halab.compare.figures import LOST, OUTAGE, Cost, Figures, RoleFigures, Series
 from halab.components.topology import Topology
 from halab.fault.catalog import FAULTS
-from halab.fault.result import Result
+from halab.fault.result import LONGEST, SPAN, Result
 
 #: The measure that is not a probe: the time until the cloud is healthy.
 HEALTHY = "well"
@@ -87,12 +87,17 @@ def to_keep(comparison: Comparison, kept: Figures) -> Figures:
 def _faults(topology: Topology, results: Iterable[Result], kept: Mapping[str, Series]) -> dict[str, Series]:
     runs: dict[str, list[Result]] = {}
     for result in results:
-        if result.stack == topology.stack.name and not result.limitation:
+        if result.stack == topology.stack.name and counts(result):
             name = series_name(result, topology.timing.profile) + CHANGED * bool(result.changes)
             runs.setdefault(name, []).append(result)
     local = {fault: _series(comparable(found)) for fault, found in runs.items()}
     newer = {fault: old for fault, old in kept.items() if fault not in local or max(old.runs) > max(local[fault].runs)}
     return dict(sorted((local | newer).items()))
+
+
+def counts(run: Result) -> bool:
+    """Whether it may enter a comparison. A starved run says nothing of seconds, but its failure must not be hidden."""
+    return not run.limitation and not (run.starved and run.ok)
 
 
 def series_name(run: Result, profile: str) -> str:
@@ -115,10 +120,14 @@ def comparable(runs: Sequence[Result]) -> list[Result]:
 
 
 def _series(runs: Sequence[Result]) -> Series:
-    measures = dict.fromkeys([*(probe for run in runs for probe in run.probes), HEALTHY])
+    current = all("lost" in probe for run in runs for probe in run.probes.values())
+    measures = {probe: probe if current else probe + LONGEST for probe in _probes(runs)} | {HEALTHY: HEALTHY}
+    roles = sorted({run.role for run in runs})
     return Series(
-        seconds={measure: _summary(runs, measure, max) for measure in measures},
-        median={measure: _summary(runs, measure, statistics.median) for measure in measures},
+        seconds={name: _summary(runs, measure, max) for name, measure in measures.items()},
+        median={name: _summary(runs, measure, statistics.median) for name, measure in measures.items()},
+        measure=LOST if current else OUTAGE,
+        roles={role: _role_figures([run for run in runs if run.role == role]) for role in roles},
         profile=runs[-1].profile or "patient",
         victims=tuple(sorted({node for run in runs for node in run.victims})),
         runs=dict(Counter(run.began[:10] for run in runs)),
@@ -132,9 +141,22 @@ def _series(runs: Sequence[Result]) -> Series:
     )
 
 
+def _probes(runs: Sequence[Result]) -> list[str]:
+    return list(dict.fromkeys(probe for run in runs for probe in run.probes))
+
+
+def _role_figures(runs: Sequence[Result]) -> RoleFigures:
+    measures = [*(probe + suffix for probe in _probes(runs) for suffix in ("", SPAN, LONGEST)), HEALTHY]
+    return RoleFigures(
+        worst={measure: _summary(runs, measure, max) for measure in measures},
+        median={measure: _summary(runs, measure, statistics.median) for measure in measures},
+    )
+
+
 def _summary(runs: Sequence[Result], measure: str, of: Callable[[list[float]], float]) -> float | None:
     """None, a cloud that never recovered, is worse than any number. Runs without the probe do not count."""
-    measured = [run.measured(measure) for run in runs if measure == HEALTHY or measure in run.probes]
+    probe = measure.removesuffix(SPAN).removesuffix(LONGEST)
+    measured = [run.measured(measure) for run in runs if measure == HEALTHY or probe in run.probes]
     return None if None in measured else round(of([seconds or 0.0 for seconds in measured]), 3)
 
 

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Annotated
+from typing import Annotated, Final, Literal
 
 from pydantic import ConfigDict, Field, NonNegativeInt, TypeAdapter, ValidationError, with_config
 
@@ -12,6 +13,19 @@ from halab.components.variant.problems import shown
 
 Day = Annotated[str, Field(pattern=r"^\d{4}-\d\d-\d\d$")]
 Seconds = Annotated[float, Field(ge=0, allow_inf_nan=False)]
+
+#: What a series' seconds are of. Older releases measured only the longest outage.
+LOST: Final = "lost"
+OUTAGE: Final = "outage"
+MEASURE_WORDS = {LOST: "lost service", OUTAGE: "longest outage"}
+
+
+@dataclass(frozen=True, slots=True)
+class RoleFigures:
+    """The runs whose victims had one role. The measures include each probe's span and its longest outage."""
+
+    worst: Mapping[str, Seconds | None]
+    median: Mapping[str, Seconds | None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,6 +52,9 @@ class Series:
     profile: str = "patient"
     #: Every node that any run hit; older files have none.
     victims: tuple[str, ...] = ()
+    measure: Literal["lost", "outage"] = "outage"
+    #: By the victims' role; older files have none.
+    roles: Mapping[str, RoleFigures] = field(default_factory=dict)
 
     @property
     def origin(self) -> str:
@@ -90,3 +107,15 @@ def read(text: str) -> Figures:
         first = error.errors()[0]
         where = f"{'.'.join(map(str, first['loc']))}: {shown(first['input'])}: " if first["loc"] else ""
         raise ValueError(where + first["msg"]) from None
+
+
+def read_baseline(text: str) -> Figures:
+    """As `read`, but the output of `compare --json` is taken too."""
+    try:
+        document = json.loads(text)
+    except (ValueError, RecursionError):
+        return read(text)
+    if isinstance(document, dict) and "left_out" in document:
+        raise ValueError("two stacks side by side give no baseline; ./halab compare --stack NAME --json prints one")
+    printed = isinstance(document, dict) and {"rows", "faults"} <= set(document)
+    return read(json.dumps({"faults": document["faults"]}) if printed else text)

@@ -1,4 +1,4 @@
-"""The README's chart: the longest outage after the loss of any one node, by architecture and timer profile."""
+"""The README's chart: the worst probe's figure after the loss of any one node, by architecture and timer profile."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from xml.sax.saxutils import escape
 
 from halab.compare.comparison import HEALTHY, Comparison
-from halab.compare.figures import Series
+from halab.compare.figures import MEASURE_WORDS, Series
 from halab.components.topology import Topology
 from halab.components.variant.timers import Profile
 from halab.fault.catalog import find
@@ -29,6 +29,7 @@ def chart(comparison: Comparison, topologies: Mapping[str, Topology]) -> str | N
     origin, _ = shared[0]
     bars = {stack: [series for series in found if series.origin == origin] for stack, found in complete.items()}
     scale = _LONGEST / max(1.0, *(_outage(series) for found in bars.values() for series in found))
+    measure = MEASURE_WORDS[next(iter(bars.values()))[0].measure]
     rows, top = [], _TOP
     for stack, found in bars.items():
         rows.append(_text(16, top + 14, 14, stack))
@@ -43,7 +44,7 @@ def chart(comparison: Comparison, topologies: Mapping[str, Topology]) -> str | N
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_WIDTH} {top + 26}" font-family="sans-serif">',
         f'<rect width="{_WIDTH}" height="{top + 26}" rx="8" fill="#fff" stroke="#cbd5e1"/>',
         _text(16, 28, 17, "A node loses power: how long do clients notice?"),
-        _text(16, 48, 12, "Each control-plane node is lost in turn. A bar is the longest outage of any probe."),
+        _text(16, 48, 12, f"Each control-plane node is lost in turn. A bar is the {measure} of the worst probe."),
         _text(16, top + 14, 12, origin),
     ]
     return "\n".join([*parts, *rows, "</svg>\n"])

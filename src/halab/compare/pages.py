@@ -11,6 +11,7 @@ from rich.console import Group, RenderableType
 from rich.text import Text
 
 from halab.compare.comparison import EMULATED, HEALTHY, Cell, Comparison, Row, fault_of
+from halab.compare.figures import LOST, OUTAGE
 from halab.compare.headline import FAULT
 from halab.fault.result import label
 from halab.screen.model import table
@@ -18,10 +19,12 @@ from halab.screen.text import counted, duration
 
 _MARKDOWN = """# The architectures compared
 
-A cell has the median and the worst run of a [probe's](faults.md) longest outage, or of the time until the cloud was
-healthy. The goal is in brackets, and ✗ marks a miss. "worst" is the measure that missed its goal by most, or else the
-longest outage; `./halab compare` shows all measures, and `--write` writes this page. Most of these seconds are
+A cell has the median and the worst run of a [probe's](faults.md#what-is-measured) figure, or of the time until the
+cloud was healthy. The goal is in brackets, and ✗ marks a miss. "worst" is the measure that missed its goal by most, or
+else the largest; `./halab compare` shows all measures, and `--write` writes this page. Most of these seconds are
 [timers](failover.md).
+
+{measures}
 
 {faults}
 
@@ -31,6 +34,7 @@ The build time covers the steps alone, not [a whole `up`](measured.md#the-defaul
 
 {notes}
 """
+_OMITS = "which omits stalls and understates partial outages."
 #: Seconds below which a figure has a decimal.
 _PRECISE = 10
 #: The most faults that the note on the main source lists by name.
@@ -61,14 +65,15 @@ def screen(comparison: Comparison) -> RenderableType:
         parts += [*([Text(caption)] if caption else []), shown := table(*head), ""]
         for row in rows:
             shown.add_row(*(Text(cell, style="red" if "✗" in cell else "") for cell in row))
-    return Group(*parts, *map(Text, _notes(comparison)))
+    return Group(*parts, *map(Text, (*_measures(comparison), *_notes(comparison))))
 
 
 def markdown(comparison: Comparison) -> str:
     notes = "\n".join(f"- {note}" for note in _notes(comparison))
     tables = _by_origin(comparison, condensed=True)
     faults = "\n\n".join(f"{caption}\n\n{_table(*rows)}".lstrip() for caption, rows in tables)
-    return _MARKDOWN.format(faults=faults, costs=_table(*_costs(comparison)), notes=notes)
+    measures = " ".join(_measures(comparison))
+    return _MARKDOWN.format(measures=measures, faults=faults, costs=_table(*_costs(comparison)), notes=notes)
 
 
 def _table(head: Sequence[str], *rows: Sequence[str]) -> str:
@@ -108,7 +113,7 @@ def _faults(comparison: Comparison, origin: str, condensed: bool) -> Iterator[Se
 
 
 def _worst(rows: Sequence[Row], column: int, usual_runs: int) -> str:
-    """One stack's measure that missed its goal by most, or else its longest outage."""
+    """One stack's measure that missed its goal by most, or else its largest."""
 
     def badness(row: Row) -> tuple[bool, bool, float]:
         cell = row.cells[column]
@@ -137,6 +142,17 @@ def _costs(comparison: Comparison) -> Iterator[Sequence[str]]:
     yield "build time", *("not run" if cost.seconds is None else duration(cost.seconds) for cost in costs)
     yield "critical path", *("" if cost.critical is None else duration(cost.critical) for cost in costs)
     yield "efficiency", *("" if cost.efficiency is None else f"{cost.efficiency:.2f}" for cost in costs)
+
+
+def _measures(comparison: Comparison) -> Iterator[str]:
+    """Which measure the probes' figures are. One commit has one measure."""
+    older = sorted({commit for runs in comparison.series if runs.measure == OUTAGE for commit in runs.halab})
+    if any(runs.measure == LOST for runs in comparison.series):
+        yield "A probe's figure is its lost service."
+        if older:
+            yield f"With commit {' or '.join(older)} it is the longest outage, {_OMITS}"
+    elif older:
+        yield f"A probe's figure here is its longest outage, {_OMITS}"
 
 
 def _notes(comparison: Comparison) -> Iterator[str]:

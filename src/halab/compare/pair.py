@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import math
 import statistics
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum, auto
 
 from halab.compare import ranks
-from halab.compare.comparison import HEALTHY, comparable, machine, series_name
-from halab.fault.result import Result
+from halab.compare.causes import Cause, causes
+from halab.compare.comparison import HEALTHY, comparable, counts, machine, series_name
+from halab.fault.result import SPAN, Result
 from halab.fault.watch import UNNAMED
 
-#: Stricter than the usual 0.05, because each fault has about ten measures. RUNS of each stack can reach it.
+#: Stricter than the usual 0.05, because each fault has about twenty measures. RUNS of each stack can reach it.
 LEVEL, RUNS = 0.01, 5
 #: Seconds between two requests of most probes. A smaller difference of the medians does not count.
 RESOLUTION = 0.5
@@ -29,6 +29,16 @@ class Verdict(StrEnum):
     TOO_FEW_RUNS = auto()
     NOT_COMPARABLE = auto()
     RUNS_FAILED = auto()
+
+
+class Overall(StrEnum):
+    """About the second stack, from the verdicts of all measures."""
+
+    WORSE = auto()
+    BETTER = auto()
+    MIXED = auto()
+    NO_CLEAR_DIFFERENCE = auto()
+    UNDECIDED = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,32 +82,63 @@ class Measure:
 
 
 @dataclass(frozen=True, slots=True)
+class Sample:
+    """Each stack's runs of one fault with victims of one role. A rank test needs one population on each side."""
+
+    fault: str
+    role: str
+    runs: tuple[Sequence[Result], Sequence[Result]]
+
+
+@dataclass(frozen=True, slots=True)
 class Outages:
-    """One fault. `changes`: the digests of the user's changes that differed between the two clouds."""
+    """One fault, with victims of one `role`. `changes`: the digests of the user's changes that differed between the
+    two clouds. `causes`: the settings on which a probe's lost service has moved."""
 
     fault: str
     runs: tuple[int, int]
     measures: tuple[Measure, ...]
     changes: tuple[Difference, ...]
     notes: tuple[str, ...]
+    role: str = ""
+    overall: Overall = Overall.UNDECIDED
+    causes: tuple[Cause, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Pair:
-    """`left_out`: how many stored runs of each stack do not count."""
+    """`left_out`: how many stored runs of each stack do not count. `starved`: how many of those were starved."""
 
     stacks: tuple[str, str]
     differences: tuple[Difference, ...]
     outages: tuple[Outages, ...]
     left_out: tuple[int, int]
+    starved: tuple[int, int] = (0, 0)
 
 
 def compare(first: Side, second: Side, faults: Sequence[str] = ()) -> Pair:
     """An empty `faults` means all that have run."""
-    (before, skipped_before), (after, skipped_after) = _series(first, faults), _series(second, faults)
-    outages = tuple(_outages(name, before.get(name, []), after.get(name, [])) for name in sorted({*before, *after}))
-    differences = _differences(first.values, second.values)
-    return Pair((first.stack, second.stack), differences, outages, (skipped_before, skipped_after))
+    return Pair(
+        stacks=(first.stack, second.stack),
+        differences=_differences(first.values, second.values),
+        outages=tuple(map(_outages, samples(first, second, faults))),
+        left_out=(_left_out(first, faults), _left_out(second, faults)),
+        starved=(_starved(first, faults), _starved(second, faults)),
+    )
+
+
+def samples(first: Side, second: Side, faults: Sequence[str] = ()) -> Iterator[Sample]:
+    """The runs that count, in the order of a pair's `outages`."""
+    before, after = _series(first, faults), _series(second, faults)
+    for fault in sorted({*before, *after}):
+        sides = before.get(fault, []), after.get(fault, [])
+        first_roles, second_roles = ({run.role for run in runs} for runs in sides)
+        if first_roles and second_roles and not first_roles & second_roles:
+            yield Sample(fault, "", sides)  # Its notes then say that the victims differ.
+            continue
+        for role in sorted(first_roles | second_roles):
+            first_runs, second_runs = ([run for run in runs if run.role == role] for runs in sides)
+            yield Sample(fault, role, (first_runs, second_runs))
 
 
 def _differences(first: Mapping[str, object], second: Mapping[str, object]) -> tuple[Difference, ...]:
@@ -106,26 +147,56 @@ def _differences(first: Mapping[str, object], second: Mapping[str, object]) -> t
     return tuple(Difference(key, pair) for key, pair in pairs.items() if repr(pair[0]) != repr(pair[1]))
 
 
-def _series(side: Side, faults: Sequence[str]) -> tuple[dict[str, list[Result]], int]:
-    """The runs that count, and the number of the others. Watches without a name may have run any command."""
-    chosen = [run for run in side.results if not faults or run.fault in faults]
+def _chosen(side: Side, faults: Sequence[str]) -> list[Result]:
+    return [run for run in side.results if not faults or run.fault in faults]
+
+
+def _series(side: Side, faults: Sequence[str]) -> dict[str, list[Result]]:
+    """The runs that count. Watches without a name may have run any command."""
     series: dict[str, list[Result]] = {}
-    for run in chosen:
-        if run.stack_digest == side.digest and not run.limitation and run.fault != UNNAMED:
+    for run in _chosen(side, faults):
+        if run.stack_digest == side.digest and counts(run) and run.fault != UNNAMED:
             series.setdefault(series_name(run, side.profile), []).append(run)
-    series = {name: comparable(runs) for name, runs in series.items()}
-    return series, len(chosen) - sum(map(len, series.values()))
+    return {name: comparable(runs) for name, runs in series.items()}
 
 
-def _outages(fault: str, first: Sequence[Result], second: Sequence[Result]) -> Outages:
+def _left_out(side: Side, faults: Sequence[str]) -> int:
+    return len(_chosen(side, faults)) - sum(map(len, _series(side, faults).values()))
+
+
+def _starved(side: Side, faults: Sequence[str]) -> int:
+    return sum(bool(run.starved) and not counts(run) for run in _chosen(side, faults))
+
+
+def _outages(sample: Sample) -> Outages:
+    first, second = sample.runs
     runs = [*first, *second]
     obstacles = list(_obstacles(first, second)) if first and second else []
     failures = [f"the run of {run.began} on {run.stack} failed: {run.problem}" for run in runs if not run.ok]
     barred = Verdict.RUNS_FAILED if failures else Verdict.NOT_COMPARABLE if obstacles else None
-    names = dict.fromkeys([*(probe for run in runs for probe in run.probes), HEALTHY])
+    probes = list(dict.fromkeys(probe for run in runs for probe in run.probes))
+    names = [*probes, *(probe + SPAN for probe in probes), HEALTHY]
     measures = tuple(_measure(name, _seconds(first, name), _seconds(second, name), barred) for name in names)
     changes = _differences(first[0].changes, second[0].changes) if first and second else ()
-    return Outages(fault, (len(first), len(second)), measures, changes, (*obstacles, *failures))
+    return Outages(
+        fault=sample.fault,
+        runs=(len(first), len(second)),
+        measures=measures,
+        changes=changes,
+        notes=(*obstacles, *failures),
+        role=sample.role,
+        overall=_overall(measures),
+        causes=() if barred else tuple(causes(first, second, RESOLUTION)),
+    )
+
+
+def _overall(measures: Sequence[Measure]) -> Overall:
+    verdicts = {measure.verdict for measure in measures}
+    if Verdict.LONGER in verdicts:
+        return Overall.MIXED if Verdict.SHORTER in verdicts else Overall.WORSE
+    if Verdict.SHORTER in verdicts:
+        return Overall.BETTER
+    return Overall.NO_CLEAR_DIFFERENCE if Verdict.NO_CLEAR_DIFFERENCE in verdicts else Overall.UNDECIDED
 
 
 def _obstacles(first: Sequence[Result], second: Sequence[Result]) -> Iterator[str]:
@@ -136,17 +207,16 @@ def _obstacles(first: Sequence[Result], second: Sequence[Result]) -> Iterator[st
 
 
 def _conditions(runs: Sequence[Result]) -> dict[str, str]:
-    roles = Counter(node.rpartition("-")[0] for run in runs for node in run.victims)
     return {
         **{name: version for name, version in runs[0].versions.items() if name.startswith("image ")},
         "halab's commit": runs[0].versions.get("halab") or "unknown",
         "their machine": machine(runs[0].host, runs[0].accelerator),
-        "their victims": ", ".join(f"{count / roles.total():.0%} {role}" for role, count in sorted(roles.items())),
+        "their victims": ", ".join(sorted({run.role for run in runs})),
     }
 
 
 def _seconds(runs: Sequence[Result], measure: str) -> list[float]:
-    measured = (run.measured(measure) for run in runs if measure == HEALTHY or measure in run.probes)
+    measured = (run.measured(measure) for run in runs if measure == HEALTHY or measure.removesuffix(SPAN) in run.probes)
     return [math.inf if seconds is None else seconds for seconds in measured]
 
 

@@ -222,12 +222,12 @@ let refusal = "";
 function outcome(result) {
   const rows = Object.entries(result.probes).map(([name, probe]) => {
     const goal = result.goals[name];
-    const missed = goal !== undefined && probe.outage > goal;
+    const missed = result.missed.includes(name);
     return make("tr", {}, make("th", { scope: "row" }, name),
-      make("td", { class: missed ? "bad" : "" }, duration(probe.outage)),
+      make("td", { class: missed ? "bad" : "" }, duration(probe.lost)),
       make("td", {}, goal === undefined ? "" : `≤ ${goal} s`));
   });
-  const head = ["client", "longest outage", "goal"].map((word) => make("th", { scope: "col" }, word));
+  const head = ["client", "lost service", "goal"].map((word) => make("th", { scope: "col" }, word));
   return [
     make("table", {}, make("thead", {}, make("tr", {}, ...head)), make("tbody", {}, ...rows)),
     make("p", {}, result.well === null ? "" : `Healthy again after ${duration(result.well)}. `,

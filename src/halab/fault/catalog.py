@@ -1,6 +1,6 @@
 """The named faults of `halab fault run`: whom each hits, how long it lasts, and what is expected of the cloud.
 
-Goals are seconds: of a probe's longest outage, and under the released key "well", until the cloud is healthy again.
+Goals are seconds: of a probe's lost service, and under the released key "well", until the cloud is healthy again.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class Entry:
     `until_steady`: after `lasts`, the fault stays for as long as a probe fails, up to that many seconds in all.
     `victims`: the nodes among which the user may choose. `goal_source`: where the goal for its outages comes from.
     `lifecycles`: whether ports, volumes and servers are created meanwhile, which on a small host delays an evacuation.
-    `logins`: whether the probes `token` and `login` run, which on a small host starve a recovery of the storage.
+    `logins`: whether the probes `token`, `login` and `project` run, which on a small host starve a recovery of Ceph.
     """
 
     name: str

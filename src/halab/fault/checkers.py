@@ -13,8 +13,10 @@ from functools import partial
 from itertools import accumulate, groupby, pairwise
 from typing import Concatenate, ParamSpec
 
+from halab.fault.explain.crashes import crashes
+from halab.fault.freshness import stale_reads
 from halab.fault.history import History, Kind, Operation, Track, UnavailableError
-from halab.fault.outage import summary
+from halab.fault.outage import ProbeSummary, summary
 from halab.fault.verdict import Checker, Verdict
 
 _P = ParamSpec("_P")
@@ -123,6 +125,56 @@ def max_outage(history: History, workload: str, *, seconds: float) -> Verdict:
     if not found.over or not found.asked:
         return Verdict(None, "the scenario ended before a request succeeded again")
     return Verdict(True, f"the longest outage was {found.outage:.1f} s")
+
+
+@_factory
+def max_lost(history: History, workload: str, *, seconds: float) -> Verdict:
+    """The workload lost at most `seconds` of service in all, by failures and stalls."""
+    measured = _summary(history, workload)
+    return _within(measured, measured.lost, seconds, f"{measured.lost:.1f} s of service were lost")
+
+
+@_factory
+def max_span(history: History, workload: str, *, seconds: float) -> Verdict:
+    """At most `seconds` lay between the workload's first failure or stall and its last."""
+    measured = _summary(history, workload)
+    return _within(measured, measured.span, seconds, f"the harm spanned {measured.span:.1f} s")
+
+
+def _summary(history: History, workload: str) -> ProbeSummary:
+    track = history[workload]
+    return summary(track.operations, history.injected, track.usual)
+
+
+def _within(measured: ProbeSummary, seconds: float, allowed: float, evidence: str) -> Verdict:
+    if seconds > allowed:
+        return Verdict(False, f"{evidence}; {allowed:g} s are allowed")
+    if not measured.over or not measured.asked:
+        return Verdict(None, "the scenario ended before a request succeeded again")
+    return Verdict(True, evidence)
+
+
+@_factory
+def no_crashes(history: History, *victims: str) -> Verdict:
+    """No daemon ended without being told to. On the victims and on fenced nodes, only a fatal signal counts."""
+    if history.logs is None:
+        raise UnavailableError("the scenario ended without the nodes' logs")
+    crashed = crashes(history.logs.events, {*victims, *history.fenced})
+    if lines := [f"{event.node}: {event.text}" for event in crashed]:
+        return Verdict(False, _some(lines))
+    if unread := history.logs.unread:
+        return Verdict(None, f"no log of {_some(f'{node} ({why})' for node, why in unread.items())}")
+    return Verdict(True, f"{len(history.logs.events)} events in the nodes' logs")
+
+
+@_factory
+def no_stale_resources(history: History, updates: str) -> Verdict:
+    """`ProjectUpdates` read no project that had been changed for longer than halab lets keystone cache it."""
+    track = history[updates]
+    changes = _successes(track)
+    if stale := list(stale_reads(track, track.final)):
+        return Verdict(False, _some(stale))
+    return Verdict(True, f"{len(changes)} changes were read back")
 
 
 def lost_writes(track: Track) -> dict[str, list[int]]:

@@ -7,6 +7,8 @@ from collections.abc import Sequence
 from contextlib import closing
 from dataclasses import asdict
 
+from rich.text import Text
+
 from halab.api.cloud import Cloud
 from halab.errors import DONE, FAILED, HalabError
 from halab.fault import catalog, display, experiment, result
@@ -45,9 +47,10 @@ def listing(workspace: Workspace) -> list[dict[str, object]]:
     ]
 
 
-def run(workspace: Workspace, names: Sequence[str], options: Options, *, as_json: bool) -> int:
+def run(workspace: Workspace, names: Sequence[str], options: Options, *, as_json: bool, strict: bool = False) -> int:
+    """With `strict`, a missed goal ends the runs and is a failure."""
     entries = [experiment.applicable(workspace, name, options.node) for name in names]
-    return _run(workspace, entries, options, as_json)
+    return _run(workspace, entries, options, as_json, strict=strict)
 
 
 def watch(workspace: Workspace, entry: Entry, options: Options, *, as_json: bool) -> int:
@@ -59,6 +62,7 @@ def _run(
     workspace: Workspace, entries: Sequence[Entry], options: Options, as_json: bool, *, strict: bool = False
 ) -> int:
     reporter, documents, ok = Reporter(text.console(error=as_json)), [], False
+    misses: list[str] = []
     try:
         with (
             Cloud(workspace, reporter) as cloud,
@@ -69,8 +73,14 @@ def _run(
                 if not as_json:
                     reporter.console.print("", display.outcome(found), sep="\n")
                     reporter.say(f"result: {result.path(workspace, found)}\nhistory: {found.history}")
+                    reporter.say(f"report: ./halab fault report --stack {workspace.stack}")
+                reporter.console.print(display.last_line(found), soft_wrap=True)
+                if found.missed:
+                    misses.append(f"{found.fault}: goals not met: {', '.join(map(result.label, found.missed))}")
                 if strict and found.missed:
-                    raise HalabError(f"{found.fault}: goals not met: {', '.join(map(result.label, found.missed))}")
+                    raise HalabError(misses[-1])
+        if misses and len(documents) > 1:
+            reporter.console.print(Text("; ".join(misses), style="bold yellow"), soft_wrap=True)
         ok = all(document["ok"] for document in documents)
     finally:
         if as_json and documents:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from itertools import groupby
 
 from rich.console import Group, RenderableType
@@ -10,11 +10,15 @@ from rich.text import Text
 
 from halab.components.topology import Topology
 from halab.fault.catalog import FAULTS, Entry
+from halab.fault.explain.phases import Phase, totals
 from halab.fault.history import Event, Kind
-from halab.fault.result import Result, label
+from halab.fault.result import SPAN, Result, label
 from halab.screen.model import table
 from halab.screen.text import duration
 from halab.stack.nodes import WORDS
+
+#: Seconds of lost service below which a probe gets no table of phases.
+_WORTH_EXPLAINING = 0.5
 
 
 def listing(topology: Topology, domain_type: str) -> RenderableType:
@@ -42,24 +46,54 @@ def goal_text(fault: Entry, topology: Topology) -> str:
 
 
 def outcome(result: Result) -> RenderableType:
-    """One run: per probe its outage beside the goal, then the recovery and each check."""
-    probes = table(
-        "probe", "outage", "goal", "failures", "requests", "median before", "during", "worst",
-        right=("outage", "goal", "failures", "requests", "median before", "during", "worst"),
-    )  # fmt: skip
-    for name, one in result.probes.items():
+    """One run: what each probe lost and why, then the recovery and the checks. The verdict is `last_line`."""
+    explanations = (part for probe in worth_explaining(result) for part in (_phases(result, probe), ""))
+    return Group(_probes(result), "", *explanations, *map(Text, facts(result)))
+
+
+def _probes(result: Result) -> RenderableType:
+    figures = ("lost", "goal", "span", "outage", "failures", "stalls", "requests", "median", "worst")
+    probes = table("probe", *figures, right=figures)
+    for name, probe in result.probes.items():
         goal = result.goals.get(name)
-        seconds = Text(duration(one["outage"]), style="" if goal is None else "green" if result.met(name) else "red")
         probes.add_row(
             name,
-            seconds,
+            _judged(result, name),
             "" if goal is None else f"≤ {goal:g} s",
-            str(one["failures"]),
-            str(one["asked"]),
-            _milliseconds(one["before"]["median"]),
-            _milliseconds(one["during"]["median"]),
-            _milliseconds(one["during"]["worst"]),
+            _judged(result, name + SPAN),
+            duration(probe["outage"]),
+            *(str(probe.get(count, "")) for count in ("failures", "stalls", "asked")),
+            _milliseconds(probe["during"]["median"]),
+            _milliseconds(probe["during"]["worst"]),
         )
+    return probes
+
+
+def _judged(result: Result, measure: str) -> Text:
+    style = "" if measure not in result.goals else "green" if result.met(measure) else "red"
+    return Text(duration(result.measured(measure) or 0.0), style=style)
+
+
+def worth_explaining(result: Result) -> list[str]:
+    """The database, on which most else waits, and the probe that lost most."""
+    lost = {probe: result.measured(probe) or 0.0 for probe in result.phases}
+    worst = max(lost, key=lost.__getitem__, default="")
+    return [probe for probe in dict.fromkeys(("database", worst)) if lost.get(probe, 0.0) >= _WORTH_EXPLAINING]
+
+
+def _phases(result: Result, probe: str) -> RenderableType:
+    heading = f"{probe} lost {duration(result.measured(probe) or 0.0)}"
+    rows = table(heading, "seconds", "node", "governed by", right=("seconds",))
+    for phase in totals([Phase(**stored) for stored in result.phases[probe]]):
+        if round(phase.seconds, 1):
+            setting = f"{phase.setting} = {phase.value}" if phase.setting else ""
+            name = Text(phase.name, style="" if phase.explained else "yellow")
+            rows.add_row(name, f"{phase.seconds:.1f}", phase.node, Text(setting))
+    return rows
+
+
+def facts(result: Result) -> list[str]:
+    """What a run showed besides its probes' seconds, a line each."""
     lines = [f"nodes: {WORDS[result.accelerator]}"]
     lines += [f"victim: {node}" + _roles(result.held.get(node, ())) for node in result.victims]
     lines += [
@@ -75,13 +109,36 @@ def outcome(result: Result) -> RenderableType:
     lines += [f"stuck: {resource}" for resource in result.stuck]
     states = [check.get("verdict") or ("pass" if check["ok"] else "fail") for check in result.checks]
     lines.append("checks: " + ", ".join(f"{states.count(state)} {state}" for state in ("pass", "fail", "unknown")))
-    missed = [label(name) for name in result.missed]
-    if missed:
-        why = ": guests are emulated on this host" if result.accelerator == "qemu" else ""
-        lines.append(f"goals not met: {', '.join(missed)}{why}")
+    lines += conditions(result.retries, result.pressure, result.starved)
     if result.limitation and not result.ok:
         lines.append(f"limitation: {result.limitation}")
-    return Group(probes, "", *(Text(line) for line in lines), _verdict(result))
+    return lines
+
+
+def conditions(retries: Mapping[str, int], pressure: Mapping[str, float] | None, starved: str) -> list[str]:
+    """What may make the probes' figures seem better or worse than the cloud is."""
+    lines = []
+    if retries:
+        counts = ", ".join(f"{count} at {backend}" for backend, count in retries.items())
+        lines.append(f"failed attempts that HAProxy repeated: {counts}")
+    if pressure:
+        saturation = f"saturated for at most {pressure['longest']:.0f} s at a time"
+        lines.append(f"this host's CPU pressure: {pressure['mean']:.0%} on average, {saturation}")
+    if starved:
+        lines.append(f"starved: {starved}; the run enters no comparison")
+    return lines
+
+
+def last_line(result: Result) -> Text:
+    """The verdict, which never leaves out a missed goal or a starved host."""
+    verdict = _verdict(result)
+    remarks = ["the host was starved"] if result.starved else []
+    if result.missed:
+        emulated = " (guests are emulated on this host)" if result.accelerator == "qemu" else ""
+        remarks.append(f"goals not met: {', '.join(map(label, result.missed))}{emulated}")
+    for remark in remarks:
+        verdict.append(f"; {remark}", style="bold yellow")
+    return verdict
 
 
 def commentary(show: Callable[[str], None]) -> Callable[[Event], None]:

@@ -106,11 +106,14 @@ def _run(
     load, commentary = standard_workloads(cloud, fault, canary), display.commentary(say)
     load |= lifecycles(cloud.topology) if canary and entry.lifecycles else {}
     if not entry.logins:
-        del load["token"], load["login"]
+        del load["token"], load["login"], load["project"]
     with Scenario(cloud, load, seed=options.seed, progress=commentary, cancel=options.cancel) as scenario:
         observed = play(scenario, entry, fault, options.timeout)
     history = scenario.history
-    judged = judge(history, standard_checkers(entry, load, tuple(held))).verdicts
+    # A watched command names no victims, and may end any daemon on any node.
+    may_lose_daemons = tuple(held) or tuple(node.name for node in cloud.nodes)
+    crashes = named("no daemon crashes", checkers.no_crashes(*may_lose_daemons))
+    judged = judge(history, [*standard_checkers(entry, load, tuple(held)), crashes]).verdicts
     report = Report((*judged, *observed, *verified(cloud)))
     if history.of(Kind.RECOVERED) and cloud.topology.clusters:
         # Pacemaker then probes those resources again, which the next fault must wait for.
@@ -138,6 +141,7 @@ def _run(
         profile=str(cloud.topology.timing.profile),
         **result.deployed(workspace),
         **result.timeline(history),
+        **result.explanation(history),
         **findings(history, report),
     )
 
@@ -208,6 +212,7 @@ def standard_workloads(cloud: Cloud, fault: Fault, canary: workloads.Canary | No
         "token": workloads.Tokens(keystone),
         "login": workloads.Logins(keystone),
         "listing": workloads.Listings(keystone),
+        "project": workloads.ProjectUpdates(keystone),
         "database": workloads.SqlInserts(),
         "message": workloads.Messages(broker),
         "rpc": workloads.RpcCalls(broker, avoid=victims),
@@ -235,6 +240,8 @@ def standard_checkers(entry: Entry, load: Mapping[str, object], victims: Sequenc
         # A watched command names no victims, and a cluster that starts cold may fence the remote nodes whose state it
         # does not know.
         found["no healthy node is fenced"] = checkers.only_fenced(*victims)
+    if "project" in load:
+        found["keystone: a change is read back"] = checkers.no_stale_resources("project")
     if "instance" in load:
         survived = checkers.instance_survived("instance", "hosts")
         found["nova: the instance answers, and rebooted only if its compute was lost"] = survived

@@ -91,7 +91,8 @@ class PowerOff(Fault):
 
     def inject(self, injection: Injection) -> None:
         for member in _fencers(injection, self.nodes) if self._stay_off else ():
-            _call(injection, member, ["fence_to_off"], ["fence_to_reboot"], persistent=True)
+            former = member.run(script("fencing_action")).stdout.split()
+            _call(injection, member, ["fence_to_off"], ["fence_to_reboot", *former], persistent=True)
         for node in reversed(self.nodes):
             injection.journal(Undo(Action.POWER_ON, node.name))
         for node in self.nodes:

@@ -62,8 +62,13 @@ start_devices() {
     for device; do crm_resource --resource "$device" --meta --delete-parameter target-role; done
 }
 
+fencing_action() { crm_attribute --type crm_config --name stonith-action --query --quiet --default ''; }
 fence_to_off() { crm_attribute --type crm_config --name stonith-action --update off; }
-fence_to_reboot() {
+fence_to_reboot() { # [THE FORMER VALUE]
     await_cluster
-    crm_attribute --type crm_config --name stonith-action --delete
+    if [[ ${1:-} ]]; then
+        crm_attribute --type crm_config --name stonith-action --update "$1"
+    else
+        crm_attribute --type crm_config --name stonith-action --delete
+    fi
 }

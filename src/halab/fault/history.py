@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum, auto
 from typing import Any
 
@@ -40,13 +40,18 @@ class Operation:
 
 @dataclass(frozen=True, slots=True)
 class Track:
-    """One workload's operations, ordered by their start. A `probe`'s failures are outages."""
+    """One workload's operations, ordered by their start. A `probe`'s failures are outages.
+
+    `usual` and `needs` are those of the workload.
+    """
 
     name: str
     operations: tuple[Operation, ...] = ()
     probe: bool = True
     final_value: Any = None
     final_error: str = ""
+    usual: float = 0.0
+    needs: tuple[str, ...] = ()
 
     @property
     def ok(self) -> tuple[Operation, ...]:
@@ -97,11 +102,54 @@ class Event:
 
 
 @dataclass(frozen=True, slots=True)
+class NodeEvent:
+    """A line of a node's log. `kind` names its pattern, and `subject` is the unit, resource, proxy or VIP in it.
+
+    `services`: those that it concerns; none if it may concern all.
+    """
+
+    at: float
+    node: str
+    kind: str
+    text: str
+    subject: str = ""
+    services: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Timer:
+    """The stack file's `key` that governs a wait, and its `value`. `at_most`: the wait's seconds, if they are known."""
+
+    key: str
+    value: str
+    at_most: float | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Logs:
+    """What the nodes logged during a scenario, in order of time.
+
+    `unread` says of each node without a log why. `timers` are those in force. `retries` has for each of HAProxy's
+    backends how often a request was repeated.
+    """
+
+    events: tuple[NodeEvent, ...] = ()
+    unread: Mapping[str, str] = field(default_factory=dict)
+    timers: Mapping[str, Timer] = field(default_factory=dict)
+    retries: Mapping[str, int] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, slots=True)
 class History:
-    """`history["sql"]` is the track of the workload with that name."""
+    """`history["sql"]` is the track of the workload with that name.
+
+    `logs` is None if the scenario was interrupted or is of an older release. `origin`: its start in seconds since 1970.
+    """
 
     tracks: Mapping[str, Track]
     events: tuple[Event, ...] = ()
+    logs: Logs | None = None
+    origin: float | None = None
 
     def __getitem__(self, name: str) -> Track:
         if name not in self.tracks:

@@ -9,15 +9,18 @@ import struct
 import time
 from collections.abc import Callable
 from ipaddress import IPv4Address
+from pathlib import Path
 
 from halab import children
 from halab.api.cloud import Cloud
 from halab.errors import HalabError
-from halab.fault.runner import Workload
+from halab.fault import pressure
+from halab.fault.runner import Pace, Workload
 from halab.fault.targets import Targets
 from halab.stack.power import PowerState
 
 POWER, VIPS = "power", "vips"
+_STALLED, _STATISTICS = Path("/proc/pressure/cpu"), Path("/proc/stat")
 _ETH_P_ARP = 0x0806
 #: Replies go to this made-up address. If they went to the bridge's own, they would refresh this host's ARP cache, and
 #: the probes would never notice a new owner that fails to announce itself.
@@ -49,6 +52,49 @@ class PowerStates(Workload):
     def _look(self) -> dict[str, PowerState]:
         vms = self._cloud.connection.power.vms()
         return {node: vm for node, vm in vms.items() if vm.known and vm.state != "absent"}
+
+
+class CpuPressure(Workload):
+    """Each value is the share of the time since the last sample in which a task of this host waited for a CPU.
+
+    A kernel that does not account for that tells only whether more tasks want to run than there are CPUs.
+    """
+
+    interval, fast_interval, timeout, concurrency, probe = 1.0, None, 60.0, 1, False
+
+    def pace(self, cloud: Cloud) -> Pace:
+        return Pace(self.interval, self.interval, self.timeout)
+
+    def setup(self, cloud: Cloud) -> None:
+        self._sampled, self._stalled = time.monotonic(), _stalled_seconds()
+        self._saturated_for = 0.0
+
+    def invoke(self, n: int) -> float:
+        now, stalled = time.monotonic(), _stalled_seconds()
+        seconds = now - self._sampled
+        if stalled is None or self._stalled is None:
+            share = float(_runnable_tasks() - 1 > (os.cpu_count() or 1))
+        else:
+            share = min(1.0, (stalled - self._stalled) / max(seconds, 0.001))
+        self._sampled, self._stalled = now, stalled
+        self._saturated_for = self._saturated_for + seconds if share >= pressure.SATURATED else 0.0
+        return round(share, 2)
+
+    def stretch(self) -> float:
+        """The factor for the intervals of costly probes."""
+        return pressure.stretch(self._saturated_for)
+
+
+def _stalled_seconds() -> float | None:
+    """The kernel's total of `some` (its documentation's accounting/psi.rst)."""
+    try:
+        return int(_STALLED.read_text().split("total=")[1].split()[0]) / 1e6
+    except OSError:
+        return None
+
+
+def _runnable_tasks() -> int:
+    return int(_STATISTICS.read_text().split("procs_running")[1].split()[0])
 
 
 class VipOwners(Workload):

@@ -6,6 +6,7 @@ import statistics
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from halab.fault.harm import harm
 from halab.fault.history import Operation
 
 #: Failures belong to one outage unless this many successes, over this many seconds, lie between them.
@@ -66,7 +67,8 @@ def latency(operations: Iterable[Operation]) -> Latency:
 @dataclass(frozen=True, slots=True)
 class ProbeSummary:
     """A probe in a stored result; times count from the fault. `asked`: requests since the fault; `outage`: seconds of
-    the longest outage; `total`: seconds of all; `over`: whether the last outage ended."""
+    the longest outage; `total`: seconds of all; `over`: whether the last outage ended. `lost`, `span` and `stalls`
+    are those of `Harm`."""
 
     asked: int
     failures: int
@@ -76,14 +78,19 @@ class ProbeSummary:
     outages: tuple[Outage, ...]
     before: Latency
     during: Latency
+    lost: float
+    span: float
+    stalls: int
 
 
-def summary(operations: Iterable[Operation], fault: float) -> ProbeSummary:
+def summary(operations: Iterable[Operation], fault: float, usual: float = 0.0) -> ProbeSummary:
     """An outage that is not over lasted until the last request ended."""
     shifted = [replace(one, start=one.start - fault, end=one.end - fault) for one in operations]
     found = outages(shifted)
     after = [operation for operation in shifted if operation.start >= 0]
-    lengths = [outage.seconds(max(operation.end for operation in shifted)) for outage in found]
+    ended = max((operation.end for operation in shifted), default=0.0)
+    lengths = [outage.seconds(ended) for outage in found]
+    harmed = harm(shifted, usual=usual)
     return ProbeSummary(
         asked=len(after),
         failures=sum(outage.failures for outage in found),
@@ -93,4 +100,7 @@ def summary(operations: Iterable[Operation], fault: float) -> ProbeSummary:
         outages=found,
         before=latency(operation for operation in shifted if operation.start < 0),
         during=latency(after),
+        lost=harmed.lost,
+        span=harmed.span,
+        stalls=harmed.stalls,
     )

@@ -8,6 +8,8 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
+from halab.fault import pressure
+from halab.fault.explain.phases import SATURATED, phases
 from halab.fault.history import History, Kind
 from halab.fault.outage import summary
 from halab.stack import own, values
@@ -15,6 +17,10 @@ from halab.stack.workspace import Workspace, write_json
 
 #: Raised when the meaning of a key changes.
 VERSION = 1
+#: Ends the name of the measure for a probe's span. The probe's name alone stands for its lost service.
+SPAN = ".span"
+#: The same for its longest outage.
+LONGEST = ".outage"
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +32,8 @@ class Result:
     `key`: the beginning of the golden cloud's key. `limitation`: what this kind of node cannot show of the fault.
     `verdict`: "pass", "fail" or "unknown", and `profile`: of the timers; both are "" in results of older releases.
     `changes`: digests of the user's settings, code and files in force. `stack_digest`: of the stack file's values.
+    `phases`: of each probe's lost service. `retries`: by HAProxy's backend. `pressure`: on the host's CPUs.
+    `starved`: why the figures are the host's rather than the cloud's, or "".
     """
 
     fault: str
@@ -61,18 +69,41 @@ class Result:
     profile: str = ""
     changes: Mapping[str, str] = field(default_factory=dict)
     stack_digest: str = ""
+    phases: Mapping[str, Sequence[Mapping[str, Any]]] = field(default_factory=dict)
+    retries: Mapping[str, int] = field(default_factory=dict)
+    pressure: Mapping[str, float] | None = None
+    starved: str = ""
     version: int = VERSION
 
     def measured(self, what: str) -> float | None:
-        """Seconds for a goal's name: the probe's longest outage, or until the cloud was healthy."""
+        """Seconds for a measure: a probe's lost service, span or longest outage, or until the cloud was healthy.
+
+        Older releases stored only the outages, from which the first two are then taken.
+        """
         if what == "well":
             return self.well
-        found = self.probes.get(what)
-        return None if found is None else float(found["outage"])
+        if (probe := self.probes.get(what.removesuffix(SPAN).removesuffix(LONGEST))) is None:
+            return None
+        if what.endswith(LONGEST):
+            return float(probe["outage"])
+        lost = float(probe.get("lost", probe.get("total", probe.get("outage"))))
+        if not what.endswith(SPAN):
+            return lost
+        if "span" in probe:
+            return float(probe["span"])
+        outages = probe.get("outages") or ()
+        return max(lost, float((outages[-1]["end"] or self.ended) - outages[0]["start"])) if outages else lost
 
     def met(self, what: str) -> bool:
+        """A probe's goal holds for its longest outage too, as in earlier releases."""
         seconds = self.measured(what)
-        return seconds is not None and seconds <= self.goals[what]
+        outage = self.probes.get(what, {}).get("outage", 0.0)
+        return seconds is not None and max(seconds, outage) <= self.goals[what]
+
+    @property
+    def role(self) -> str:
+        """Of the victims, such as "controller" or "compute and controller"."""
+        return " and ".join(sorted({node.rpartition("-")[0] or node for node in self.victims}))
 
     @property
     def missed(self) -> list[str]:
@@ -93,7 +124,8 @@ def timeline(history: History) -> dict[str, Any]:
     def last(*kinds: Kind) -> float | None:
         return next((round(event.at - zero, 1) for event in reversed(events) if event.kind in kinds), None)
 
-    probes = {name: summary(track.operations, zero) for name, track in history.tracks.items() if track.probe}
+    tracks = [track for track in history.tracks.values() if track.probe]
+    probes = {track.name: summary(track.operations, zero, track.usual) for track in tracks}
     ends = [outage.end for probe in probes.values() for outage in probe.outages]
     return {
         "probes": {name: _rounded(asdict(probe)) for name, probe in probes.items()},
@@ -104,6 +136,22 @@ def timeline(history: History) -> dict[str, Any]:
         "ended": last(Kind.RECOVERED, Kind.TIMEOUT) or round(history.ended - zero, 1),
         "hands": tuple(event.text for event in history.of(Kind.OPERATOR)),
         "events": tuple((round(event.at - zero, 1), event.text) for event in events),
+    }
+
+
+def explanation(history: History) -> dict[str, Any]:
+    """The fields of a result that tell where its seconds went."""
+    explained = {name: phases(history, name) for name, track in history.tracks.items() if track.probe}
+    saturated = [
+        (probe, sum(phase.seconds for phase in its_phases if phase.name == SATURATED))
+        for probe, its_phases in explained.items()
+    ]
+    load = pressure.summary(history)
+    return {
+        "phases": {probe: [asdict(phase) for phase in its_phases] for probe, its_phases in explained.items()},
+        "retries": dict(history.logs.retries) if history.logs else {},
+        "pressure": asdict(load) if load else None,
+        "starved": pressure.starvation(load, saturated),
     }
 
 

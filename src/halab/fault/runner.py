@@ -18,6 +18,10 @@ from halab.stack.nodes import EMULATED
 if TYPE_CHECKING:
     from halab.api.cloud import Cloud
 
+#: Failures in a row after which a workload changes its pace. If one failure did, it would stand for less time than a
+#: success, and a partial outage would seem smaller than it is.
+_IN_A_ROW = 3
+
 
 class FailedError(Exception):
     """Raised by `invoke` for a request that certainly had no effect."""
@@ -29,21 +33,25 @@ class StoppedError(FailedError):
 
 @dataclass(frozen=True, slots=True)
 class Pace:
-    """A workload's `interval`, `fast_interval` and `timeout` on a given cloud."""
+    """A workload's `interval`, `fast_interval`, `timeout` and `usual` on a given cloud."""
 
     interval: float
     fast_interval: float
     timeout: float
+    usual: float = 0.0
 
 
 class Workload:
     """A client of the cloud. All its methods run where the cloud's addresses can be reached.
 
     `interval`: seconds between the starts of two requests, of which at most `concurrency` are under way at once.
-    `fast_interval`: a shorter interval, if any, for the second after an injection and while requests fail outright.
+    `fast_interval`: a shorter interval, if any, for the second after an injection and while all requests fail.
     While they time out, `interval` is multiplied by `backoff` instead: a server that hangs answers the waiting requests
     as soon as it recovers, and a backlog of abandoned requests would prolong its outage.
     `timeout`: seconds after which a request's outcome is unknown.
+    `usual`: seconds that a request takes on a healthy cloud. An answer that takes half a second more is a stall.
+    `needs`: the services on which a request depends, whose events may explain its outages; by default all.
+    `costly`: whether a request takes so much of the cloud's CPU that fewer are sent while the host is saturated.
     `probe`: whether a failed request is an outage, for whose end a scenario waits.
     `spares_victim`: whether it hurries only once a fault is in place, so that its extra request is a new request and
     not work under way on the victim.
@@ -56,12 +64,16 @@ class Workload:
     concurrency: int = 32
     probe: bool = True
     spares_victim: bool = False
+    usual: float = 0.0
+    needs: tuple[str, ...] = ()
+    costly: bool = False
 
     def pace(self, cloud: Cloud) -> Pace:
         """Emulated nodes get fewer requests, and more time for each."""
-        slower, longer = (5.0, 2.5) if cloud.connection.domain_type == EMULATED else (1.0, 1.0)
         fast = min(self.interval, self.fast_interval or self.interval)
-        return Pace(slower * self.interval, slower * fast, longer * self.timeout)
+        if cloud.connection.domain_type != EMULATED:
+            return Pace(self.interval, fast, self.timeout, self.usual)
+        return Pace(5 * self.interval, 5 * fast, 2.5 * self.timeout, max(2.5 * self.usual, self.timeout / 2))
 
     def setup(self, cloud: Cloud) -> None:
         """Called once, before the first request."""
@@ -82,11 +94,20 @@ class Workload:
 
 
 class Runner:
-    """Sends one workload's requests from `start` until `stop`. `record` receives each operation when it has ended."""
+    """Sends one workload's requests from `start` until `stop`. `record` receives each operation when it has ended.
+
+    `stretch` gives the factor by which a costly workload's intervals are longer at the moment.
+    """
 
     def __init__(
-        self, workload: Workload, pace: Pace, clock: Callable[[], float], record: Callable[[Operation], None]
+        self,
+        workload: Workload,
+        pace: Pace,
+        clock: Callable[[], float],
+        record: Callable[[Operation], None],
+        stretch: Callable[[], float] = lambda: 1.0,
     ) -> None:
+        self._stretch, self._failures_in_a_row = stretch, 0
         self._workload, self._pace, self._clock, self._record = workload, pace, clock, record
         self._changed = threading.Condition()
         self._thread = threading.Thread(target=self._schedule, daemon=True)
@@ -138,7 +159,7 @@ class Runner:
                 now = self._clock()
                 for n in [n for n, start in self._pending.items() if now - start >= timeout]:
                     self._finish(n, Outcome.UNKNOWN, None, f"no answer within {timeout:g} s")
-                due = last + (self._pace.fast_interval if now < self._hurry_until else self._interval)
+                due = last + self._current_interval(now)
                 if self._ending or self._threads >= self._workload.concurrency:
                     due = now + (timeout if self._pending or not self._ending else 0)
                 elif now >= due:
@@ -147,6 +168,11 @@ class Runner:
                     threading.Thread(target=self._invoke, args=(n,), daemon=True).start()
                     continue
                 self._changed.wait(min([due, *(start + timeout for start in self._pending.values())]) - now)
+
+    def _current_interval(self, now: float) -> float:
+        if now < self._hurry_until:
+            return self._pace.fast_interval
+        return self._interval * (self._stretch() if self._workload.costly else 1.0)
 
     def _invoke(self, n: int) -> None:
         outcome, value, error, stopped = Outcome.OK, None, "", False
@@ -167,11 +193,14 @@ class Runner:
         start, end, pace = self._pending.pop(n), self._clock(), self._pace
         if outcome is Outcome.OK:
             self.last_success, self._interval = max(self.last_success, start), pace.interval
+            self._failures_in_a_row = 0
         else:
             self._last_failure, self.error = max(self._last_failure, start), error
+            self._failures_in_a_row += 1
             hung = outcome is Outcome.UNKNOWN and end - start > pace.timeout / 2
             slow = self._workload.backoff * pace.interval
-            self._interval = slow if hung and pace.fast_interval < pace.interval else pace.fast_interval
+            if self._failures_in_a_row >= _IN_A_ROW or self.last_success == -math.inf:
+                self._interval = slow if hung and pace.fast_interval < pace.interval else pace.fast_interval
         self._record(Operation(n, round(start, 4), round(end, 4), outcome, value, error))
 
 

@@ -8,7 +8,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import astuple
+from dataclasses import astuple, replace
 from functools import partial
 from pathlib import Path
 from types import TracebackType
@@ -18,16 +18,18 @@ from halab.api.cloud import Cloud
 from halab.api.node import Node
 from halab.components.topology import Topology
 from halab.errors import HalabError, RefusedError
-from halab.fault import observers, store
+from halab.fault import observers, pressure, store
 from halab.fault.boots import Boots
-from halab.fault.history import Event, History, Kind
+from halab.fault.explain.collecting import Collector
+from halab.fault.explain.phases import Phase, phases
+from halab.fault.history import Event, History, Kind, Operation, Track
 from halab.fault.injection import Fault, Injection
 from halab.fault.outage import QUIET
 from halab.fault.result import folder
 from halab.fault.runner import Runner, Workload, reason, stopwatch
 from halab.fault.starting import starting
 from halab.fault.verdict import Checker, Report, judge
-from halab.stack import undo
+from halab.stack import masking, undo
 from halab.stack.nodes import EMULATED
 from halab.status.advice import next_command
 
@@ -63,7 +65,8 @@ class Scenario:
         for name, workload in (workloads or {}).items():
             if name in watching or not isinstance(workload, Workload):
                 raise RefusedError(f"workloads: {name!r}: a Workload is needed, not named {' or '.join(watching)}")
-        self._workloads = {**(workloads or {}), **watching}
+        self._pressure = observers.CpuPressure()
+        self._workloads = {**(workloads or {}), **watching, pressure.TRACK: self._pressure}
         self._progress, self._cancel, self._random = progress, cancel or threading.Event(), random.Random(self.seed)
         self._runners: dict[str, Runner] = {}
         self._events: list[Event] = []
@@ -83,17 +86,21 @@ class Scenario:
             prepare(self.cloud)
             self._journal = undo.Journal(self.cloud.connection)
             cleanup.callback(self._journal.close)
-            self._writer = store.Writer(self.path, {name: load.probe for name, load in self._workloads.items()})
-            cleanup.callback(self._writer.close)
+            self._mask = masking.for_text(self.cloud.connection.workspace)
+            self._collector = Collector(self.cloud, self._mask)
+            cleanup.callback(self._collector.close)
             with self.cloud.network():
                 for workload in self._workloads.values():
                     cleanup.callback(self._tear_down, workload)
                     workload.setup(self.cloud)
-                self.clock = stopwatch()
+                self._writer = store.Writer(self.path, map(self._track, self._workloads))
+                cleanup.callback(self._writer.close)
+                self.clock, self._origin = stopwatch(), time.time()
+                self._writer.origin(self._origin)
                 cleanup.callback(self._stop, abandon=True)
                 for name, workload in self._workloads.items():
-                    record = partial(self._writer.operation, name)
-                    self._runners[name] = Runner(workload, workload.pace(self.cloud), self.clock, record)
+                    record, pace = partial(self._record, name), workload.pace(self.cloud)
+                    self._runners[name] = Runner(workload, pace, self.clock, record, self._pressure.stretch)
                     self._runners[name].start()
             self._running = True
             self._baseline()
@@ -104,8 +111,12 @@ class Scenario:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         with self._cleanup:
+            # Whoever interrupts a scenario does not want to wait for its logs. A failed test needs them most.
+            if isinstance(error, KeyboardInterrupt | SystemExit) or (error and self._cancel.is_set()):
+                return
+            self._stop(abandon=error is not None)
+            self._writer.logs(self._collector.collect(self._origin, self.clock()))
             if error is None:
-                self._stop(abandon=False)
                 self._read_finally()
 
     @contextmanager
@@ -194,7 +205,7 @@ class Scenario:
 
     def note(self, kind: Kind, text: str, node: str = "", *, at: float | None = None) -> Event:
         """Add an event to the history."""
-        event = Event(round(self.clock() if at is None else at, 4), kind, text, node)
+        event = Event(round(self.clock() if at is None else at, 4), kind, self._mask(text), node)
         self._events.append(event)
         self._writer.event(event)
         if self._progress:
@@ -211,6 +222,20 @@ class Scenario:
         if self._running or not checkers:
             raise RefusedError("check: call it after the scenario's `with` block, with one or more checkers")
         return judge(self.history, checkers)
+
+    def explain(self, workload: str) -> tuple[Phase, ...]:
+        """The phases of the seconds that a workload lost. Call it after the `with` block, which collects the logs."""
+        if self._running:
+            raise RefusedError("explain: call it after the scenario's `with` block")
+        return phases(self.history, workload)
+
+    def _record(self, workload: str, operation: Operation) -> None:
+        masked = replace(operation, error=self._mask(operation.error)) if operation.error else operation
+        self._writer.operation(workload, masked)
+
+    def _track(self, name: str) -> Track:
+        workload = self._workloads[name]
+        return Track(name, probe=workload.probe, usual=workload.pace(self.cloud).usual, needs=workload.needs)
 
     def _baseline(self) -> None:
         seconds = _EMULATED_BASELINE if self._emulated else _BASELINE

@@ -18,14 +18,14 @@ from halab.components.variant.problems import did_you_mean, shown
 from halab.errors import HalabError, RefusedError
 from halab.fault.catalog import FAULTS, Entry
 from halab.fault.injection import Fault, Injection
-from halab.fault.result import label
+from halab.fault.result import SPAN, label
 from halab.fault.verbs import Verbs
 from halab.fault.workloads.canary import writes
 from halab.fault.workloads.resources import lifecycles
 from halab.stack import undo
 
 UNNAMED = "watch"
-PROBES = ("ping", "api", "token", "login", "listing", "database", "message", "rpc")
+PROBES = ("ping", "api", "token", "login", "listing", "project", "database", "message", "rpc")
 #: Seconds for which what `halab node` has left stays in place, and for how much longer while a probe fails.
 _LEAST, _LONGER = 10.0, 50.0
 
@@ -80,12 +80,13 @@ def watched(command: Sequence[str], name: str = UNNAMED, goals: dict[str, float]
 def goals(arguments: Sequence[str], topology: Topology) -> dict[str, float]:
     """The values of `--goal`, by the keys of a result. Raises RefusedError."""
     of_instances = ("instance", *(["disk"] if writes(topology) else []), *lifecycles(topology))
-    measures = (*PROBES, *(of_instances if topology.running(Service.COMPUTE) else ()), "well")
-    known, found = {label(measure): measure for measure in measures}, {}
+    probes = (*PROBES, *(of_instances if topology.running(Service.COMPUTE) else ()))
+    listed = {label(measure): measure for measure in (*probes, "well")}
+    known, found = listed | {probe + SPAN: probe + SPAN for probe in probes}, {}
     for argument in arguments:
         name, _, seconds = argument.partition("=")
         if name not in known:
-            rule = f"{did_you_mean(name, known)}the measure must be one of {', '.join(known)}"
+            rule = f"{did_you_mean(name, known)}the measure must be one of {', '.join(listed)}, or PROBE{SPAN}"
         elif not re.fullmatch(r"[0-9]{1,6}(\.[0-9]+)?", seconds):
             rule = f"a number of seconds is needed, as in {name}=5"
         elif known[name] in found:

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import base64
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from halab.components.secrets import FERNET, KEYS, NAMED, Secrets
 from halab.components.steps import StepGraph
+from halab.stack.keys import Keys
+from halab.stack.workspace import Workspace
 
 _REPLACEMENT = b"[secret]"
 #: Private keys and tokens of any origin.
@@ -51,3 +53,10 @@ class Mask:
             content, found = pattern.subn(_REPLACEMENT, content)
             self.hits += found
         return content
+
+
+def for_text(workspace: Workspace) -> Callable[[str], str]:
+    """Masks a stack's secrets in a text; after `down` has removed its keys, only by the generic patterns."""
+    keys = Keys.load(workspace.stack, workspace.state)
+    mask = Mask.of(keys.secrets if keys else None, workspace.plan)
+    return lambda text: mask(text.encode(errors="replace")).decode(errors="replace")

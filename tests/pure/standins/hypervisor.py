@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import replace
@@ -66,7 +67,11 @@ class Hypervisor:
         topology = self.topology
         if (text := self.answer(node, script)) is not None:
             return Outcome(0, text, "")
-        if "ip -o -4 address" in script:
+        if "FORWARDER=" in script:
+            text = str(time.time()) if script.endswith("clock\n") else "complete yes\n"
+        elif script.endswith("\nfencing_action"):
+            text = ""
+        elif "ip -o -4 address" in script:
             text = "".join(f" {vip.ip}/24" for vip in topology.vips if vip.nodes[0] == node)
         elif "show stat" in script:
             text = f"# pxname,svname,scur,status,act\ngalera,{topology.running(Service.GALERA)[1].name},3,UP,0\n"

@@ -4,6 +4,7 @@ from halab.fault.workloads.api import ApiRequests, Keystone, Listings, Logins, T
 from halab.fault.workloads.canary import Canary, CanaryHosts, CanaryRequests, CanaryWrites, canary
 from halab.fault.workloads.messages import Messages
 from halab.fault.workloads.ping import Pings
+from halab.fault.workloads.projects import ProjectUpdates
 from halab.fault.workloads.resources import Ports, Servers, Volumes
 from halab.fault.workloads.rpc import RpcCalls
 from halab.fault.workloads.sql import SqlCounter, SqlInserts, SqlReads
@@ -20,6 +21,7 @@ __all__ = [
     "Messages",
     "Pings",
     "Ports",
+    "ProjectUpdates",
     "RpcCalls",
     "Servers",
     "SqlCounter",

@@ -13,6 +13,7 @@ import urllib3
 
 from halab.api.cloud import Cloud
 from halab.components.services import openstack
+from halab.components.variant import Service
 from halab.fault.runner import FailedError, Pace, StoppedError, Workload, reason
 from halab.stack import account
 from halab.stack.account import Login
@@ -36,8 +37,11 @@ class Endpoint:
         vip, name = cloud.topology.vip(api.service), cloud.topology.endpoint_host(api.service)
         return cls(str(vip.ip), api.port, name, cloud.connection.keys.ca)
 
-    def request(self, path: str, timeout: float, *, body: Any = None, token: str = "") -> urllib3.BaseHTTPResponse:
-        """A GET, or with a body a POST. Raises FailedError if no connection was made, so that nothing was sent."""
+    def request(
+        self, path: str, timeout: float, *, body: Any = None, token: str = "", method: str = ""
+    ) -> urllib3.BaseHTTPResponse:
+        """By default a GET, or with a body a POST. Raises FailedError if no connection was made: nothing was sent."""
+        method = method or ("GET" if body is None else "POST")
         with urllib3.HTTPSConnectionPool(
             self._address, self._port, ssl_context=self._context, server_hostname=self._name, retries=False
         ) as pool:
@@ -45,9 +49,7 @@ class Endpoint:
             timeouts = urllib3.Timeout(connect=min(CONNECT, timeout) * 0.9, read=timeout)
             headers = {"X-Auth-Token": token} if token else {}
             try:
-                return pool.request(
-                    "GET" if body is None else "POST", path, json=body, headers=headers, timeout=timeouts
-                )
+                return pool.request(method, path, json=body, headers=headers, timeout=timeouts)
             except urllib3.exceptions.ConnectTimeoutError as error:
                 raise FailedError(f"no connection: {reason(error.__cause__ or error)}") from None
             except urllib3.exceptions.ReadTimeoutError:
@@ -99,13 +101,15 @@ class Keystone:
         accepted(response)
 
 
-class _Requests(Workload):
+class KeystoneClient(Workload):
     """Workloads that share a `keystone` share its token, and all stop at the first refused password.
 
     At ten requests a second each, they would saturate two cores just when the APIs return, and prolong the outage.
     """
 
-    fast_interval, timeout = 0.25, 2.0
+    fast_interval, timeout, usual = 0.25, 2.0, 0.1
+    needs: tuple[str, ...] = (Service.KEYSTONE, Service.GALERA, Service.MEMCACHED)
+    costly = True
 
     def __init__(self, keystone: Keystone | None = None) -> None:
         self._shared = keystone
@@ -115,33 +119,36 @@ class _Requests(Workload):
 
         A request waits behind that, and more frequent requests would keep keystone overloaded after the fault.
         """
-        return Pace(5.0, 5.0, 15.0) if cloud.connection.domain_type == EMULATED else super().pace(cloud)
+        return Pace(5.0, 5.0, 15.0, 5.0) if cloud.connection.domain_type == EMULATED else super().pace(cloud)
 
     def setup(self, cloud: Cloud) -> None:
         self._keystone, self._timeout = self._shared or Keystone.of(cloud), self.pace(cloud).timeout
 
 
-class ApiRequests(_Requests):
+class ApiRequests(KeystoneClient):
     """`GET /v3` of keystone: a static page, which shows only that the VIP, HAProxy and a keystone answer."""
+
+    usual, costly = 0.0, False
+    needs = (Service.KEYSTONE,)
 
     def invoke(self, n: int) -> None:
         accepted(self._keystone.endpoint.request("/v3", self._timeout))
 
 
-class Logins(_Requests):
+class Logins(KeystoneClient):
     """Logins by password, which need the database. Each costs a password hash, so they are at least 0.5 s apart."""
 
-    interval, fast_interval, backoff = 1.0, 0.5, 1.0
+    interval, fast_interval, backoff, usual = 1.0, 0.5, 1.0, 0.4
 
     def pace(self, cloud: Cloud) -> Pace:
         """An emulated node hashes for seconds. More frequent logins would queue in front of the other probes."""
-        return Pace(15.0, 10.0, 15.0) if cloud.connection.domain_type == EMULATED else super().pace(cloud)
+        return Pace(15.0, 10.0, 15.0, 8.0) if cloud.connection.domain_type == EMULATED else super().pace(cloud)
 
     def invoke(self, n: int) -> None:
         self._keystone.log_in(self._timeout)
 
 
-class Tokens(_Requests):
+class Tokens(KeystoneClient):
     """A new token in exchange for an old one, which keystone can answer from its cache."""
 
     def invoke(self, n: int) -> None:
@@ -150,8 +157,10 @@ class Tokens(_Requests):
         keystone.checked(keystone.endpoint.request("/v3/auth/tokens", self._timeout, body=body))
 
 
-class Listings(_Requests):
+class Listings(KeystoneClient):
     """An authenticated listing that needs the database: of glance's images, or without glance of keystone's domains."""
+
+    needs = (*KeystoneClient.needs, Service.GLANCE)
 
     def setup(self, cloud: Cloud) -> None:
         super().setup(cloud)

@@ -80,7 +80,8 @@ def canary(cloud: Cloud) -> Iterator[Canary]:
 class CanaryRequests(Workload):
     """Each request fetches the canary's boot id. The final read is nova's `status` for it."""
 
-    timeout = 2.0
+    timeout, usual = 2.0, 0.3
+    needs = (Service.COMPUTE, Service.NEUTRON)
 
     def __init__(self, instance: Canary) -> None:
         self._canary = instance
@@ -103,7 +104,8 @@ class CanaryWrites(Workload):
     The final read has the line of each of those blocks, as the storage has it.
     """
 
-    interval, fast_interval, timeout, concurrency = 1.0, 0.5, 2.0, 4
+    interval, fast_interval, timeout, concurrency, usual = 1.0, 0.5, 2.0, 4, 0.3
+    needs = (Service.CEPH, Service.COMPUTE)
 
     def __init__(self, instance: Canary) -> None:
         self._canary, self._written = instance, list[int]()

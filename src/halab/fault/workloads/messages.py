@@ -45,6 +45,7 @@ class Messages(Workload):
     """
 
     interval, timeout = 0.1, 2.0
+    needs = (Service.RABBITMQ,)
 
     def __init__(self, broker: Node | None = None) -> None:
         self._broker, self._turn = broker, 0

@@ -9,6 +9,7 @@ import time
 
 from halab.api.cloud import Cloud
 from halab.components.variant import Service
+from halab.fault.explain.patterns import vip_of
 from halab.fault.runner import Workload
 
 
@@ -19,6 +20,7 @@ class Pings(Workload):
 
     def __init__(self, address: str = "") -> None:
         self._given = address
+        self.needs = () if address else (vip_of(Service.GALERA),)
 
     def setup(self, cloud: Cloud) -> None:
         self._address = self._given or str(cloud.topology.vip(Service.GALERA).ip)

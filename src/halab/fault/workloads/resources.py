@@ -28,7 +28,7 @@ class _Lifecycle(Workload):
     and the other probes then report outages that the fault did not cause.
     """
 
-    kind, concurrency, spares_victim = "", 3, True
+    kind, concurrency, spares_victim, costly = "", 3, True, True
     at_rest: tuple[str, ...] = ()
 
     def setup(self, cloud: Cloud) -> None:
@@ -75,7 +75,7 @@ class Ports(_Lifecycle):
     """Ports on a network of their own."""
 
     kind, at_rest = "port", ("ACTIVE", "DOWN", "N/A")
-    interval, fast_interval, timeout = 8.0, 2.0, 20.0
+    interval, fast_interval, timeout, usual = 8.0, 2.0, 20.0, 5.0
 
     def setup(self, cloud: Cloud) -> None:
         super().setup(cloud)
@@ -102,7 +102,7 @@ class Volumes(_Lifecycle):
     """Volumes of 1 GiB."""
 
     kind, at_rest = "volume", ("available", "in-use")
-    interval, fast_interval, timeout = 15.0, 5.0, 60.0
+    interval, fast_interval, timeout, usual = 15.0, 5.0, 60.0, 15.0
 
     def invoke(self, n: int) -> str:
         storage = self._api.block_storage
@@ -122,7 +122,7 @@ class Volumes(_Lifecycle):
 class Servers(_Lifecycle):
     """Servers of the tiny image and flavor, without a network."""
 
-    kind, interval, fast_interval, timeout = "server", 45.0, 15.0, 90.0
+    kind, interval, fast_interval, timeout, usual = "server", 45.0, 15.0, 90.0, 45.0
     at_rest = ("ACTIVE", "SHUTOFF", "PAUSED", "SUSPENDED", "SHELVED", "SHELVED_OFFLOADED", "RESCUE", "VERIFY_RESIZE")
 
     def setup(self, cloud: Cloud) -> None:

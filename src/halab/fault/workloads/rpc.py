@@ -14,6 +14,7 @@ from halab.api.node import Node
 from halab.components.services import messaging, openstack
 from halab.components.variant import Service
 from halab.errors import HalabError
+from halab.fault.explain.patterns import RPC_CLIENT
 from halab.fault.runner import FailedError, Workload
 from halab.fault.targets import running
 from halab.fault.workloads.messages import brokers, channel
@@ -32,7 +33,9 @@ class RpcCalls(Workload):
     Both connect to RabbitMQ on `broker` first, so losing that node shows how long a service takes to find another.
     """
 
-    timeout = 2.0
+    #: oslo.messaging sleeps for half a second in every call.
+    timeout, usual = 2.0, 0.5
+    needs = (Service.RABBITMQ, RPC_CLIENT)
 
     def __init__(self, broker: Node | None = None, *, avoid: Iterable[Node] = ()) -> None:
         self._broker, self._avoid = broker, {broker, *avoid}

@@ -5,6 +5,7 @@ A request is a TCP connection with one line, `NUMBER TIMEOUT`. The reply is the 
 
 # mypy: ignore-errors
 
+import logging
 import os
 import random
 import socketserver
@@ -42,6 +43,9 @@ class Listener(socketserver.ThreadingTCPServer):
 
 def main(config, topic, address, port):
     cfg.CONF(["--config-file", config])
+    # The explanation of an outage needs the line that reports a reconnection.
+    logging.basicConfig(format="%(message)s")
+    logging.getLogger("oslo.messaging._drivers.impl_rabbit").setLevel(logging.INFO)
     # oslo.messaging shuffles the members for each connection. The first connections are to be with the first member.
     shuffle, random.shuffle = random.shuffle, lambda members: None
     transport = oslo_messaging.get_rpc_transport(cfg.CONF)

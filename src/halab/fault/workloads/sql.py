@@ -35,6 +35,7 @@ class _Table(Workload):
     `query` there, or to None if the member cannot be read."""
 
     interval, timeout = 0.1, 2.0
+    needs = (Service.GALERA,)
     name = schema = query = ""
 
     def setup(self, cloud: Cloud) -> None:

@@ -1,0 +1,121 @@
+"""The lines of the nodes' logs that tell the course of a failover. Pure."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from enum import StrEnum, auto
+
+from halab.components.variant import Service
+
+#: In place of a service: what only a client of oslo.messaging waits for.
+RPC_CLIENT = "rpc-client"
+
+
+class Topic(StrEnum):
+    SUSPICION = auto()
+    MEMBERSHIP = auto()
+    FENCING = auto()
+    ELECTION = auto()
+    BACKEND = auto()
+    VIP = auto()
+    DAEMON = auto()
+    ERROR = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Pattern:
+    """`program`: how the name of the logging program begins. `message`: a regular expression that Python and PCRE
+    read alike; its only capturing group, if any, is the event's subject. `service`: the one that it concerns."""
+
+    kind: str
+    topic: Topic
+    program: str
+    message: str
+    service: str = ""
+
+
+_CONTROLLER, _SYSTEMD, _ANY = "pacemaker-controld", "systemd", ""
+_GALERA, _RABBITMQ = Service.GALERA, Service.RABBITMQ
+#: The kind of an error that no other pattern knows.
+ERROR = "error"
+
+#: The first that matches counts.
+PATTERNS = (
+    Pattern("token-late", Topic.SUSPICION, _ANY, r"\[TOTEM \] Token has not been received"),
+    Pattern("token-lost", Topic.SUSPICION, _ANY, r"\[TOTEM \] A processor failed"),
+    Pattern("ring-formed", Topic.MEMBERSHIP, _ANY, r"\[TOTEM \] A new membership"),
+    Pattern("node-lost", Topic.MEMBERSHIP, _CONTROLLER, r"Node (\S+) state is now lost"),
+    Pattern("node-joined", Topic.MEMBERSHIP, _CONTROLLER, r"Node (\S+) state is now member"),
+    Pattern("controller-elected", Topic.ELECTION, _CONTROLLER, r"S_ELECTION -> S_INTEGRATION"),
+    Pattern("fencing-requested", Topic.FENCING, _CONTROLLER, r"Requesting fencing \S+ targeting node (\S+)"),
+    Pattern("fenced", Topic.FENCING, _CONTROLLER, r"Peer (\S+) was terminated"),
+    Pattern("fencing-failed", Topic.FENCING, _CONTROLLER, r"Peer (\S+) was not terminated"),
+    Pattern("survivor-told", Topic.FENCING, _ANY, r"^(\S+) is fenced, says "),
+    Pattern("vip-started", Topic.VIP, _CONTROLLER, r"Result of start operation for vip-(\S+) on \S+ (?:OK|ok)"),
+    Pattern("vip-stopped", Topic.VIP, _CONTROLLER, r"Result of stop operation for vip-(\S+) on \S+ (?:OK|ok)"),
+    Pattern("vrrp-master", Topic.VIP, "Keepalived", r"\((\S+)\) Entering MASTER STATE"),
+    Pattern("vrrp-left", Topic.VIP, "Keepalived", r"\((\S+)\) Entering (?:BACKUP|FAULT) STATE"),
+    Pattern(
+        "monitor-failed",
+        Topic.SUSPICION,
+        _CONTROLLER,
+        r"Result of monitor operation for (\S+) on \S+ (?!OK|ok|[Pp]romoted$|Cancelled)",
+    ),
+    Pattern(
+        "resource-started",
+        Topic.DAEMON,
+        _CONTROLLER,
+        r"Result of (?:start|promote) operation for (\S+) on \S+ (?:OK|ok)",
+    ),
+    Pattern("galera-suspected", Topic.SUSPICION, _ANY, r"WSREP: .*suspecting node", _GALERA),
+    Pattern("galera-primary", Topic.MEMBERSHIP, _ANY, r"WSREP: New COMPONENT: primary = yes", _GALERA),
+    Pattern("galera-not-primary", Topic.MEMBERSHIP, _ANY, r"WSREP: New COMPONENT: primary = no", _GALERA),
+    Pattern("galera-split", Topic.MEMBERSHIP, _ANY, r"WSREP: .*conflicting prims", _GALERA),
+    Pattern("galera-joiner", Topic.MEMBERSHIP, _ANY, r"WSREP: Shifting PRIMARY -> JOINER", _GALERA),
+    Pattern("galera-donor", Topic.MEMBERSHIP, _ANY, r"WSREP: Shifting SYNCED -> DONOR", _GALERA),
+    Pattern("galera-synced", Topic.MEMBERSHIP, _ANY, r"WSREP: Shifting JOINED -> SYNCED", _GALERA),
+    Pattern("rabbitmq-suspected", Topic.SUSPICION, "rabbitmq", r"may be down", _RABBITMQ),
+    Pattern("rabbitmq-lost", Topic.MEMBERSHIP, "rabbitmq", r"rabbit on node \S+ down", _RABBITMQ),
+    Pattern("rabbitmq-paused", Topic.MEMBERSHIP, "rabbitmq", r"Cluster minority", _RABBITMQ),
+    Pattern("rabbitmq-started", Topic.MEMBERSHIP, "rabbitmq", r"Server startup complete", _RABBITMQ),
+    Pattern("queue-leader", Topic.ELECTION, "rabbitmq", r"candidate -> leader", _RABBITMQ),
+    Pattern("broker-unreachable", Topic.SUSPICION, _ANY, r"AMQP server on \S+ is unreachable", RPC_CLIENT),
+    Pattern("broker-reconnected", Topic.BACKEND, _ANY, r"Reconnected to AMQP server", RPC_CLIENT),
+    # HAProxy logs each change once more on its standard error, and once for each server that tracks this one.
+    Pattern("backend-down", Topic.BACKEND, "haproxy", r"^(?:Backup )?Server ([^/ ]+)/\S+ is DOWN, reason"),
+    Pattern("backend-up", Topic.BACKEND, "haproxy", r"^(?:Backup )?Server ([^/ ]+)/\S+ is UP, reason"),
+    # Templates start for each connection or login, and are no daemons.
+    Pattern("unit-stopping", Topic.DAEMON, _SYSTEMD, r"^Stopping ([^@ ]+)\.service"),
+    Pattern("unit-started", Topic.DAEMON, _SYSTEMD, r"^Started ([^@ ]+)\.service"),
+    Pattern("unit-died", Topic.DAEMON, _SYSTEMD, r"^([^@ ]+)\.service: Main process exited, code=(?:killed|dumped)"),
+    Pattern(
+        "unit-failed", Topic.DAEMON, _SYSTEMD, r"^([^@ ]+)\.service: Main process exited, code=exited, status=[1-9]"
+    ),
+    Pattern("process-died", Topic.DAEMON, "pacemakerd", r"(pacemaker-\w+)\[\d+\] terminated with signal"),
+    Pattern("process-died", Topic.DAEMON, "uwsgi", r"DAMN ! worker \d+ .*died, killed by signal"),
+    Pattern("process-died", Topic.DAEMON, "haproxy", r"worker \(\d+\) exited with code (?:13[2-79])"),
+    Pattern("process-died", Topic.DAEMON, _ANY, r"\[ERROR\] \S*(mariadbd) got signal", _GALERA),
+    # The lines of a traceback follow that of its error.
+    Pattern(ERROR, Topic.ERROR, _ANY, r" (?:ERROR|CRITICAL) \S+ \[|\[(?:ERROR|error)\]|^ *(?:error|crit): "),
+)
+TOPICS = {pattern.kind: pattern.topic for pattern in PATTERNS}
+_COMPILED = tuple((pattern, re.compile(pattern.message)) for pattern in PATTERNS)
+
+
+def vip_of(service: str) -> str:
+    """In place of a service: its VIP alone."""
+    return f"vip:{service}"
+
+
+def recognise(program: str, message: str) -> tuple[Pattern, str] | None:
+    """The pattern of a line, and its subject."""
+    for pattern, expression in _COMPILED:
+        if program.startswith(pattern.program) and (match := expression.search(message)):
+            return pattern, match.group(1) if expression.groups else ""
+    return None
+
+
+def any_of(*, errors: bool) -> str:
+    """One expression for the nodes to filter their logs by: for the unknown errors, or for all other patterns."""
+    return "|".join(f"(?:{pattern.message})" for pattern in PATTERNS if (pattern.kind == ERROR) == errors)

@@ -1,0 +1,164 @@
+"""Divides the seconds that a probe lost into phases. Pure.
+
+Harm ends when the last thing that the probe needs has recovered. So the walk starts at the event nearest to that end,
+and goes back from each event to the one that it waited for. What no such step covers is unexplained.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from itertools import pairwise
+
+from halab.fault import pressure
+from halab.fault.explain.rules import RULES, UNDONE, Rule
+from halab.fault.harm import Interval, harm_of, merged
+from halab.fault.history import History, Kind, NodeEvent, Timer
+
+UNEXPLAINED = "unexplained"
+SATURATED = "unexplained, while the host's CPUs were saturated"
+#: Harm with pauses of at most so many seconds is one episode, with one chain of causes.
+_PAUSE = 3.0
+#: Seconds by which a log line may come later than its effect, and by which a cause may precede the episode.
+_LATE, _EARLY = 0.5, 2.0
+#: A timer accounts for this multiple of its seconds plus a second, since it runs from the last sign of life.
+_SLACK = 1.25
+
+
+@dataclass(frozen=True, slots=True)
+class Phase:
+    """The probe lost `seconds` between `start` and `end`, which count from the injection. An event on `node` ended
+    the phase. `setting` is the stack file's key that governs it, with its `value`; both are "" if no setting does."""
+
+    name: str
+    seconds: float
+    start: float
+    end: float
+    node: str = ""
+    setting: str = ""
+    value: str = ""
+
+    @property
+    def explained(self) -> bool:
+        return self.name not in (UNEXPLAINED, SATURATED)
+
+
+@dataclass(frozen=True, slots=True)
+class _Step:
+    """The wait for `event` began at `start`, with its `cause` if that is an event too."""
+
+    rule: Rule
+    event: NodeEvent
+    start: float
+    cause: NodeEvent | None
+
+
+def phases(history: History, workload: str) -> tuple[Phase, ...]:
+    """In order of time; their seconds add up to the workload's lost service."""
+    lost = harm_of(history, workload).intervals
+    timers = history.logs.timers if history.logs else {}
+    saturations = pressure.saturations(history)
+    explained: list[Phase] = []
+    for episode in merged(lost, _PAUSE):
+        pieces = [interval for interval in lost if episode.start <= interval.start < episode.end]
+        position = episode.start
+        for step in reversed(list(_Walk(history, workload, pieces).steps())):
+            start = min(max(step.start, position), episode.end)
+            end = min(max(step.event.at, start), episode.end)
+            explained += _unexplained(Interval(position, start), lost, saturations)
+            timer = timers.get(step.rule.timer, Timer("", ""))
+            seconds = Interval(start, end).shared_with(lost)
+            explained.append(Phase(step.rule.phase, seconds, start, end, step.event.node, timer.key, timer.value))
+            position = end
+        explained += _unexplained(Interval(position, episode.end), lost, saturations)
+    zero = history.injected
+    return tuple(
+        replace(
+            phase, seconds=round(phase.seconds, 3), start=round(phase.start - zero, 3), end=round(phase.end - zero, 3)
+        )
+        for phase in _joined([phase for phase in explained if phase.seconds > 0])
+    )
+
+
+def totals(explained: Sequence[Phase]) -> list[Phase]:
+    """One row for each name and setting, in the order of their first phases; the unexplained rest comes last."""
+    rows: dict[tuple[str, str], Phase] = {}
+    for phase in sorted(explained, key=lambda phase: not phase.explained):
+        earlier = rows.get((phase.name, phase.setting))
+        rows[phase.name, phase.setting] = _extended(earlier, phase) if earlier else phase
+    return list(rows.values())
+
+
+def _extended(earlier: Phase, later: Phase) -> Phase:
+    return replace(earlier, seconds=earlier.seconds + later.seconds, end=later.end)
+
+
+def _joined(explained: Sequence[Phase]) -> list[Phase]:
+    joined: list[Phase] = []
+    for phase in explained:
+        if joined and joined[-1].name == phase.name and joined[-1].end == phase.start:
+            joined[-1] = _extended(joined[-1], phase)
+        else:
+            joined.append(phase)
+    return joined
+
+
+def _unexplained(gap: Interval, lost: Sequence[Interval], saturations: Sequence[Interval]) -> list[Phase]:
+    edges = (edge for saturation in saturations for edge in (saturation.start, saturation.end))
+    cuts = [gap.start, *(edge for edge in edges if gap.start < edge < gap.end), gap.end]
+    parts = (Interval(start, end) for start, end in pairwise(cuts))
+    return [
+        Phase(SATURATED if part.shared_with(saturations) else UNEXPLAINED, part.shared_with(lost), part.start, part.end)
+        for part in parts
+    ]
+
+
+class _Walk:
+    """From the end of one episode, which consists of `pieces`, back to its start."""
+
+    def __init__(self, history: History, workload: str, pieces: Sequence[Interval]) -> None:
+        self._episode = Interval(pieces[0].start, pieces[-1].end)
+        self._needs = set(history[workload].needs)
+        self._injections = [event.at for event in history.of(Kind.INJECT)]
+        self._timers: Mapping[str, Timer] = history.logs.timers if history.logs else {}
+        # Harm with pauses may end a whole pause before its cause does.
+        pause = max((later.start - earlier.end for earlier, later in pairwise(pieces)), default=0.0)
+        earliest, latest = max(history.injected, self._episode.start - _EARLY), self._episode.end + pause + _LATE
+        undone = (NodeEvent(event.at, "", UNDONE, event.text) for event in history.of(Kind.UNDO))
+        logged = history.logs.events if history.logs else ()
+        nearby = (event for event in (*logged, *undone) if earliest <= event.at <= latest)
+        self._events = sorted(nearby, key=lambda event: event.at)
+
+    def steps(self) -> Iterator[_Step]:
+        """The last comes first."""
+        step = self._nearest(self._episode.end, self._events)
+        while step:
+            yield step
+            if step.start <= self._episode.start:
+                return
+            start = step.start
+            earlier = [event for event in self._events if event.at <= start and event.at < step.event.at]
+            step = (step.cause and self._step(step.cause)) or self._nearest(start, earlier)
+
+    def _nearest(self, moment: float, events: Sequence[NodeEvent]) -> _Step | None:
+        """The step to the event nearest to that moment, of those that can end a wait of this workload."""
+        for event in sorted(events, key=lambda event: abs(event.at - moment)):
+            concerned = not self._needs or not event.services or self._needs.intersection(event.services)
+            step = self._step(event) if concerned and event.at > self._episode.start else None
+            if step and step.rule.restores and step.start < moment:
+                return step
+        return None
+
+    def _step(self, event: NodeEvent) -> _Step | None:
+        """From the latest event that it can have waited for; failing that from the injection, if a timer ran since."""
+        rules = RULES.get(event.kind, ())
+        for cause in reversed([earlier for earlier in self._events if earlier.at < event.at]):
+            if rule := next((rule for rule in rules if rule.links(cause, event)), None):
+                return _Step(rule, event, cause.at, cause)
+        rule = next((rule for rule in rules if not rule.after), None)
+        injected = max((at for at in self._injections if at < event.at), default=None)
+        if rule is None or injected is None:
+            return None
+        at_most = self._timers[rule.timer].at_most if rule.timer in self._timers else None
+        start = injected if at_most is None else max(injected, event.at - _SLACK * at_most - 1)
+        return _Step(rule, event, start, None)

@@ -1,0 +1,82 @@
+"""What each event of `patterns` has waited for, and what that wait is called. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from halab.fault.history import NodeEvent
+
+#: The kind that stands for the end of a fault among the nodes' events.
+UNDONE = "undone"
+
+
+@dataclass(frozen=True, slots=True)
+class Rule:
+    """The `phase` lasts from an event of one of the kinds `after`; without any, from the injection.
+
+    `timer`: the name of the timer that governs it. `restores`: whether service can return with the event, which
+    otherwise counts only as a cause. `same_node`, `same_service`: what both events must have in common.
+    `within`: the most seconds between them.
+    """
+
+    phase: str
+    after: tuple[str, ...] = ()
+    timer: str = ""
+    restores: bool = True
+    same_node: bool = False
+    same_service: bool = False
+    within: float = float("inf")
+
+    def links(self, cause: NodeEvent, event: NodeEvent) -> bool:
+        if cause.kind not in self.after or event.at - cause.at > self.within:
+            return False
+        if self.same_node and cause.node != event.node:
+            return False
+        return not self.same_service or bool(set(cause.services) & set(event.services))
+
+
+_ENDED = ("unit-died", "unit-failed", "unit-stopping")
+_TOLD = Rule("the survivors drop their connections", ("survivor-told",), same_node=True, within=1.0)
+_RECONNECTS = Rule("oslo.messaging reconnects", ("broker-unreachable",), "reconnect", same_node=True)
+
+RULES: Mapping[str, tuple[Rule, ...]] = {
+    "token-lost": (Rule("corosync waits for the token", (), "token", restores=False),),
+    "ring-formed": (Rule("corosync agrees on the members", ("token-lost",), "consensus", restores=False),),
+    "controller-elected": (Rule("Pacemaker elects a controller", ("ring-formed",), restores=False),),
+    "monitor-failed": (Rule("Pacemaker's monitor notices", (), "monitor", restores=False),),
+    "fencing-requested": (
+        Rule("Pacemaker decides", ("controller-elected", "ring-formed", "monitor-failed"), "transition", False),
+        Rule("fencing fails", ("fencing-failed",), restores=False),
+    ),
+    "fencing-failed": (Rule("fencing fails", ("fencing-requested",), restores=False),),
+    "fenced": (Rule("fencing", ("fencing-requested",), restores=False),),
+    "survivor-told": (Rule("the survivors drop their connections", ("fenced",)),),
+    "vip-stopped": (Rule("Pacemaker stops the VIP", ("monitor-failed",), restores=False),),
+    "vip-started": (
+        Rule("the VIP starts elsewhere", ("vip-stopped",), same_service=True),
+        Rule("the VIP starts elsewhere", ("fenced", "controller-elected")),
+    ),
+    "vrrp-master": (Rule("VRRP waits for adverts", (), "vrrp"),),
+    "galera-suspected": (Rule("Galera waits for the silent member", (), "galera", restores=False),),
+    "galera-primary": (
+        Rule("Galera agrees on the members", ("galera-suspected",)),
+        Rule("Galera has no primary component", ("galera-not-primary",), same_node=True),
+    ),
+    "galera-not-primary": (Rule("Galera agrees on the members", ("galera-suspected",), restores=False),),
+    "galera-synced": (Rule("Galera transfers state", ("galera-joiner", "galera-donor"), same_node=True),),
+    "backend-down": (_TOLD, Rule("HAProxy's checks fail", (), "haproxy")),
+    "backend-up": (
+        Rule("HAProxy's checks pass again", ("galera-synced", "unit-started"), "haproxy", same_service=True, within=30),
+        Rule("HAProxy's checks pass again", (UNDONE,), "haproxy", within=10),
+    ),
+    "unit-stopping": (Rule("Pacemaker decides", ("monitor-failed",), "transition", False, True, True),),
+    "unit-started": (Rule("the daemon restarts", _ENDED, same_node=True, same_service=True),),
+    "resource-started": (Rule("Pacemaker restarts the service", ("monitor-failed",), same_service=True),),
+    "queue-leader": (Rule("RabbitMQ elects a queue's leader", (), "raft"),),
+    "rabbitmq-lost": (_TOLD, Rule("RabbitMQ waits for the silent member", (), "tick")),
+    "rabbitmq-started": (Rule("the daemon restarts", (*_ENDED, "rabbitmq-paused"), same_node=True, same_service=True),),
+    "broker-unreachable": (_RECONNECTS, _TOLD, Rule("oslo.messaging waits for its broker", (), "heartbeat")),
+    "broker-reconnected": (_RECONNECTS,),
+    UNDONE: (Rule("nothing takes over until the fault ends"),),
+}

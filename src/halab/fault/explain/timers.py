@@ -1,0 +1,64 @@
+"""For each wait of a failover, the key of the stack file that governs it. Pure."""
+
+from __future__ import annotations
+
+import re
+
+from halab.components.cluster import fencing
+from halab.components.topology import Topology
+from halab.fault.history import Timer
+
+_PROFILE = "timers.profile"
+#: By timer, the user's settings that take its place, as patterns of `KEY=VALUE`.
+_OVERRIDES = {
+    "token": r"corosync\.totem\.token(_coefficient)?=",
+    "consensus": r"corosync\.totem\.(consensus|token|token_coefficient)=",
+    "transition": r"pacemaker\.transition-delay=",
+    "galera": r"galera\..*evs\.suspect_timeout",
+    "haproxy": r"haproxy\..*(default-server|timeout check|timeout connect|httpchk|http-check)",
+    "vrrp": r"keepalived\..*(advert_int|down_timer_adverts)=",
+    "raft": r"rabbitmq\.(raft|aten)",
+    "tick": r"rabbitmq\.net_ticktime=",
+    "heartbeat": r"(openstack|nova)\.oslo_messaging_rabbit\.heartbeat_(timeout_threshold|rate)=",
+    "reconnect": r"(openstack|nova)\.oslo_messaging_rabbit\.kombu_reconnect_delay=",
+}
+
+
+def in_force(topology: Topology) -> dict[str, Timer]:
+    """By the names that the rules of `phases` use."""
+    timers = _generated(topology)
+    for name, pattern in _OVERRIDES.items():
+        for setting in topology.stack.settings:
+            if re.match(rf"settings\.{pattern}", f"{setting.key}={setting.value}"):
+                value = setting.value if isinstance(setting.value, str) else setting.encoded
+                timers[name] = Timer(setting.key, value)
+                break
+    return timers
+
+
+def _generated(topology: Topology) -> dict[str, Timer]:
+    timing, silence = topology.timing, fencing.silence(topology)
+    members = max((len(cluster.members) for cluster in topology.clusters), default=0)
+    token = (timing.token + timing.token_coefficient * max(members - 2, 0)) / 1000
+    proxy, vrrp = timing.proxy, timing.vrrp
+    between_checks = (proxy.retry or 1000 * timing.haproxy_check) / 1000
+    exclusion = timing.haproxy_check + proxy.fall * (between_checks + (proxy.connect + proxy.answer) / 1000)
+    checks = f"{timing.haproxy_check} s, then {proxy.fall} failed checks of up to {proxy.answer / 1000:g} s"
+    heartbeat = silence.heartbeat or 60
+
+    def of_profile(value: str, at_most: float | None = None) -> Timer:
+        return Timer(_PROFILE, f"{timing.profile}: {value}", at_most)
+
+    return {
+        "token": Timer("timers.token", f"{timing.token} ms", token),
+        "consensus": Timer("timers.token", f"{timing.token} ms, times 1.2"),
+        "transition": of_profile(f"transition-delay {timing.transition_delay or 0} ms"),
+        "monitor": of_profile(f"a monitor every {timing.monitors.haproxy} to {timing.monitors.others} s"),
+        "galera": Timer("timers.galera_suspect", f"{timing.galera_suspect} s", timing.galera_suspect),
+        "haproxy": Timer("timers.haproxy_check", checks, exclusion),
+        "vrrp": of_profile(f"{vrrp.missed} adverts of {vrrp.advert:g} s", (vrrp.missed + 1) * vrrp.advert),
+        "raft": of_profile(f"raft heartbeat {timing.raft_heartbeat} ms", 15),
+        "tick": of_profile(f"net_ticktime {silence.tick} s", 1.25 * silence.tick),
+        "heartbeat": of_profile(f"heartbeat_timeout_threshold {heartbeat} s", 2 * heartbeat),
+        "reconnect": of_profile(f"kombu_reconnect_delay {timing.reconnect_delay or 1:g} s"),
+    }
