@@ -250,7 +250,8 @@ def with_default_cloud(changes: Any, project: Path, source: str) -> dict[str, An
 def merge(base: Mapping[str, Any], changes: Mapping[str, Any]) -> dict[str, Any]:
     merged = {**base, **changes}
     for key, change in changes.items():
-        if isinstance(change, Mapping):
+        # Below `settings`, None is a value, and no variant has settings to merge with.
+        if isinstance(change, Mapping) and key != "settings":
             merged[key] = merge(base[key] if isinstance(base.get(key), Mapping) else {}, change)
     return {key: value for key, value in merged.items() if value is not None}
 

@@ -7,10 +7,10 @@ by both and then on by both. Prompt fencing has one device that only powers off,
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from halab.components.topology import Cluster, Node, Topology, digest
-from halab.components.variant import LabHost, Service
+from halab.components.variant import LabHost, Service, effective
 from halab.components.variant.placement import slots
 from halab.components.variant.timers import Silence
 
@@ -61,24 +61,10 @@ def timeouts(topology: Topology, cluster: Cluster, device: Device) -> dict[str, 
         return {"timeout": str(_WAIT)}
     # From the power-off of a living member until corosync has dropped it, the others can exchange no request or result.
     # A limit that ends sooner turns a fencing that has worked into a failure, and that powers a healthy host off.
-    limit = max(_LEAST_LIMIT_BEFORE_BMC, math.ceil(_detection(topology, cluster)) + _ANSWER)
+    detection = effective.timing(topology.stack).detection(len(cluster.members))
+    limit = max(_LEAST_LIMIT_BEFORE_BMC, math.ceil(detection) + _ANSWER)
     wait = math.floor(_REPEATS_WITHIN * limit) + 1
     return {"timeout": str(wait), "pcmk_off_timeout": str(limit), "pcmk_reboot_timeout": str(limit)}
-
-
-def _detection(topology: Topology, cluster: Cluster) -> float:
-    """The most seconds until corosync has dropped a silent member, also where `settings` replace its timers."""
-    totem = {
-        setting.option: int(setting.value)
-        for setting in topology.stack.settings
-        if (setting.service, setting.section) == ("corosync", "totem") and str(setting.value).isdecimal()
-    }
-    timing = replace(
-        topology.timing,
-        token=totem.get("token", topology.timing.token),
-        token_coefficient=totem.get("token_coefficient", topology.timing.token_coefficient),
-    )
-    return timing.detection(len(cluster.members)) + totem.get("consensus", 0) / 1000
 
 
 def levels(topology: Topology, cluster: Cluster) -> dict[str, dict[int, list[str]]]:

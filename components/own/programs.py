@@ -6,26 +6,31 @@ All of it is taken from the service's own steps.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
 
 from halab.components.recipe import File
-from halab.components.services import galera, haproxy, openstack, rabbitmq
+from halab.components.services import galera, haproxy, keepalived, memcached, openstack, rabbitmq, rbd
 from halab.components.steps import Step
 from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 from halab.components.variant.own import FLAT, OPENSTACK, SECTIONED, Setting
 
-#: In the order of their restarts: syntax, unit, and a pattern for the paths that the service reads.
+#: In the order of their restarts: syntax, units, and a pattern for the paths that the service reads.
 _PLATFORM: Mapping[str, tuple[str, str, str]] = {
     "corosync": ("corosync", "corosync", "^/etc/corosync/."),
     "galera": ("mariadb", "mariadb", "^/etc/mysql/.|/mariadbd$|^/usr/lib/galera/."),
     "rabbitmq": ("rabbitmq", "rabbitmq-server", "^/etc/rabbitmq/.|^/usr/lib/(rabbitmq|erlang)/."),
+    "memcached": ("memcached", "memcached", "^/usr/bin/memcached$"),
     "haproxy": ("haproxy", "haproxy", "^/etc/haproxy/.|^/usr/sbin/haproxy$"),
+    "keepalived": ("keepalived", "keepalived", "^/etc/keepalived/.|^/usr/sbin/keepalived$"),
+    "ceph": ("ceph", "ceph-mon ceph-mgr ceph-osd", "^/etc/ceph/.|^/usr/bin/ceph-(mon|mgr|osd)$"),
 }
 _OPENSTACK = tuple(name for name in (*SECTIONED, *FLAT) if name not in (*_PLATFORM, OPENSTACK, "pacemaker"))
 #: The names of the Python distributions that are services. Any other is a library, which every service may use.
 PROJECTS = frozenset(name.partition("-")[0] for name in _OPENSTACK)
+#: The programs that read ceph.conf as clients. cinder's units include its backup service.
+_CEPH_CLIENTS = ("glance", "cinder", "cinder-volume", "nova-compute")
 _HORIZON = "horizon|openstack[-_]dashboard|openstack_auth"
 _CONFIGURATION = re.compile(
     r"/etc/(?!systemd/|sysctl|libvirt/|modules)(?!.*/(rabbitmq-env|swift|rsyncd|internal-client|trove-guestagent)\.conf)"
@@ -38,8 +43,9 @@ _UNIT = re.compile(r"/etc/systemd/system/([^/]+\.service)")
 class Program:
     """`checks`: URLs on this node that answer while it is healthy; `peers`: the same for the other members.
 
-    `request`: for an API, the user and the path of its gate's request. `overrides`: a file whose variables outrank its
-    files.
+    `request`: for an API, the user and the path of its gate's request; for memcached no user and its address, and for
+    Ceph the number of members. `overrides`: a file whose variables outrank its files. A program without units is only
+    a file that others read.
     """
 
     name: str
@@ -67,6 +73,8 @@ class Program:
         own = rf"^settings\.{self.name}$|^/etc/systemd/system/({'|'.join(self.units)})"
         if self.name in _PLATFORM:
             return f"{own}|{_PLATFORM[self.name][2]}"
+        if self.name in _CEPH_CLIENTS:
+            own += r"|^settings\.ceph$"
         names = {project: _HORIZON if project == "horizon" else project for project in sorted(PROJECTS)}
         mine = names.pop(self.project)
         return rf"{own}|^/etc/({mine})/.|/dist-packages/(?!({'|'.join(names.values())})\b)."
@@ -81,18 +89,28 @@ class Program:
         """The most general first. An option goes into each file that has its section, or else into the first file."""
         names = dict.fromkeys((OPENSTACK if self.syntax == "oslo" else "", self.project, self.name))
         for setting in (setting for name in names for setting in given if setting.service == name):
+            if self.name == Service.CEPH and not self.units and not re.match("global|client", setting.section):
+                continue
             headings = {setting.section, f"[{setting.section}]"}
             having = [file for file in self.files if headings & set(file.content.splitlines())]
+            if self.name == Service.HAPROXY and setting.section == "defaults":
+                having = list(self.files)
             yield from ((file, setting) for file in having or self.files[:1])
 
 
+def as_read(files: Iterable[File]) -> Iterator[File]:
+    """The files under the paths that their services read. keepalived's recipe makes its file from a template."""
+    return (replace(file, path=keepalived.CONFIG) if file.path == keepalived.TEMPLATE else file for file in files)
+
+
 def programs(topology: Topology, steps: Mapping[str, Step], node: Node) -> Iterator[Program]:
-    users = {str(api.service): api.user for api in openstack.apis()}
+    if client := steps.get(f"rbd.configure@{node.name}"):
+        yield Program(str(Service.CEPH), tuple(file for file in client.files if file.path == rbd.CONFIG), ())
     for name in (*_PLATFORM, *_OPENSTACK):
         if (configure := steps.get(f"{name}.configure@{node.name}")) is None:
             continue
         entered = (steps.get(f"{name}.{action}@{node.name}") for action in ("enter", "enter-later"))
-        placed = [file for step in (configure, *entered) if step for file in step.files]
+        placed = [file for step in (configure, *entered) if step for file in as_read(step.files)]
         files = tuple(file for file in placed if _CONFIGURATION.fullmatch(file.path))
         units = tuple(found[1] for file in placed if (found := _UNIT.fullmatch(file.path)))
         if name == Service.COMPUTE:  # its step also configures neutron's agent
@@ -101,12 +119,21 @@ def programs(topology: Topology, steps: Mapping[str, Step], node: Node) -> Itera
         yield Program(
             name,
             files,
-            (f"{_PLATFORM[name][1]}.service",) if name in _PLATFORM else units,
+            tuple(f"{unit}.service" for unit in _PLATFORM[name][1].split()) if name in _PLATFORM else units,
             name in node.services and topology.managed(Service(name)),
             *_checks(topology, steps, node, name),
-            request=(users[name], steps[f"{name}.ready"].env["PROBE"]) if name in users else ("", ""),
+            request=_request(topology, steps, node, name),
             overrides=configure.env.get("OVERRIDES", ""),
         )
+
+
+def _request(topology: Topology, steps: Mapping[str, Step], node: Node, name: str) -> tuple[str, str]:
+    if name == Service.MEMCACHED:
+        return "", f"{node.ip}/{memcached.PORT}"
+    if name == Service.CEPH:
+        return "", str(len(topology.running(Service.CEPH)))
+    users = {str(api.service): api.user for api in openstack.apis()}
+    return (users[name], steps[f"{name}.ready"].env["PROBE"]) if name in users else ("", "")
 
 
 def _checks(

@@ -23,6 +23,16 @@ _respond() { # URLS
     done
 }
 
+_memcached_answers() {
+    local line
+    exec 5<>"/dev/tcp/$PROBE" && printf 'version\r\n' >&5 && IFS= read -r -t 10 line <&5 && [[ $line = VERSION* ]]
+}
+
+_ceph_is_clean() {
+    local ask=(timeout 120 ceph --connect-timeout 20 --format json)
+    { "${ask[@]}" status && echo && "${ask[@]}" osd pool ls detail; } | python3 -I /usr/local/lib/halab/ceph_clean.py "$PROBE"
+}
+
 _healthy() {
     local URL=${checks%/*}
     _respond "$checks" || return 1
@@ -31,6 +41,8 @@ _healthy() {
         galera) ;;
         rabbitmq) _all_active "${units[@]}" && rabbitmq-diagnostics --quiet check_running ;;
         corosync) corosync-quorumtool -s >/dev/null ;;
+        memcached) (_memcached_answers) ;;
+        ceph) _all_active "${units[@]}" && _ceph_is_clean ;;
         keystone) URL=$(KEYSTONE=$URL token $LOGIN) || { printf '%s\n' "$URL" && return 1; } ;;
         *) _all_active "${units[@]}" && { [ -z "$OWNER" ] || listing; } ;;
     esac
@@ -50,6 +62,8 @@ may_restart() {
                 retry_until "$HEALTH_TIMEOUT" "a quorum of RabbitMQ without this member" _rabbitmq_can_spare
             ;;
         haproxy) said=$(haproxy -c -f /etc/haproxy/haproxy.cfg -f "$ENTERED" 2>&1) || fail "$(grep -m 2 ALERT <<<"$said")" ;;
+        keepalived) said=$(keepalived -t -f /etc/keepalived/keepalived.conf 2>&1) || fail "keepalived refuses its configuration: $said" ;;
+        ceph) retry_until "$START_TIMEOUT" "three copies of every object, before this member restarts" _ceph_is_clean ;;
         corosync) said=$(corosync -t 2>&1) || fail "corosync refuses its configuration: $said" ;;
     esac
 }
@@ -146,6 +160,13 @@ _reload_corosync() {
         done
 }
 
+_restart_ceph() {
+    _restart_units
+    # The managers report placement groups as clean until the OSDs' next report.
+    sleep 15
+    retry_until "$START_TIMEOUT" "three copies of every object" _ceph_is_clean
+}
+
 # Pacemaker would take the restart of its unit for a failure. It does not monitor a node that is in maintenance.
 # After a failure the maintenance lasts until the rollback, so that Pacemaker does not move the service meanwhile.
 _restart_unmonitored() {
@@ -168,6 +189,8 @@ restart_service() {
     case $name in
         corosync) _reload_corosync ;;
         haproxy) systemctl reload-or-restart haproxy || fail "HAProxy did not reload; see journalctl -u haproxy" ;;
+        keepalived) systemctl reload-or-restart keepalived || fail "keepalived did not reload; see journalctl -u keepalived" ;;
+        ceph) _restart_ceph ;;
         galera | rabbitmq) _restart_member ;;
         *)
             # uwsgi ignores SIGTERM while it loads its application, which a failing unit does again and again.

@@ -57,7 +57,7 @@ def wanted(topology: Topology, node: Node, running: Iterable[Program]) -> dict[s
     return {
         "settings": settings,
         "bundles": {bundle.key: bundle.digest for bundle in _contents(topology).bundles if needed(bundle.key)},
-        "services": [{"reads": program.reads, "line": program.line} for program in running],
+        "services": [{"reads": program.reads, "line": program.line} for program in running if program.units],
     }
 
 

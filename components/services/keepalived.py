@@ -14,6 +14,8 @@ from halab.components.variant import Service
 from halab.components.variant.timers import Vrrp
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
+#: The recipe makes the file that keepalived reads from the template.
+CONFIG, TEMPLATE = "/etc/keepalived/keepalived.conf", "/etc/keepalived/halab.conf.in"
 PASSWORD = "VRRP_AUTH"
 _PASSWORD = f"    authentication {{\n        auth_type PASS\n        auth_pass @{{{PASSWORD}}}\n    }}\n"
 #: Debian's unit stays down; an address would stay on a node that no longer says it has it. At a shutdown the addresses
@@ -105,7 +107,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             RECIPE,
             node.name,
             files=(
-                File("/etc/keepalived/halab.conf.in", config(topology, node), mode=0o600),
+                File(TEMPLATE, config(topology, node), mode=0o600),
                 File("/etc/systemd/system/keepalived.service.d/halab.conf", _SUPERVISED),
             ),
             secrets=frozenset({PASSWORD}),

@@ -1,7 +1,7 @@
 """A stack file's bytes as plain values with the line of each key, and whatever trouble YAML itself can make.
 
 YAML 1.1 (PyYAML) and 1.2 (the Pulumi CLI's parser) read some plain words differently, and the same file is read by
-both: such words are refused, as are anchors, tags and doubled keys.
+both: such words are refused, as are anchors, tags and doubled keys. Below `settings`, words like ON and 0.50 are texts.
 """
 
 from __future__ import annotations
@@ -11,12 +11,12 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import yaml
-
 from halab.components.variant import layout
 from halab.components.variant.problems import Odd, Path, Problem, shown
 
 #: Bytes; the stack files that come with halab have less than one thousand.
 LIMIT = 32_768
+SETTINGS: Path = ("config", "halab:stack", "settings")
 _DEPTH = 10
 _WHOLE = re.compile(r"[-+]?(0|[1-9][0-9]{0,17})")
 _FLOAT = re.compile(r"[-+]?[0-9]{1,18}\.[0-9]{0,18}")
@@ -26,6 +26,7 @@ _NUMBER = re.compile(
 )
 _TRUTH = {"true": True, "True": True, "TRUE": True, "false": False, "False": False, "FALSE": False}
 _NULL = ("", "~", "null", "Null", "NULL")
+_TEXT = "tag:yaml.org,2002:str"
 _RESOLVER: Any = yaml.resolver.Resolver()
 
 
@@ -55,8 +56,8 @@ class _Open:
         return self.path if self.key is None else (*self.path, self.key)
 
 
-def read(data: bytes) -> Document:
-    """Never raises for what a file can hold."""
+def read(data: bytes, place: Path = ()) -> Document:
+    """`place`: where in a stack file the text is to stand. Never raises for what a file can hold."""
     found = Document()
     try:
         text = layout.spaced(data.decode("utf-8-sig"))
@@ -65,7 +66,7 @@ def read(data: bytes) -> Document:
         byte = f"byte 0x{data[error.start]:02x}"
         return Document(problems=[Problem((), byte, "is not UTF-8: save the file as UTF-8", line)])
     try:
-        _Builder(found).build(text)
+        _Builder(found, place).build(text)
     except yaml.MarkedYAMLError as error:
         found.problems.append(layout.explained(text, error))
         # There the last value has swallowed the next key.
@@ -81,7 +82,10 @@ def read(data: bytes) -> Document:
 def tree(data: bytes) -> dict[str, Any]:
     """A file that was accepted once, as plain values. Raises ValueError for what is no YAML mapping."""
     try:
-        found = yaml.safe_load(layout.spaced(data.decode("utf-8-sig")))
+        loader = yaml.SafeLoader(layout.spaced(data.decode("utf-8-sig")))
+        root = loader.get_single_node()
+        _keep_as_typed(root, ())
+        found = None if root is None else loader.construct_document(root)  # type: ignore[no-untyped-call]
     except yaml.YAMLError as error:
         raise ValueError(error) from None
     if not isinstance(found, dict):
@@ -89,11 +93,43 @@ def tree(data: bytes) -> dict[str, Any]:
     return found
 
 
+def _keep_as_typed(node: yaml.Node | None, path: Path) -> None:
+    """Marks the keys and values below `settings` that are texts for `read` as texts for PyYAML too."""
+    if path[: len(SETTINGS)] != SETTINGS[: len(path)] or len(path) > _DEPTH:
+        return
+    if isinstance(node, yaml.MappingNode):
+        for key, value in node.value:
+            if isinstance(key, yaml.ScalarNode):
+                key.tag = _TEXT if path[: len(SETTINGS)] == SETTINGS else key.tag
+                _keep_as_typed(value, (*path, key.value))
+    elif isinstance(node, yaml.SequenceNode):
+        for item in node.value:
+            _keep_as_typed(item, (*path, ""))
+    elif isinstance(node, yaml.ScalarNode) and _is_settings_text(node.value, path):
+        node.tag = _TEXT
+
+
+def _is_settings_text(word: str, path: Path) -> bool:
+    """Whether a setting's plain word is passed on as it is typed, although YAML 1.1 reads it as another value."""
+    if path[: len(SETTINGS)] != SETTINGS:
+        return False
+    if _FLOAT.fullmatch(word):
+        # Horizon's values are Python's, where a text is no number.
+        return str(float(word)) != word and path[len(SETTINGS) : len(SETTINGS) + 1] != ("horizon",)
+    return word.lower() in ("on", "off", "yes", "no")
+
+
+def needs_quotes(text: str) -> bool:
+    """Whether a stack file would read the text, without quotes, as something else."""
+    return not isinstance(_plain(text), str)
+
+
 class _Builder:
     """Builds without recursion, so that no depth of brackets is too much for it."""
 
-    def __init__(self, found: Document) -> None:
+    def __init__(self, found: Document, place: Path) -> None:
         self._found = found
+        self._place = place
         self._open: list[_Open] = []
 
     def build(self, text: str) -> None:
@@ -118,7 +154,9 @@ class _Builder:
         if parent is not None and isinstance(parent.into, dict) and parent.key is None:
             return self._key(parent, event, line)
         if isinstance(event, yaml.ScalarEvent):
-            self._put(_scalar(event))
+            here = (*self._place, *(parent.here if parent else ()))
+            is_text = event.style is not None or _is_settings_text(event.value, here)
+            self._put(event.value if is_text else _plain(event.value))
         elif isinstance(event, yaml.AliasEvent):
             self._put(Odd(f"*{event.anchor}", "write the value itself: a stack file has no anchors"))
         else:
@@ -170,10 +208,8 @@ class _Builder:
         self._found.problems.append(Problem(path, value, rule, line))
 
 
-def _scalar(event: yaml.ScalarEvent) -> object:
-    text: str = event.value
-    if event.style is not None:
-        return text
+def _plain(text: str) -> object:
+    """The value of a word without quotes."""
     if text in _NULL:
         return None
     if text in _TRUTH:

@@ -17,29 +17,64 @@ OPENSTACK = "openstack"
 SECTIONED = (
     *(OPENSTACK, "keystone", "glance", "placement", "nova", "nova-compute", "neutron", "cinder", "cinder-volume"),
     *("heat", "swift-proxy", "swift-storage", "gnocchi", "ceilometer", "ceilometer-compute", "aodh", "octavia"),
-    *("trove", "barbican", "galera", "haproxy", "corosync"),
+    *("trove", "barbican", "galera", "haproxy", "corosync", "keepalived", "ceph"),
 )
-FLAT = ("horizon", "rabbitmq", "pacemaker")
+FLAT = ("horizon", "rabbitmq", "pacemaker", "memcached")
+#: The services whose options take no list, except the empty list.
+WITHOUT_LISTS = ("corosync", "pacemaker", "rabbitmq", "ceph")
+#: By service, where it is not DEFAULT: a section for a message's example.
+USUAL_SECTIONS = {
+    "galera": "mariadbd",
+    "haproxy": "global",
+    "corosync": "totem",
+    "keepalived": "vrrp_instance",
+    "ceph": "global",
+}
 
 _WORD = (r"[A-Za-z_][A-Za-z0-9_.-]*", "a name of letters, digits, _, . and -")
 #: By service: the pattern of a section's name, and the same in words.
 SECTION_NAMES: Mapping[str, tuple[str, str]] = {
     **dict.fromkeys(SECTIONED, (r"[A-Za-z_][A-Za-z0-9_.:-]*", "a section's name without brackets")),
-    "galera": (r"mariadbd?|mysqld|galera|server|sst|client", "mariadbd, sst or client"),
+    "galera": (
+        r"mariadbd?|mysqld|galera|server|sst|client|client-(server|mariadb)|mysqld_safe|mariadbd?[_-]safe|embedded"
+        r"|(mysql|mariadb-)(dump|admin|binlog|check|import|show|slap|_?upgrade)|mysql|mariadb-client"
+        r"|(maria|mariadb-|xtra)backup|(my)?isamchk|aria_chk",
+        "a group of MariaDB like mariadbd, sst or client",
+    ),
     "haproxy": (
         r"global|defaults|(listen|frontend|backend|peers|resolvers|userlist|cache) [A-Za-z0-9_.-]+",
         "global, defaults or a section's heading like 'listen keystone'",
     ),
-    "corosync": (r"totem|totem\.interface|quorum|system|logging", "totem, totem.interface, quorum, system or logging"),
+    "corosync": (
+        r"totem|totem\.interface|quorum|system|logging|logging\.logger_subsys",
+        "totem, totem.interface, quorum, system, logging or logging.logger_subsys",
+    ),
+    "keepalived": (
+        r"global_defs|vrrp_instance|vrrp_(instance|script) [A-Za-z0-9_.-]+",
+        "global_defs, vrrp_instance or a section's heading like 'vrrp_script haproxy_answers'",
+    ),
+    "ceph": (
+        r"global|(mon|mgr|osd|client)(\.[A-Za-z0-9_-]+)?",
+        "global, mon, mgr, osd, client or a name like client.glance",
+    ),
 }
 #: The same for an option's name.
 OPTION_NAMES: Mapping[str, tuple[str, str]] = {
     **dict.fromkeys((*SECTIONED, *FLAT), _WORD),
-    "haproxy": (r"[a-z][A-Za-z0-9_.-]*( [A-Za-z0-9_.-]+)*", "the first words of a line, like 'timeout server',"),
+    "haproxy": (r"\+?[a-z][A-Za-z0-9_.-]*( [A-Za-z0-9_.-]+)*", "the first words of a line, like 'timeout server',"),
+    "keepalived": (r"\+?[a-z][a-z0-9_]*", "a keyword like advert_int"),
+    # Debian's wrapper drops -d and -h, and the other two end memcached at once.
+    "memcached": (
+        r"(?!-*(d|h|i|V|daemon|help|license|version)$)-{0,2}[A-Za-z][A-Za-z_-]*",
+        "an option of a running memcached, like memory-limit or m,",
+    ),
+    "ceph": (r"[a-z][a-z0-9_ -]*", "a name like osd_heartbeat_grace"),
     "horizon": (r"[A-Z][A-Z0-9_]*", "a name in capitals"),
 }
 #: The cluster properties that halab's own steps rely on.
 RESERVED = ("cluster-name", "maintenance-mode", "stonith-enabled")
+#: The same for the texts of memcached, which pass through a shell.
+MEMCACHED_TEXT = (r"[A-Za-z0-9_.,:=/+@%-]*", "a value of letters, digits and _.,:=/+@%-")
 _Fault = tuple[Path, object, str]
 
 
@@ -101,7 +136,7 @@ class Settings:
                 for section, options in ({"": given} if service in FLAT else given).items()
                 for option, item in options.items()
             ]
-            return tuple(sorted(found))
+            return tuple(sorted(found, key=_position))
         except (AttributeError, TypeError):
             raise ValueError(value) from None
 
@@ -119,12 +154,34 @@ class Settings:
                 yield from _section_faults(service, given)
 
 
+def _position(setting: Setting) -> tuple[str, str, str]:
+    """HAProxy's rules are evaluated in their order, so its options stay as they were typed. Additions come last."""
+    if setting.service == "haproxy":
+        return setting.service, setting.section, ""
+    return setting.service, setting.section, setting.option.replace("+", "~")
+
+
+def key_path(key: str, value: object) -> Path:
+    """A dotted key of the stack file as its path. Below `settings`, the names of sections and options may have dots."""
+    path = tuple(key.split("."))
+    if path[0] != "settings" or len(path) < 4 or path[1] == "horizon":
+        return path
+    service, names = path[1], path[2:]
+    if service not in SECTIONED or isinstance(value, Mapping):
+        return "settings", service, ".".join(names)
+    # An oslo section could have any name, and none that halab writes has a dot.
+    lengths = range(1, len(names)) if service in ("corosync", "ceph") else ()
+    fitting = (length for length in lengths if re.fullmatch(SECTION_NAMES[service][0], ".".join(names[:length])))
+    length = max(fitting, default=1)
+    return "settings", service, ".".join(names[:length]), ".".join(names[length:])
+
+
 def _section_faults(service: str, sections: object) -> Iterator[_Fault]:
     if not isinstance(sections, Mapping):
         yield (service,), sections, "a mapping of sections, each with its options, is needed"
         return
     pattern, form = SECTION_NAMES[service]
-    usual = {"galera": "mariadbd", "haproxy": "global", "corosync": "totem"}.get(service, "DEFAULT")
+    usual = USUAL_SECTIONS.get(service, "DEFAULT")
     for section, options in sections.items():
         if not isinstance(options, Mapping):
             yield (service, section), options, f"a mapping is needed; an option goes below its section, like {usual}"
@@ -146,21 +203,23 @@ def _option_faults(path: Path, options: object) -> Iterator[_Fault]:
             yield here, option, f"{form} is needed"
         elif service == "pacemaker" and option in RESERVED:
             yield here, value, "halab's steps rely on this property; leave it out"
-        elif isinstance(value, list) and (service not in ("corosync", "pacemaker", "rabbitmq") or not value):
+        elif isinstance(value, list) and (service not in WITHOUT_LISTS or not value):
             yield from (fault for item in value for fault in _value_faults(here, item))
-        else:
+        elif value is not None:
             yield from _value_faults(here, value)
 
 
 def _value_faults(path: Path, value: object) -> Iterator[_Fault]:
     if isinstance(value, Mapping) and "secure" in value:
         yield path, "***", "settings are not encrypted; put a secret into a file of roles.ROLE.files"
-    elif path[0] == "horizon" and isinstance(value, Mapping | list):
-        for item in value.values() if isinstance(value, Mapping) else value:
+    elif path[0] == "horizon" and isinstance(value, Mapping | list | None):
+        for item in value.values() if isinstance(value, Mapping) else value or ():
             yield from _value_faults(path, item)
-    elif isinstance(value, Odd) or (isinstance(value, float) and value.is_integer()):
+    elif isinstance(value, Odd):
         yield path, value, "write it in quotes: YAML parsers do not all keep this value as it is written"
     elif not isinstance(value, str | int | float):
         yield path, value, "a text, a number, true or false is needed; [] removes the option"
     elif isinstance(value, str) and not value.isprintable():
         yield path, value, "one line of printable characters is needed"
+    elif path[0] == "memcached" and not re.fullmatch(MEMCACHED_TEXT[0], str(value)):
+        yield path, value, f"{MEMCACHED_TEXT[1]} is needed"

@@ -25,6 +25,7 @@ MODELINE = f"# yaml-language-server: $schema=./{FILE}\n"
 _OCTET = rf"\.{hosts.OCTET}"
 _PRIVATE = rf"(10{_OCTET}|172\.(1[6-9]|2[0-9]|3[01])|192\.168)({_OCTET}){{2}}"
 _SCALAR: Schema = {"type": ["string", "number", "boolean"], "pattern": r"^[^\x00-\x1f\x7f]*$"}
+_NULL: Schema = {"type": "null"}
 _NESTED: Schema = {"$ref": "#/definitions/nested"}
 
 
@@ -42,7 +43,7 @@ def schema() -> Schema:
         "$schema": "http://json-schema.org/draft-07/schema#",
         "title": "halab stack file",
         **_mapping({**{key: {} for key in PULUMI_KEYS}, "config": config}, ["config"]),
-        "definitions": {"nested": {"anyOf": [_SCALAR, nested | {"properties": {"secure": False}}]}},
+        "definitions": {"nested": {"anyOf": [_SCALAR, _NULL, nested | {"properties": {"secure": False}}]}},
     }
 
 
@@ -98,7 +99,8 @@ def _named(pattern: str, value: Schema) -> Schema:
 
 
 def _options(service: str) -> Schema:
-    items: Schema = {"maxItems": 0} if service in ("corosync", "pacemaker", "rabbitmq") else {"items": _SCALAR}
-    value = _NESTED if service == "horizon" else {"anyOf": [_SCALAR, {"type": "array", **items}]}
+    scalar = _SCALAR | {"pattern": f"^{own.MEMCACHED_TEXT[0]}$"} if service == "memcached" else _SCALAR
+    items: Schema = {"maxItems": 0} if service in own.WITHOUT_LISTS else {"items": scalar}
+    value = _NESTED if service == "horizon" else {"anyOf": [scalar, _NULL, {"type": "array", **items}]}
     reserved = {"properties": dict.fromkeys(own.RESERVED, False)} if service == "pacemaker" else {}
     return _named(own.OPTION_NAMES[service][0], value) | reserved

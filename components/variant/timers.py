@@ -126,8 +126,8 @@ class PromptFencing:
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """Every timer of a stack: milliseconds for `token`, `token_coefficient`, `transition_delay` and RabbitMQ's
-    `raft_*`, otherwise seconds. None leaves a timer at its project's default.
+    """Every timer of a stack: milliseconds for `token`, `token_coefficient`, `consensus`, `transition_delay` and
+    RabbitMQ's `raft_*`, otherwise seconds. None leaves a timer at its project's default.
 
     `unfenced` takes the place of `silence` where no cluster fences a lost node, so that nobody tells the survivors.
     `transition_delay`: Pacemaker's controller sleeps for a second each time it wants a decision while its CIB updates
@@ -165,10 +165,20 @@ class Timing:
     ceph: Ceph | None
     silence: Silence
     unfenced: Silence
+    #: Only `settings` give it (effective.py).
+    consensus: int | None = None
+
+    def token_timeout(self, members: int) -> int:
+        """Milliseconds for which a ring of so many members waits for its token."""
+        return self.token + self.token_coefficient * max(members - 2, 0)
+
+    def consensus_timeout(self, members: int) -> int:
+        """Milliseconds for which the remaining members then wait for each other: by default 1.2 token timeouts."""
+        return 12 * self.token_timeout(members) // 10 if self.consensus is None else self.consensus
 
     def detection(self, members: int) -> float:
-        """Seconds until corosync has declared one of so many members lost: a token timeout, and 1.2 for consensus."""
-        return 22 * (self.token + self.token_coefficient * max(members - 2, 0)) / 10_000
+        """Seconds until corosync has declared one of so many members lost."""
+        return (self.token_timeout(members) + self.consensus_timeout(members)) / 1000
 
 
 _PATIENT = Timing(

@@ -16,11 +16,16 @@ from pathlib import Path
 from typing import Any
 
 from .disk import DEBIAN, ROOT, ChangeError, Changes
+from .ini import SERVER_GROUPS, ceph_name, ceph_texts
+from .list_options import OSLO_BRACKETED, OSLO_JOINED
+from .memcached import flag
 from .merge import merge
 from .wheels import folders
 
 #: Members that differ in these cannot talk to each other, and would be fenced.
 _RING = re.compile(r"settings\.corosync\.totem\..*(crypto_.*|transport|cluster_name|secauth|key|keyfile|mcastport)")
+#: By syntax: the programs that do not start with an unknown option.
+_STRICT = {"rabbitmq": "RabbitMQ", "memcached": "memcached"}
 
 
 def given(changes: Changes) -> dict[str, Any]:
@@ -46,16 +51,44 @@ def check(old: Changes, new: Changes, *, running: bool) -> Iterator[str]:
         options = [option for option in entry["options"] if option[0] in changed]
         if entry["syntax"] == "mariadb" and options and certain:
             _check_mariadb(entry["options"])
-        for key, section, option, _ in options:
-            known = _known(entry["syntax"], entry["project"], code) if section not in ("sst", "client") else []
-            name = f"{section}.{option}" if entry["syntax"] == "oslo" else option
-            name = _mariadb_name(name) if entry["syntax"] == "mariadb" else name
-            if known:
+        for key, section, option, value in options:
+            if entry["syntax"] == "mariadb" and section not in SERVER_GROUPS:
+                continue
+            name = _name(entry["syntax"], section, option)
+            if entry["syntax"] == "oslo":
+                _check_list(key, name, value, _oslo_kinds(entry["project"], code))
+            if entry["syntax"] == "ceph":
+                _check_ceph(key, name, value)
+            if known := _known(entry["syntax"], entry["project"], code):
                 found = any(fnmatchcase(name, other) if "*" in other else name == other for other in known)
                 doubts.setdefault(key, []).append("" if found else _unknown(key, entry["project"], name, known))
-                if entry["syntax"] == "rabbitmq" and certain and not found:
-                    raise ChangeError(f"{doubts[key][0]} RabbitMQ would not start, so nothing was changed")
+                if (program := _STRICT.get(entry["syntax"])) and certain and not found:
+                    raise ChangeError(f"{doubts[key][0]} {program} would not start, so nothing was changed")
     yield from (lines[0] for lines in doubts.values() if all(lines))
+
+
+def _name(syntax: str, section: str, option: str) -> str:
+    """The option as `_known` lists it."""
+    if syntax == "oslo":
+        return f"{section}.{option}"
+    spell = {"mariadb": _mariadb_name, "ceph": ceph_name, "memcached": flag}.get(syntax)
+    return spell(option) if spell else option
+
+
+def _check_list(key: str, name: str, value: Any, kinds: dict[str, str]) -> None:
+    """The host cannot judge a list for an option of the user's own code or packages."""
+    option = name.partition(".")[2]
+    if not isinstance(value, list) or len(value) < 2 or option in OSLO_JOINED | OSLO_BRACKETED:
+        return
+    if kinds.get(name, kinds.get(f"*.{option}", "repeated")) != "repeated":
+        raise ChangeError(f"{key}: a list: only its last line would count; write the value as one text")
+
+
+def _check_ceph(key: str, name: str, value: Any) -> None:
+    """Ceph's daemons ignore a value that they cannot read in a file. On a command line it is an error."""
+    for text in ceph_texts(name, value):
+        if "parse error" in _run("ceph-conf", "-c", "/dev/null", f"--{name}={text}", "--dump-all").stderr:
+            raise ChangeError(f"{key}: {text!r}: Ceph cannot read this value and would ignore it; nothing was changed")
 
 
 def _unknown(key: str, project: str, name: str, known: list[str]) -> str:
@@ -78,13 +111,22 @@ def _sources(code: Iterable[Path], *packages: str) -> Iterator[Path]:
 
 
 @cache
+def _oslo_kinds(project: str, code: tuple[Path, ...]) -> dict[str, str]:
+    program = Path(__file__).with_name("oslo.py")
+    done = _run(sys.executable, "-P", program, project, PYTHONPATH=":".join(map(str, code)))
+    return {} if done.returncode else dict(json.loads(done.stdout.splitlines()[-1]))
+
+
+@cache
 def _known(syntax: str, project: str, code: tuple[Path, ...]) -> list[str]:
     """Empty if the package cannot tell. Swift, Horizon and corosync have no list, so the words in their code count."""
     if syntax == "oslo":
-        done = _run(
-            sys.executable, "-P", Path(__file__).with_name("oslo.py"), project, PYTHONPATH=":".join(map(str, code))
-        )
-        return [] if done.returncode else list(json.loads(done.stdout.splitlines()[-1]))
+        return list(_oslo_kinds(project, code))
+    if syntax == "ceph":
+        return re.findall(r"^(\w+) =", _run("ceph-conf", "-c", "/dev/null", "--dump-all").stdout, re.MULTILINE)
+    if syntax == "memcached":
+        listed = re.findall(r"^(-\w+),? +(--[\w-]+)?", _run("memcached", "-h").stdout, re.MULTILINE)
+        return [name for names in listed for name in names if name]
     if syntax == "swift":
         return _words(_sources(code, "swift", "keystoneauth1", "keystonemiddleware", "paste"), rb"""['"](\w+)['"]""")
     if syntax == "python":

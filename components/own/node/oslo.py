@@ -1,4 +1,4 @@
-"""The options that an OpenStack project and its libraries define. As a program: PROJECT, and their names as JSON."""
+"""The options that an OpenStack project and its libraries define. As a program: PROJECT, and `kinds` as JSON."""
 
 from __future__ import annotations
 
@@ -45,18 +45,28 @@ def defined(project: str) -> defaultdict[str, dict[str, Any]]:
     return known
 
 
-def names(project: str) -> list[str]:
-    """SECTION.OPTION of each, deprecated names included. `*` stands for the section of a backend."""
+def _kind(option: Any) -> str:
+    if option.multi:
+        return "repeated"
+    types = import_module("oslo_config.types")
+    if not isinstance(option.type, types.List | types.Dict):
+        return "single"
+    return "bracketed" if option.type.bounds else "joined"
+
+
+def kinds(project: str) -> dict[str, str]:
+    """How each SECTION.OPTION takes values, deprecated names included. `*` stands for the section of a backend."""
     password = by_name(import_module("keystoneauth1.loading").get_auth_plugin_conf_options("password"))
-    found = []
+    by_full_name: dict[str, str] = {}
     for section, options in defined(project).items():
         for name, option in {**(password if "auth_type" in options else {}), **options}.items():
-            found.append(f"{section}.{name}")
-            found += [f"{old.group or section}.{old.name or name}" for old in option.deprecated_opts]
+            names = [f"{section}.{name}"]
+            names += [f"{old.group or section}.{old.name or name}" for old in option.deprecated_opts]
             if (project, section) in (("cinder", "backend_defaults"), ("glance", "file"), ("glance", "rbd")):
-                found.append(f"*.{name}")
-    return found
+                names.append(f"*.{name}")
+            by_full_name |= dict.fromkeys(names, _kind(option))
+    return by_full_name
 
 
 if __name__ == "__main__":
-    print(json.dumps(names(sys.argv[1])))
+    print(json.dumps(kinds(sys.argv[1])))

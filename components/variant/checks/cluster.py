@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
+from halab.components.variant import effective
 from halab.components.variant.checks.finding import SERVICES, Finding, key, named, running
 from halab.components.variant.model import (
     MEMBERS,
@@ -135,12 +136,17 @@ def timers(stack: Stack) -> Iterator[Finding]:
         default=0,
     )
     # Whether `auto` means `patient` depends on the host, and the file must be valid on any.
-    timing = stack.timers.with_auto(Profile.PATIENT).timing
+    patient = stack.with_auto(Profile.PATIENT)
+    timing = effective.timing(patient)
     agreed = math.ceil(timing.detection(members))
     if members and timing.stonith <= agreed:
+        token, consensus = effective.token(patient, members), effective.consensus(patient, members)
+        causes = f"{token.key} {timing.token}"
+        if timing.consensus is not None:
+            causes += f" and {consensus.key} {consensus.milliseconds}"
         rule = (
             f"must be longer than the {agreed:.0f} s that {members} members need to detect a lost node with "
-            f"timers.token {timing.token}: use {agreed + 1:.0f} or more, or a shorter token"
+            f"{causes}: use {agreed + 1:.0f} or more, or a shorter token"
         )
         needs = ("timers.profile", "timers.token", "roles.*.count", "roles.*.cluster", "roles.*.membership")
         yield Finding("timers.stonith", timing.stonith, rule, needs)

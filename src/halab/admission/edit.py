@@ -7,6 +7,8 @@ from typing import Any
 
 import yaml
 
+from halab.components.variant import document
+
 
 class EditError(ValueError):
     """The value cannot be put there; the message says where it stops."""
@@ -25,7 +27,7 @@ def put(text: str, path: Sequence[str], value: Any) -> str:
         if found is None:
             for missing in reversed(path[depth + 1 :]):
                 value = {missing: value}
-            return _insert(text, node, f"{key}: {_flow(value)}")
+            return _insert(text, node, f"{_flow(key)}: {_flow(value)}")
         node = found
     assert node is not None, "a path has at least one key"
     begin, end = node.start_mark.index, node.end_mark.index
@@ -50,7 +52,17 @@ def _insert(text: str, mapping: yaml.MappingNode, entry: str) -> str:
     return f"{text[:at]}\n{indent}{entry}{text[at:] or chr(10)}"
 
 
+class _Dumper(yaml.SafeDumper):
+    """Also quotes the texts that a stack file refuses without quotes, such as 1e3."""
+
+    def represent_text(self, text: str) -> yaml.ScalarNode:
+        return self.represent_scalar("tag:yaml.org,2002:str", text, "'" if document.needs_quotes(text) else None)
+
+
+_Dumper.add_representer(str, _Dumper.represent_text)
+
+
 def _flow(value: Any) -> str:
-    """On one line, as it may stand in another flow."""
-    line = yaml.safe_dump(value, default_flow_style=True, width=10**6, sort_keys=False)
-    return line.removesuffix("\n...\n").rstrip("\n")
+    """On one line, as it may stand in another flow: written as an item of a list, a text with a comma gets quotes."""
+    line = yaml.dump([value], Dumper=_Dumper, default_flow_style=True, width=10**6, sort_keys=False)
+    return line.strip()[1:-1]

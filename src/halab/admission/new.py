@@ -12,9 +12,11 @@ import yaml
 from halab.admission import admission, edit, routes, sets
 from halab.admission.known import known
 from halab.admission.machines import running
+from halab.components.own import review
 from halab.components.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, Variant, document, layout, load, parse, schema, stack_file
 from halab.components.variant.loading import described, example_files
+from halab.components.variant.own import key_path
 from halab.components.variant.problems import Odd, did_you_mean, shown
 from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE, RefusedError
@@ -43,12 +45,12 @@ class Setting:
         path = tuple(key.strip().split("."))
         if not equals or not all(path):
             raise RefusedError(f"--set: {argument!r}: a key and a value like roles.compute.count=2 are needed")
-        found = document.read(value.encode(errors="replace"))
+        found = document.read(value.encode(errors="replace"), (*_TOP, *path))
         if found.problems:
             raise RefusedError(f"--set {key}: {value!r}: a YAML value on one line is needed; {found.problems[0].rule}")
         for odd in _odd(found.root):
             raise RefusedError(f"--set {key}: {value!r}: {odd.rule}")
-        return cls(path, found.root)
+        return cls(key_path(key.strip(), found.root), found.root)
 
 
 def _odd(value: object) -> Iterator[Odd]:
@@ -85,6 +87,8 @@ def run(
         written = _with(written, [Setting(tuple(key.split(".")), value) for key, value in keys.items()])
     written = _with(written, given)
     topology = _topology(name, written, source)
+    if refusals := review.refusals(topology):
+        raise RefusedError("\n".join(refusals))
     _refuse_existing(project, name)
     taken = taken_by_others(project, name)
     moved = claims.moved(topology.networks, taken)
@@ -101,6 +105,8 @@ def run(
     with suppress(PermissionError):  # In a shared folder, another user has written it.
         owner.write(path.with_name(schema.FILE), schema.text())
     _tell(topology, source, topology.stack.variant, [line for line in reasons if line not in left])
+    for line in review.warnings(topology):
+        text.console().print(f"  warning: {line}", markup=False)
     for line in left:
         way = "this is fine on the embedded hypervisor; a system libvirtd needs up --overcommit"
         text.console().print(f"  note: {line}, and no other network is free: {way}")
@@ -137,7 +143,7 @@ def _with(written: str, settings: Sequence[Setting]) -> str:
 
 
 def _topology(name: str, written: str, source: str) -> Topology:
-    return derive(parse(name, yaml.safe_load(written)["config"][CONFIG_KEY], source))
+    return derive(parse(name, document.tree(written.encode())["config"][CONFIG_KEY], source))
 
 
 def _refuse_existing(project: Path, name: str) -> None:

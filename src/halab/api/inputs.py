@@ -16,6 +16,7 @@ from halab.components.topology import derive
 from halab.components.variant import CONFIG_KEY, StackError, load, stack_file
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.components.variant.loading import described
+from halab.components.variant.own import key_path
 from halab.embedded.hypervisor.paths import HypervisorError, Paths, state_folder
 from halab.errors import HalabError, RefusedError, of_host
 from halab.stack import settings
@@ -72,7 +73,7 @@ def workspace(stack: str, name: str, changes: Mapping[str, object], project: Pat
         raise RefusedError(f"name: {name!r}: the project has a stack of that name; choose another")
     for key, value in changes.items():
         try:
-            text = edit.put(text, ("config", CONFIG_KEY, *key.split(".")), value)
+            text = edit.put(text, ("config", CONFIG_KEY, *key_path(key, value)), value)
         except (edit.EditError, yaml.YAMLError) as error:
             raise RefusedError(f"set: {key}: {value!r}: {error}") from None
     if changes or name != stack or file != own:

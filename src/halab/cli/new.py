@@ -32,7 +32,9 @@ EPILOG = """Examples:
 
 ./halab new small --set roles.controller.memory=2560 --set roles.compute.count=2
 
-Git ignores new stack files; use `git add -f` to commit one."""
+./halab new tuned --set settings.rabbitmq.vm_memory_high_watermark.relative=0.2
+
+docs/own-change.md explains settings. Git ignores new stack files; use `git add -f` to commit one."""
 
 
 def new(

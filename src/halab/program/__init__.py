@@ -25,7 +25,7 @@ from halab.stack.deployed import Deployed
 from halab.stack.hypervisors import DOMAIN_TYPE, URI
 from halab.stack.keys import Keys
 from halab.stack.nodes import CONTAINERS
-from halab.stack.own import packages
+from halab.stack.own import packages, typed
 from halab.stack.workspace import Workspace
 
 #: The errors that end the program without a traceback.
@@ -37,6 +37,7 @@ def prepare(topology: Topology, description: object, preview: bool, *, component
 
     `component` is false for a program from before `halab.pulumi.Cloud`, which cannot wait for a verification.
     """
+    topology, description = typed.restored(topology, description, _workspace(topology).file)
     workspace = _workspace(topology).with_contents(Path.cwd())
     stored = Stored(workspace.state, workspace.description, description)
     if os.environ.get(URI):  # ./halab has checked the stack and started its hypervisor

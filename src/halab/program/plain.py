@@ -21,7 +21,7 @@ from halab.stack.deployed import Deployed
 from halab.stack.engines import config
 from halab.stack.hypervisors import Choice
 from halab.stack.keys import Keys
-from halab.stack.own import packages
+from halab.stack.own import ineffective, packages
 from halab.stack.power import Power
 from halab.stack.record import STOPPED, refuse_newer
 from halab.stack.workspace import Workspace, now
@@ -57,6 +57,8 @@ class Update:
             advice = "nothing was changed; run it as the user, and with the HALAB_STATE, of the first up"
             raise RefusedError(f"{stack}: the cloud is on {deployed.uri}, but this would use {choice.uri}; {advice}")
         workspace = workspace.timed(kind.domain_type)
+        for line in ineffective.warnings(workspace.topology):
+            invocation.warn(line)
         if not deployed.disks:
             workspace = workspace.sized(kind.domain_type)
         images = pinned.select(workspace, deployed, containers=kind.domain_type == nodes.CONTAINERS, preview=True)

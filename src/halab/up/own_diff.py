@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from halab.components.own.node.merge import merge
+from halab.components.own.programs import as_read
 from halab.components.own.steps import RECIPE, wanted_in
 from halab.components.steps import StepGraph
 from halab.labels import name_of
@@ -29,7 +30,8 @@ def differences(plan: StepGraph, planned: Steps) -> list[Difference]:
     for step in plan.steps:
         if step.recipe is RECIPE and step.action == "prepare" and step.name in changes:
             old = str(change.old) if (change := changes[step.name]) else ""
-            files = {file.path: file.content for other in plan.steps if other.node == step.node for file in other.files}
+            placed = (file for other in plan.steps if other.node == step.node for file in other.files)
+            files = {file.path: file.content for file in as_read(placed)}
             for subject, lines in _of_node(files, wanted_in(old), wanted_in(step.script())):
                 key = (subject, step.node.rpartition("-")[0])
                 first = found.get(key, Difference(subject, (), lines))

@@ -22,6 +22,7 @@ from halab.stack import engines, hypervisors, nodes
 from halab.stack.claims import on_this_host
 from halab.stack.engines import config
 from halab.stack.engines.embedded import Embedded
+from halab.stack.own import ineffective
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
 from halab.up import diff, own_diff, resets
@@ -38,7 +39,8 @@ def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> bool:
         _show_model(workspace, console)
     summary = None if model_only else changes(workspace, reporter)
     undone = Resets() if summary is None else resets.foresee(workspace, summary)
-    warnings = [*config.notes(workspace.file), *obstacles(workspace), *undone.unknown]
+    warnings = [*config.notes(workspace.file), *ineffective.warnings(workspace.topology)]
+    warnings += [*obstacles(workspace), *undone.unknown]
     for line in warnings:
         reporter.warn(line, "warning: ")
     if as_json:

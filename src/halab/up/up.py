@@ -21,6 +21,7 @@ from halab.stack.connection import Connection, network
 from halab.stack.deployed import Deployed
 from halab.stack.engines import config
 from halab.stack.engines.embedded import Embedded
+from halab.stack.own import ineffective
 from halab.stack.power import Power
 from halab.stack.record import STOPPED, outputs_in
 from halab.stack.timing import CpuTime, History, RunTimes, dependencies, spent
@@ -75,6 +76,8 @@ def run(
             doctor.require(workspace, hypervisor, options.install, reporter.console)
     engine = engines.choose(options.engine, kind.domain_type)
     workspace = workspace.timed(kind.domain_type).sized(kind.domain_type)
+    for line in ineffective.warnings(workspace.topology):
+        reporter.warn(line, "warning: ")
     if options.doctor and not hypervisor.embedded:
         sharing.require(workspace, hypervisor.uri, engine.name)
     reporter.say(f"{engine}\n{hypervisor}\n{kind}\ntimers: {workspace.topology.timing.profile}")

@@ -132,3 +132,11 @@ def pack(entries: Entries, name: str = "") -> str:
 def unpacked(name: str) -> dict[str, bytes]:
     with tarfile.open(path(name)) as archive:
         return {member.name: file.read() for member in archive if (file := archive.extractfile(member))}
+
+
+def texts(name: str, below: str) -> dict[str, str]:
+    """The regular files of a bundle whose paths begin with `below`."""
+    with tarfile.open(path(name)) as archive:
+        members = (member for member in archive if member.isfile() and member.name.startswith(below))
+        files = ((member.name, archive.extractfile(member)) for member in members)
+        return {relative: file.read().decode(errors="replace") for relative, file in files if file}

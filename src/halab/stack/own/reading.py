@@ -9,6 +9,8 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
+from halab.components.own import review
+from halab.components.own.paths import Written
 from halab.components.own.programs import PROJECTS
 from halab.components.own.steps import RECIPE
 from halab.components.plan import plan
@@ -28,6 +30,8 @@ _LONGEST_PATH = 250
 
 def read(topology: Topology, project: Path, roles: tuple[str, ...]) -> Contents:
     """`roles`: those that have had changes before. Raises RefusedError."""
+    if refusals := review.refusals(topology):
+        raise RefusedError("\n".join(refusals))
     # An installed halab generates its project, with a link to the user's stacks/.
     base = (project / "stacks").readlink().parent if (project / "shipped").is_symlink() else project
     found = [bundle for spec in topology.stack.roles for bundle in _of_role(topology, spec, base)]
@@ -86,11 +90,10 @@ def _of_role(topology: Topology, spec: RoleSpec, base: Path) -> Iterator[Bundle]
 
 
 def _check_tree(topology: Topology, spec: RoleSpec, paths: list[str]) -> None:
-    nodes = {node.name for node in topology.nodes if node.role is spec.role}
-    generated = {file.path for step in plan(topology).steps if step.node in nodes for file in step.files}
+    written = Written.on(topology, spec.role)
     for path in paths:
-        if path in generated or re.match("/(etc|var/lib|usr/local/lib)/halab/", path):
-            raise InputError(f"halab writes {path} itself; use settings, or a file in a .d folder beside it")
+        if path in written:
+            raise InputError(f"halab writes {path} itself; {written.advice(path)}")
         if re.match("/(dev|proc|run|sys|tmp)/", path):
             raise InputError(f"{shown(path, 200)} would not outlast a reboot; write it in the role's script")
         if not path.isprintable() or len(os.fsencode(path)) > _LONGEST_PATH:
