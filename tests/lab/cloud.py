@@ -81,6 +81,8 @@ def survives_vip_owner_off(cloud: Cloud, start: str) -> str:
     assert (result["accelerator"], result["lost"]) == ("lxc", 0)
     assert result["acknowledged"] > 0
     assert result["probes"]["database"]["outage"] > 0
+    assert result["probes"]["database"]["lost"] > 0
+    assert [phase for phase in result["phases"]["database"] if phase["setting"].startswith("timers.")]
     assert list(result["fenced"]) == result["victims"]
     # or a query that was under way would hold its API for two hours
     assert sh(cloud, result["victims"][0], "cat /proc/sys/net/ipv4/tcp_keepalive_time") == "5"

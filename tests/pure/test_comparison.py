@@ -335,7 +335,7 @@ def test_an_outcome_names_the_goals_that_were_missed_and_why() -> None:
     console = Console(width=200, record=True, file=io.StringIO())
     console.print(display_fault.outcome(run("collapsed", "vip-owner-off", 40.5)))
     text = console.export_text()
-    assert "goals not met: ping, api, token, database: guests are emulated on this host" in text
+    assert "goals not met: ping, api, token, database (guests are emulated on this host)" in text
     assert "controller-1 was fenced or powered off, and ran again after 31 s" in text
     assert "200 writes confirmed, 0 lost" in text
     assert "vip-owner-off: survived" in text

@@ -14,7 +14,7 @@ from halab.components.topology import Topology
 from halab.errors import HalabError, NewerError, RefusedError
 from halab.fault import Event, History, Operation, Outcome, Report, Track, Verdict, checkers, experiment, result, store
 from halab.fault.catalog import find
-from halab.fault.history import Kind
+from halab.fault.history import Kind, Logs, NodeEvent, Timer
 from halab.fault.verdict import Checker, judge
 from halab.fault.watch import watched
 from halab.stack.workspace import Workspace
@@ -63,13 +63,25 @@ SOUND = {
     "instance": track("first", UNKNOWN, "first", final="ACTIVE"),
     "disk": track([1, "a"], UNKNOWN, [3, "c"], final={"1": "a", "3": "c"}),
     "hosts": track(["compute-1"], ["compute-1"], probe=False),
+    # A copy that is three seconds old, and a change that took effect long after its timeout.
+    "project": track([0, 0, 0], [0, 0, 0], UNKNOWN, [0, 1, 3], *[[1, 0, 0]] * 3, [0, 2, 7], final=3, probe=False),
 }
 RECOVERY = events(Kind.INJECT, Kind.HEALTHY, Kind.RECOVERED)
 RESTART = (Kind.RESTART, "compute-1")
 
 
-def history(events: tuple[Event, ...] = RECOVERY, **planted: Track) -> History:
-    return History({name: replace(found, name=name) for name, found in (SOUND | planted).items()}, events)
+def logged(*lines: tuple[str, str, str]) -> Logs:
+    """Each line has a node, a kind and a text, and is about keystone's unit."""
+    return Logs(tuple(NodeEvent(2.0, node, kind, text, "keystone") for node, kind, text in lines))
+
+
+KILLED, SEGFAULT = "code=killed, status=9/KILL", "code=dumped, status=11/SEGV"
+STOPPED = (("a", "unit-stopping", "Stopping"), ("a", "unit-died", KILLED))
+ORDERLY = logged(("b", "unit-died", KILLED), *STOPPED, ("a", "monitor-failed", "for haproxy on a: Not running"))
+
+
+def history(events: tuple[Event, ...] = RECOVERY, logs: Logs | None = ORDERLY, **planted: Track) -> History:
+    return History({name: replace(found, name=name) for name, found in (SOUND | planted).items()}, events, logs)
 
 
 CHECKERS: dict[str, Checker] = {
@@ -79,6 +91,10 @@ CHECKERS: dict[str, Checker] = {
     "only_fenced": checkers.only_fenced("b"),
     "single_vip_owner": checkers.single_vip_owner,
     "max_outage": checkers.max_outage("database", seconds=3),
+    "max_lost": checkers.max_lost("database", seconds=3),
+    "max_span": checkers.max_span("database", seconds=3),
+    "no_crashes": checkers.no_crashes("b"),
+    "no_stale_resources": checkers.no_stale_resources("project"),
     "no_lost_writes": checkers.no_lost_writes("database"),
     "no_lost_updates": checkers.no_lost_updates("counter"),
     "no_stale_reads": checkers.no_stale_reads("reads", "counter"),
@@ -95,6 +111,19 @@ VIOLATIONS: list[tuple[str, History, str]] = [
     ("single_vip_owner", history(vips=vips("a", *["ab"] * 7, "b")), "VIP galera was held by a and b at once for 0.6 s"),
     ("max_outage", history(database=track(1, 2, *[FAILED] * 3, 6)), "an outage of 3.5 s; 3 s are allowed"),
     ("max_outage", history(database=track(1, *[UNKNOWN] * 5)), "an outage of 4.5 s"),
+    ("max_lost", history(database=track(*[1, 2, 3, FAILED] * 4, 5)), "4.0 s of service were lost; 3 s are allowed"),
+    ("max_span", history(database=track(1, FAILED, 3, 4, 5, FAILED, 7)), "the harm spanned 5.0 s"),
+    ("no_crashes", history(logs=logged(("a", "unit-died", KILLED))), f"a: {KILLED}"),
+    ("no_crashes", history(logs=logged(("a", "unit-failed", "code=exited, status=1/FAILURE"))), "status=1"),
+    ("no_crashes", history(logs=logged(("b", "unit-died", SEGFAULT))), f"b: {SEGFAULT}"),
+    ("no_crashes", history(logs=logged(STOPPED[0], ("a", "unit-started", "Started"), STOPPED[1])), KILLED),
+    ("no_crashes", history(logs=logged(("a", "process-died", "pacemaker-fenced terminated with signal 6"))), "fenced"),
+    ("no_crashes", history(logs=logged(("a", "monitor-failed", "for galera on a: Not running"))), "galera"),
+    (
+        "no_stale_resources",
+        history(project=track([0, 0, 0], [0, 0, 1], *[[1, 0, 0]] * 4, [0, 0, 6], final=3)),
+        "project 0 read 0, 4 s after change 1 was acknowledged",
+    ),
     ("no_lost_writes", history(database=track(1, 2, final=everywhere([1, 2], controller_3=[1]))), "3 lacks 1 of 2"),
     ("no_lost_writes", history(database=track(1, final=everywhere(None, controller_2=[]))), "controller-2 lacks"),
     ("no_lost_blocks", history(disk=track([1, "a"], [2, "b"], final={"1": "a", "2": ""})), "1 of 2 synced blocks"),
@@ -123,6 +152,11 @@ UNOBSERVED: list[tuple[str, History]] = [
     ("single_vip_owner", history(vips=vips("a", "a", step=11))),
     ("max_outage", history(database=track(1, 2, UNKNOWN))),
     ("max_outage", history(database=track(1))),
+    ("max_lost", history(database=track(1, 2, UNKNOWN))),
+    ("max_span", history(database=track(1))),
+    ("no_crashes", history(logs=None)),
+    ("no_crashes", history(logs=Logs(unread={"a": "a is shut off"}))),
+    ("no_stale_resources", history(project=track(UNKNOWN, final=3))),
     ("no_lost_writes", history(database=track(1, final=everywhere([1], controller_2=None)))),
     ("no_lost_blocks", history(disk=unread(SOUND["disk"]))),
     ("no_lost_blocks", history(disk=track(UNKNOWN, final={}))),
@@ -273,17 +307,43 @@ SAMPLE = """{"version":1,"workloads":{"sql":{"probe":true},"vips":{"probe":false
 """
 
 
-def test_a_history_is_written_in_format_1_and_read_back_in_the_order_of_its_requests(tmp_path: Path) -> None:
-    writer = store.Writer(tmp_path / "h", {"sql": True, "vips": False})
-    operations = (Operation(1, 0.0, 2.0, UNKNOWN, None, "no answer"), Operation(2, 0.1, 0.2, Outcome.OK, 2))
-    for operation in reversed(operations):
+SAMPLE_2 = """{"version":2,"workloads":{"sql":{"probe":true,"usual":0.1,"needs":["galera"]}}}
+{"origin":1800000000.5}
+{"workload":"sql","operation":{"n":2,"start":0.1,"end":0.2,"outcome":"ok","value":2,"error":""}}
+{"workload":"sql","operation":{"n":1,"start":0.0,"end":2.0,"outcome":"unknown","value":null,"error":"no answer"}}
+{"event":{"at":0.05,"kind":"inject","text":"a paused","node":""}}
+{"logs":{"events":[{"at":1.0,"node":"b","kind":"vip-started","text":"OK","subject":"galera","services":["galera"]}],\
+"unread":{"a":"a is paused"},"timers":{"token":{"key":"timers.token","value":"800 ms","at_most":0.8}},\
+"retries":{"keystone":3}}}
+{"workload":"sql","final":[2],"error":""}
+"""
+OPERATIONS = (Operation(1, 0.0, 2.0, UNKNOWN, None, "no answer"), Operation(2, 0.1, 0.2, Outcome.OK, 2))
+PAUSED = Event(0.05, Kind.INJECT, "a paused")
+
+
+def test_a_history_of_format_1_opens_whole_and_is_measured_without_an_explanation(tmp_path: Path) -> None:
+    (tmp_path / "h").write_text(SAMPLE)
+    stored = store.load(tmp_path / "h")
+    assert (stored["sql"], stored.events, stored.logs) == (Track("sql", OPERATIONS, True, [2]), (PAUSED,), None)
+    assert not stored["vips"].probe
+    (phase,) = result.explanation(stored)["phases"]["sql"]
+    assert (phase["name"], phase["seconds"]) == ("unexplained", 0.15)
+
+
+def test_a_history_is_written_in_format_2_and_read_back_in_the_order_of_its_requests(tmp_path: Path) -> None:
+    sql = Track("sql", OPERATIONS, final_value=[2], usual=0.1, needs=("galera",))
+    started = NodeEvent(1.0, "b", "vip-started", "OK", "galera", ("galera",))
+    logs = Logs((started,), {"a": "a is paused"}, {"token": Timer("timers.token", "800 ms", 0.8)}, {"keystone": 3})
+    writer = store.Writer(tmp_path / "h", [sql])
+    writer.origin(1_800_000_000.5)
+    for operation in reversed(OPERATIONS):
         writer.operation("sql", operation)
-    writer.event(event := Event(0.05, Kind.INJECT, "a paused"))
+    writer.event(PAUSED)
+    writer.logs(logs)
     writer.final("sql", {2})
     writer.close()
-    assert (tmp_path / "h").read_text() == SAMPLE
-    found = store.load(tmp_path / "h")
-    assert (found["sql"], found.events) == (Track("sql", operations, True, [2]), (event,))
+    assert (tmp_path / "h").read_text() == SAMPLE_2
+    assert store.load(tmp_path / "h") == History({"sql": sql}, (PAUSED,), logs, 1_800_000_000.5)
 
 
 def test_the_history_of_a_killed_run_opens_and_has_no_final_read(tmp_path: Path) -> None:
@@ -291,7 +351,7 @@ def test_the_history_of_a_killed_run_opens_and_has_no_final_read(tmp_path: Path)
     assert judge(store.load(tmp_path / "h"), [checkers.delivered_once("sql")]).state == "unknown"
 
 
-@pytest.mark.parametrize(("text", "error"), [('{"version":2}\n', NewerError), ("", HalabError), ("[]\n", HalabError)])
+@pytest.mark.parametrize(("text", "error"), [('{"version":3}\n', NewerError), ("", HalabError), ("[]\n", HalabError)])
 def test_another_file_is_refused_in_one_line(tmp_path: Path, text: str, error: type[Exception]) -> None:
     (tmp_path / "h").write_text(text)
     with pytest.raises(error, match=str(tmp_path)):
@@ -299,7 +359,7 @@ def test_another_file_is_refused_in_one_line(tmp_path: Path, text: str, error: t
 
 
 def test_a_history_that_lost_a_line_is_not_judged(tmp_path: Path) -> None:
-    writer = store.Writer(tmp_path / "h", {"sql": True})
+    writer = store.Writer(tmp_path / "h", [Track("sql")])
     writer.operation("sql", Operation(1, 0.0, 0.1, value={(1, 2): 3}))
     with pytest.raises(HalabError, match="is incomplete"):
         writer.close()

@@ -271,7 +271,7 @@ def _measure(cloud: Cloud, entry: Entry, options: experiment.Options, reporter: 
     """Raises HalabError if the run fails."""
     for _ in range(_ATTEMPTS):
         (measured,) = experiment.run(cloud, [entry], options, reporter.say)
-        reporter.console.print(fault_display.outcome(measured), fault_display.last_line(measured))
+        reporter.console.print(fault_display.outcome(measured), crop=False)
         if not measured.ok:
             raise HalabError(measured.problem)
         if not measured.starved:

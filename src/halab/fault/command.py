@@ -70,11 +70,9 @@ def _run(
         ):
             for found in runs:
                 documents.append({**asdict(found), "missed": found.missed})
-                if not as_json:
-                    reporter.console.print("", display.outcome(found), sep="\n")
-                    reporter.say(f"result: {result.path(workspace, found)}\nhistory: {found.history}")
-                    reporter.say(f"report: ./halab fault report --stack {workspace.stack}")
-                reporter.console.print(display.last_line(found), soft_wrap=True)
+                shown = display.last_line(found) if as_json else display.outcome(found, _files(workspace, found))
+                reporter.console.line()
+                reporter.console.print(shown, crop=False, soft_wrap=as_json)
                 if found.missed:
                     misses.append(f"{found.fault}: goals not met: {', '.join(map(result.label, found.missed))}")
                 if strict and found.missed:
@@ -87,3 +85,11 @@ def _run(
             several = {"ok": ok, "results": documents} if len(entries) > 1 else {}
             print(json.dumps({**documents[-1], **several}, indent=1))
     return DONE if ok else FAILED
+
+
+def _files(workspace: Workspace, run: result.Result) -> list[str]:
+    return [
+        f"result: {result.path(workspace, run)}",
+        f"history: {run.history}",
+        f"report: ./halab fault report --stack {workspace.stack}",
+    ]

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from itertools import groupby
 
-from rich.console import Group, RenderableType
+from rich.console import Console, Group, RenderableType
+from rich.segment import Segment, Segments
 from rich.text import Text
 
 from halab.components.topology import Topology
@@ -45,10 +46,21 @@ def goal_text(fault: Entry, topology: Topology) -> str:
     return f"{text} ({fault.goal_source})"
 
 
-def outcome(result: Result) -> RenderableType:
-    """One run: what each probe lost and why, then the recovery and the checks. The verdict is `last_line`."""
+def outcome(result: Result, files: Sequence[str] = ()) -> RenderableType:
+    """One run: what each probe lost and why, the recovery, the checks, the lines of `files`, and last the verdict."""
     explanations = (part for probe in worth_explaining(result) for part in (_phases(result, probe), ""))
-    return Group(_probes(result), "", *explanations, *map(Text, facts(result)))
+    return Group(
+        _probes(result),
+        "",
+        *explanations,
+        *map(Text, facts(result)),
+        *map(_unbroken, (*map(Text, files), last_line(result))),
+    )
+
+
+def _unbroken(line: Text) -> Segments:
+    """A path is copied, and a script reads the last line, so neither is wrapped."""
+    return Segments([*line.render(Console()), Segment.line()])
 
 
 def _probes(result: Result) -> RenderableType:

@@ -17,6 +17,7 @@ from halab.admission import admission
 from halab.api.cloud import Cloud
 from halab.api.node import Node
 from halab.components.topology import Topology
+from halab.components.variant import effective
 from halab.errors import HalabError, RefusedError
 from halab.fault import observers, pressure, store
 from halab.fault.boots import Boots
@@ -339,7 +340,7 @@ def prepare(cloud: Cloud) -> None:
 
 def _slowest_detector(topology: Topology) -> float:
     """Seconds after which corosync and every resource monitor have had the time to notice a fault."""
-    timing = topology.timing
+    timing = effective.timing(topology.stack)
     members = max((len(cluster.members) for cluster in topology.clusters), default=0)
     remote = timing.remote_monitor + timing.remote_timeout
     monitors: tuple[int, ...] = astuple(timing.monitors)

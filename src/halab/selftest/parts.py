@@ -148,6 +148,15 @@ PARTS = (
         ),
     ),
     Part(
+        "measurement",
+        "calibration, and compare's verdicts on worse and equal clouds",
+        (
+            Selection("calibration", minutes=8),
+            Selection("verdicts", minutes=58),
+        ),
+        quiet=True,
+    ),
+    Part(
         "soak",
         "fifty random faults",
         (Selection("soak", minutes=60),),

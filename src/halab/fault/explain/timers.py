@@ -6,13 +6,12 @@ import re
 
 from halab.components.cluster import fencing
 from halab.components.topology import Topology
+from halab.components.variant import effective
 from halab.fault.history import Timer
 
 _PROFILE = "timers.profile"
 #: By timer, the user's settings that take its place, as patterns of `KEY=VALUE`.
 _OVERRIDES = {
-    "token": r"corosync\.totem\.token(_coefficient)?=",
-    "consensus": r"corosync\.totem\.(consensus|token|token_coefficient)=",
     "transition": r"pacemaker\.transition-delay=",
     "galera": r"galera\..*evs\.suspect_timeout",
     "haproxy": r"haproxy\..*(default-server|timeout check|timeout connect|httpchk|http-check)",
@@ -37,9 +36,10 @@ def in_force(topology: Topology) -> dict[str, Timer]:
 
 
 def _generated(topology: Topology) -> dict[str, Timer]:
-    timing, silence = topology.timing, fencing.silence(topology)
+    timing, silence = effective.timing(topology.stack), fencing.silence(topology)
     members = max((len(cluster.members) for cluster in topology.clusters), default=0)
-    token = (timing.token + timing.token_coefficient * max(members - 2, 0)) / 1000
+    token, consensus = effective.token(topology.stack, members), effective.consensus(topology.stack, members)
+    follows_token = consensus.key == token.key
     proxy, vrrp = timing.proxy, timing.vrrp
     between_checks = (proxy.retry or 1000 * timing.haproxy_check) / 1000
     exclusion = timing.haproxy_check + proxy.fall * (between_checks + (proxy.connect + proxy.answer) / 1000)
@@ -50,8 +50,10 @@ def _generated(topology: Topology) -> dict[str, Timer]:
         return Timer(_PROFILE, f"{timing.profile}: {value}", at_most)
 
     return {
-        "token": Timer("timers.token", f"{timing.token} ms", token),
-        "consensus": Timer("timers.token", f"{timing.token} ms, times 1.2"),
+        "token": Timer(token.key, f"{timing.token} ms", token.milliseconds / 1000),
+        "consensus": Timer(
+            consensus.key, f"{timing.token} ms, times 1.2" if follows_token else f"{timing.consensus} ms"
+        ),
         "transition": of_profile(f"transition-delay {timing.transition_delay or 0} ms"),
         "monitor": of_profile(f"a monitor every {timing.monitors.haproxy} to {timing.monitors.others} s"),
         "galera": Timer("timers.galera_suspect", f"{timing.galera_suspect} s", timing.galera_suspect),

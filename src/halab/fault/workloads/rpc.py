@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 import threading
 import time
@@ -11,8 +12,11 @@ from pathlib import Path
 
 from halab.api.cloud import Cloud
 from halab.api.node import Node
+from halab.components.own.node.merge import merge
 from halab.components.services import messaging, openstack
+from halab.components.topology import Topology
 from halab.components.variant import Service
+from halab.components.variant.own import OPENSTACK
 from halab.errors import HalabError
 from halab.fault.explain.patterns import RPC_CLIENT
 from halab.fault.runner import FailedError, Workload
@@ -25,10 +29,29 @@ _NAME, _PORT = "halab-rpc-probe", 5699
 _SCRIPT, _PROGRAM = Path(__file__).with_suffix(".sh"), Path(__file__).with_name("rpc_agent.py")
 #: Seconds for the node to run the script, and between two attempts to start the probe again.
 _SCRIPT_TIMEOUT, _RESTART = 60.0, 2.0
+_OF_MESSAGING = re.compile(r"oslo_messaging_rabbit\.(?!(hostname|processname)$)|DEFAULT\.(rpc_|conn_pool_|executor_)")
+
+
+def config(topology: Topology, transport_url: str) -> str:
+    """nova's options for oslo.messaging with the user's settings, but with the probe's own account and queues."""
+    generated = openstack.ini(
+        {
+            "DEFAULT": {"transport_url": transport_url, "control_exchange": _NAME},
+            "oslo_concurrency": {"lock_path": f"/run/{_NAME}"},
+            "oslo_messaging_rabbit": {**messaging.options(topology), "hostname": "halab", "processname": _NAME},
+        }
+    )
+    settings = (
+        (setting.key, setting.section, setting.option, setting.value)
+        for service in (OPENSTACK, Service.NOVA)
+        for setting in topology.stack.settings
+        if setting.service == service and _OF_MESSAGING.match(f"{setting.section}.{setting.option}")
+    )
+    return merge("oslo", generated, settings)
 
 
 class RpcCalls(Workload):
-    """A client and a server with the options that halab gives nova, on a node that has keystone and is not in `avoid`.
+    """A client and a server with nova's options and settings, on a node that has keystone and is not in `avoid`.
 
     Both connect to RabbitMQ on `broker` first, so losing that node shows how long a service takes to find another.
     """
@@ -46,14 +69,7 @@ class RpcCalls(Workload):
         self._node = min(running(cloud, Service.KEYSTONE), key=lambda node: node in self._avoid)
         login = f"{USER}:{cloud.connection.keys.secrets.value(SECRET)}"
         members = ",".join(f"{login}@{member.ip}:{messaging.PORT}" for member in brokers(cloud, self._broker))
-        options = messaging.options(cloud.topology)
-        self._config = openstack.ini(
-            {
-                "DEFAULT": {"transport_url": f"rabbit://{members}/", "control_exchange": _NAME},
-                "oslo_concurrency": {"lock_path": f"/run/{_NAME}"},
-                "oslo_messaging_rabbit": {**options, "hostname": "halab", "processname": _NAME},
-            }
-        )
+        self._config = config(cloud.topology, f"rabbit://{members}/")
         self._run("stop; start")
 
     def invoke(self, n: int) -> None:
