@@ -25,7 +25,8 @@ DESCRIPTION = "controller-1 powered off"
 RESULT = {
     "ok": True,
     "problem": "",
-    "probes": {"ping": {"outage": 4.0}, "api": {"outage": 31.0}},
+    "probes": {"ping": {"lost": 4.0}, "api": {"lost": 31.0}},
+    "missed": ["api"],
     "goals": {"ping": 25, "api": 30},
     "well": 75.2,
     "acknowledged": 163,

@@ -232,7 +232,8 @@ def test_a_mistyped_workload_is_refused_with_the_names_that_there_are() -> None:
 
 
 def named_run(planted: History) -> dict[str, Any]:
-    return experiment.findings(planted, judge(planted, experiment.standard_checkers(find("reboot"), planted.tracks)))
+    standard = experiment.standard_checkers(find("reboot"), planted.tracks, ["b"])
+    return experiment.findings(planted, judge(planted, standard))
 
 
 @pytest.mark.parametrize(
@@ -243,7 +244,7 @@ def test_a_named_fault_fails_if_a_healthy_node_is_fenced(fault: str, victim: str
     assert judge(planted, experiment.standard_checkers(find(fault), planted.tracks, [victim])).ok is ok
 
 
-def test_a_watched_command_may_restart_any_node() -> None:
+def test_a_watched_command_may_restart_any_node_and_kill_any_daemon() -> None:
     planted = history(events(Kind.INJECT, (Kind.RESTART, "a"), Kind.RECOVERED))
     assert judge(planted, experiment.standard_checkers(watched(["replace"]), planted.tracks)).ok
 
@@ -254,7 +255,8 @@ def test_a_named_fault_passes_a_sound_history() -> None:
 
 
 @pytest.mark.parametrize(
-    ("planted", "evidence"), [case[1:] for case in VIOLATIONS if case[0] not in ("max_outage", "nothing_stuck")]
+    ("planted", "evidence"),
+    [case[1:] for case in VIOLATIONS if case[0] not in ("max_outage", "max_lost", "max_span", "nothing_stuck")],
 )
 def test_a_named_fault_fails_on_every_violation(planted: History, evidence: str) -> None:
     found = named_run(planted)

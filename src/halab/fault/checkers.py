@@ -155,11 +155,15 @@ def _within(measured: ProbeSummary, seconds: float, allowed: float, evidence: st
 
 
 @_factory
-def no_crashes(history: History, *victims: str) -> Verdict:
-    """No daemon ended without being told to. On the victims and on fenced nodes, only a fatal signal counts."""
+def no_crashes(history: History, *victims: str, fatal_only: bool = False) -> Verdict:
+    """No daemon ended without being told to.
+
+    On the victims and on fenced nodes only a fatal signal such as SIGSEGV counts, and with `fatal_only` on all nodes.
+    """
     if history.logs is None:
         raise UnavailableError("the scenario ended without the nodes' logs")
-    crashed = crashes(history.logs.events, {*victims, *history.fenced})
+    events = history.logs.events
+    crashed = crashes(events, {event.node for event in events} if fatal_only else {*victims, *history.fenced})
     if lines := [f"{event.node}: {event.text}" for event in crashed]:
         return Verdict(False, _some(lines))
     if unread := history.logs.unread:

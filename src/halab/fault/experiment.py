@@ -110,10 +110,7 @@ def _run(
     with Scenario(cloud, load, seed=options.seed, progress=commentary, cancel=options.cancel) as scenario:
         observed = play(scenario, entry, fault, options.timeout)
     history = scenario.history
-    # A watched command names no victims, and may end any daemon on any node.
-    may_lose_daemons = tuple(held) or tuple(node.name for node in cloud.nodes)
-    crashes = named("no daemon crashes", checkers.no_crashes(*may_lose_daemons))
-    judged = judge(history, [*standard_checkers(entry, load, tuple(held)), crashes]).verdicts
+    judged = judge(history, standard_checkers(entry, load, tuple(held))).verdicts
     report = Report((*judged, *observed, *verified(cloud)))
     if history.of(Kind.RECOVERED) and cloud.topology.clusters:
         # Pacemaker then probes those resources again, which the next fault must wait for.
@@ -233,6 +230,8 @@ def standard_checkers(entry: Entry, load: Mapping[str, object], victims: Sequenc
         "galera: no member has lost an update": checkers.no_lost_updates("counter"),
         "galera: no read is stale": checkers.no_stale_reads("reads", "counter"),
         MESSAGES: checkers.delivered_once("message"),
+        # A watched command names no victims, and may end any daemon on any node.
+        "no daemon crashes": checkers.no_crashes(*victims, fatal_only=not victims),
     }
     if not entry.may_fence:
         found["no node is fenced"] = checkers.nobody_fenced

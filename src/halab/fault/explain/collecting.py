@@ -24,6 +24,8 @@ _SCRIPT = Path(__file__).with_name("logs.sh")
 _TIMEOUT, _EMULATED_TIMEOUT = 30.0, 180.0
 #: The lines that are kept of one node: the first so many.
 _MOST_EVENTS, _MOST_ERRORS = 20_000, 200
+#: Stands for the first answer of a node that was added during the scenario.
+_NEW_NODE = Answer("", 0.0)
 
 
 class Collector:
@@ -47,7 +49,8 @@ class Collector:
         events: list[NodeEvent] = []
         retries = Counter[str]()
         for node, answer in self._ask_all(self._end).items():
-            before = replace(self._before[node], offset=self._before[node].offset + origin)
+            before = self._before.get(node, _NEW_NODE)
+            before = replace(before, offset=before.offset + origin)
             after = replace(answer, offset=answer.offset + origin)
             events += reading.events(topology, node, before, after, self._mask)
             retries += reading.retries(before, after)
@@ -60,7 +63,7 @@ class Collector:
             self._ask_all(lambda node: Answer(self._run(node, "abandon"), 0.0))
 
     def _end(self, node: Node) -> Answer:
-        before = self._before[node.name]
+        before = self._before.get(node.name, _NEW_NODE)
         answer = self._ask(
             node,
             "end",
@@ -76,9 +79,18 @@ class Collector:
         return answer
 
     def _ask_all(self, ask: Callable[[Node], Answer]) -> dict[str, Answer]:
+        try:
+            states = self._cloud.connection.power.vms()
+        except HalabError as error:
+            self._unread |= {node.name: str(error).partition("\n")[0] for node in self._cloud.nodes}
+            return {}
+
         def attempt(node: Node) -> Answer | None:
             try:
-                if not (power := node.power_state()).runs:
+                power = states.get(node.name)
+                if power is None or power.state == "absent":
+                    return None  # A watched command has removed it.
+                if not power.runs:
                     raise HalabError(f"{node} is {power.state}")
                 return ask(node)
             except HalabError as error:

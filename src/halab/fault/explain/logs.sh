@@ -33,7 +33,7 @@ begin() {
 
 journal() { # PATTERN MOST
     journalctl --quiet --all --output=json --output-fields="$FIELDS" --since="@$SINCE" --grep="$1" \
-        --case-sensitive=true --lines="+$2" | sed 's/^/journal /'
+        --case-sensitive=true | head --lines="$2" | sed 's/^/journal /'
 }
 
 # SINCE: seconds since 1970. SIZES: the lines `FILE SIZE` of `begin`. EVENTS, ERRORS: patterns, each with its MOST_ lines.

@@ -30,8 +30,7 @@ def report(workspace: Workspace, file: Path | None, output: Path | None) -> int:
         history = store.load(history_file)
     except HalabError as error:
         raise RefusedError(f"FILE: {error}") from None
-    stack = run.stack if run else workspace.stack
-    write(output, page.run_page(masked(history, masking.for_text(workspace)), stack, run))
+    write(output, page.run_page(masked(history, masking.for_text(workspace)), run))
     print(output)
     return DONE
 
@@ -94,4 +93,4 @@ def _run_of(workspace: Workspace, file: Path) -> tuple[Path, Result | None]:
     histories = (file.with_name(Path(run.history).name), Path(run.history)) if run.history else ()
     if (history := next((path for path in histories if path.is_file()), None)) is None:
         raise RefusedError(f"{named}: its history is needed too, and {run.history or 'it'} is missing")
-    return _run_of(workspace, history)[0], run
+    return history, run

@@ -43,7 +43,7 @@ def render(template: Path, **values: Any) -> str:
     return environment.get_template(template.name).render(plotly=get_plotlyjs(), **values)
 
 
-def run_page(history: History, stack: str, run: Result | None = None) -> str:
+def run_page(history: History, run: Result | None = None) -> str:
     """`run` is the result that belongs to the history; a scenario from Python has none."""
     tracks = [track for track in history.tracks.values() if track.probe]
     explained = {track.name: totals(phases(history, track.name)) for track in tracks}
@@ -51,7 +51,7 @@ def run_page(history: History, stack: str, run: Result | None = None) -> str:
     began = datetime.fromtimestamp(history.origin, UTC).strftime("%Y-%m-%d %H:%M UTC") if history.origin else ""
     return render(
         _TEMPLATES / "run.html",
-        title=f"{run.fault if run else 'A scenario'} on {stack}",
+        title=f"{run.fault} on {run.stack}" if run else "A scenario",
         faults=[event.text for event in history.of(Kind.INJECT)],
         began=began,
         run=run,
