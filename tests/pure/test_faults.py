@@ -400,6 +400,36 @@ def injected(cloud: StandIn, client: Client | None = None) -> Iterator[Scenario]
         yield run
 
 
+def test_the_end_of_an_outage_is_reported_with_its_own_time_while_the_fault_still_lasts(cloud: StandIn) -> None:
+    client, told = Client(), []
+    with Scenario(cloud, {"client": client}, progress=told.append) as run, run.inject(faults.Pause(cloud.nodes[0])):
+        client.error = TimeoutError()
+        assert run.wait(lambda: run.history["client"].unknown, 1e4)
+        client.error = None
+        assert run.wait(lambda: told[-1].kind is Kind.STEADY, 1e4)
+    client_track = run.history["client"]
+    first_answer = min(answer.end for answer in client_track.ok if answer.start > client_track.unknown[-1].start)
+    assert [event.at for event in run.history.of(Kind.STEADY)] == [pytest.approx(first_answer, abs=0.001)]
+
+
+@pytest.mark.parametrize(("error", "kept"), [(AssertionError, True), (KeyboardInterrupt, False)])
+def test_a_scenario_that_fails_keeps_the_nodes_logs_unless_it_was_interrupted(
+    cloud: StandIn, error: type[BaseException], kept: bool
+) -> None:
+    with pytest.raises(error), Scenario(cloud) as run:  # noqa: PT012
+        cloud.node("storage-1").power_off()
+        raise error
+    assert (run.history.logs and run.history.logs.unread) == ({"storage-1": "storage-1 is shut off"} if kept else None)
+
+
+@pytest.mark.parametrize(("former", "undo"), [("", "fence_to_reboot"), ("reboot\n", "fence_to_reboot reboot")])
+def test_keeping_a_node_off_leaves_the_user_s_fencing_action_as_it_was(cloud: StandIn, former: str, undo: str) -> None:
+    cloud.hypervisor.answer = lambda node, script: former if script.endswith("\nfencing_action") else None
+    with Scenario(cloud) as run, run.inject(faults.PowerOff(cloud.node("controller-1"), stay_off=True)):
+        pass
+    assert f"controller-2: {undo}" in cloud.hypervisor.done
+
+
 def test_a_healthy_cloud_has_recovered_only_when_it_has_had_time_to_notice(cloud: StandIn) -> None:
     with injected(cloud) as run:
         assert run.wait_recovered(1e4)

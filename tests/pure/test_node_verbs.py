@@ -44,6 +44,14 @@ def test_a_cluster_leaves_fenced_nodes_off_until_the_last_one_is_powered_on(clou
     assert not undo.pending(cloud.workspace)
 
 
+def test_the_user_s_own_fencing_action_is_back_after_the_last_power_on(cloud: StandIn) -> None:
+    former = iter(("reboot\n", "off\n"))
+    cloud.hypervisor.answer = lambda node, script: next(former) if script.endswith("\nfence_to_off") else None
+    for verb, nodes in (("off", "controller-1"), ("off", "controller-2"), ("on", "controller-1 controller-2")):
+        do(cloud, verb, nodes)
+    assert "controller-3: fence_to_reboot reboot" in cloud.hypervisor.done
+
+
 def test_a_cluster_that_was_all_off_reboots_fenced_nodes_again_once_it_runs(cloud: StandIn) -> None:
     for verb in ("off", "on"):
         do(cloud, verb, "controller-1 controller-2 controller-3")

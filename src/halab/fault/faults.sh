@@ -63,7 +63,10 @@ start_devices() {
 }
 
 fencing_action() { crm_attribute --type crm_config --name stonith-action --query --quiet --default ''; }
-fence_to_off() { crm_attribute --type crm_config --name stonith-action --update off; }
+fence_to_off() { # prints the former value
+    fencing_action
+    crm_attribute --type crm_config --name stonith-action --update off >/dev/null
+}
 fence_to_reboot() { # [THE FORMER VALUE]
     await_cluster
     if [[ ${1:-} ]]; then

@@ -117,6 +117,8 @@ class Runner:
         self._hurry_until = self._last_failure = -math.inf
         #: The start of the latest successful request, the latest error, and why the workload stopped by itself.
         self.last_success, self.error, self.stopped = -math.inf, "", ""
+        #: The first answer to a request that was sent after the latest failed one; infinite while there is none.
+        self.recovered = -math.inf
 
     def start(self) -> None:
         """Requests are sent from the calling thread's network namespace."""
@@ -194,7 +196,11 @@ class Runner:
         if outcome is Outcome.OK:
             self.last_success, self._interval = max(self.last_success, start), pace.interval
             self._failures_in_a_row = 0
+            if start > self._last_failure:
+                self.recovered = min(self.recovered, end)
         else:
+            # A request that hung may fail when later ones have long been answered.
+            self.recovered = math.inf if start > self.last_success else max(self.recovered, start)
             self._last_failure, self.error = max(self._last_failure, start), error
             self._failures_in_a_row += 1
             hung = outcome is Outcome.UNKNOWN and end - start > pace.timeout / 2

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import random
 import secrets
 import threading
@@ -42,6 +43,8 @@ _FIRST_ANSWER, _BASELINE_TIMEOUT = 180.0, 600.0
 _BOOT, _SEEN = 7.0, 2 * observers.PowerStates.interval
 #: Seconds for which a starting service postpones the health checks. It may be waiting for a cause that only they find.
 _START = 60.0
+#: Seconds without a failure after which an outage is reported as over. A partial outage has shorter pauses.
+_CALM = 3.0
 _TICK = 0.1
 
 
@@ -73,7 +76,7 @@ class Scenario:
         self._events: list[Event] = []
         self._victims: frozenset[str] = frozenset()
         self._boots: Boots | None = None
-        self._pauses = [0.0]
+        self._pauses, self._steady = [0.0], 0.0
         self._injected, self._running, self._cleanup = 0.0, False, ExitStack()
         self._emulated, workspace = cloud.connection.domain_type == EMULATED, cloud.connection.workspace
         stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
@@ -149,6 +152,7 @@ class Scenario:
         """Returns whether the condition became true within `timeout` seconds."""
         deadline = self.clock() + timeout
         while not (met := bool(condition())) and self.clock() < deadline:
+            self._note_steady()
             if self._cancel.wait(_TICK):
                 raise HalabError("the scenario was cancelled")
         return met
@@ -181,8 +185,7 @@ class Scenario:
         deadline, postponable, problem = self.clock() + timeout, self.clock() + _START, ""
         settled = self._injected + _slowest_detector(self.cloud.topology)
         while self.wait(lambda: not self.failing(), deadline - self.clock()):
-            if not any(event.kind is Kind.STEADY and event.at > self._injected for event in self._events):
-                self.note(Kind.STEADY, "all probes succeed")
+            self._note_steady(at_once=True)
             self.wait(lambda: self.clock() >= max(self._pauses), deadline - self.clock())
             began, seen = self.clock(), len(self._restarts())
             problem = (began < postponable and self._starting()) or self._problem()
@@ -291,6 +294,16 @@ class Scenario:
             if not any(event.kind is Kind.RESTART and event.node == node for event in self._events):
                 self._note_restart(node)
         return _line((*leaving, *troubles))
+
+    def _note_steady(self, *, at_once: bool = False) -> None:
+        """Stamps the moment since which all probes succeed. Unless `at_once`, they must have failed and then calmed."""
+        probes = [runner for _, runner in self._probes() if not runner.stopped]
+        since = max([self._injected, *(runner.recovered for runner in probes)])
+        if not self._injected or since <= self._steady or since == math.inf:
+            return
+        if at_once or (since > self._injected and all(runner.steady(since, _CALM) for runner in probes)):
+            self._steady = since
+            self.note(Kind.STEADY, "all probes succeed", at=since if since > self._injected else None)
 
     def _note_health(self, problem: str, at: float) -> None:
         text = problem or "the cloud is healthy"

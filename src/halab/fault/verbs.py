@@ -173,10 +173,14 @@ class Verbs:
         members, earlier = sorted(self._members(cluster), key=victims.__contains__), held.steps
         for member in members:
             before = held.steps
-            held.replace([Undo(Action.PERSISTENT, member.name, faults.script("fence_to_reboot"))])
+            # After an earlier `node off`, only its undo knows the user's own action.
+            restore = earlier[0].script if earlier else faults.script("fence_to_reboot")
+            held.replace([Undo(Action.PERSISTENT, member.name, restore)])
             with suppress(HalabError):
                 outcome = member.run(faults.script("fence_to_off"), check=False, timeout=_ANSWER * self._slower)
                 if outcome.status == 0:
+                    if (former := outcome.stdout.split()) and not earlier:
+                        held.replace([Undo(Action.PERSISTENT, member.name, faults.script("fence_to_reboot", *former))])
                     return True
                 if outcome.status == _NO_PACEMAKER:  # Nothing was changed, and an undo would wait for that Pacemaker.
                     held.replace(before)
@@ -190,7 +194,7 @@ class Verbs:
             return True
         for member in self._members(cluster):
             with suppress(HalabError):
-                self._ask(member, faults.script("fence_to_reboot"))
+                self._ask(member, held.steps[0].script)
                 held.replace([])
                 return True
         return False
