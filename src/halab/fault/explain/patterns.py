@@ -51,7 +51,7 @@ PATTERNS = (
     Pattern("fencing-requested", Topic.FENCING, _CONTROLLER, r"Requesting fencing \S+ targeting node (\S+)"),
     Pattern("fenced", Topic.FENCING, _CONTROLLER, r"Peer (\S+) was terminated"),
     Pattern("fencing-failed", Topic.FENCING, _CONTROLLER, r"Peer (\S+) was not terminated"),
-    Pattern("survivor-told", Topic.FENCING, _ANY, r"^(\S+) is fenced, says "),
+    Pattern("survivor-told", Topic.MEMBERSHIP, _ANY, r"^(\S+) is fenced, says "),
     Pattern("vip-started", Topic.VIP, _CONTROLLER, r"Result of start operation for vip-(\S+) on \S+ (?:OK|ok)"),
     Pattern("vip-stopped", Topic.VIP, _CONTROLLER, r"Result of stop operation for vip-(\S+) on \S+ (?:OK|ok)"),
     Pattern("vrrp-master", Topic.VIP, "Keepalived", r"\((\S+)\) Entering MASTER STATE"),
@@ -69,6 +69,7 @@ PATTERNS = (
         r"Result of (?:start|promote) operation for (\S+) on \S+ (?:OK|ok)",
     ),
     Pattern("galera-suspected", Topic.SUSPICION, _ANY, r"WSREP: .*suspecting node", _GALERA),
+    Pattern("galera-contact", Topic.MEMBERSHIP, _ANY, r"WSREP: .*connection established to", _GALERA),
     Pattern("galera-primary", Topic.MEMBERSHIP, _ANY, r"WSREP: New COMPONENT: primary = yes", _GALERA),
     Pattern("galera-not-primary", Topic.MEMBERSHIP, _ANY, r"WSREP: New COMPONENT: primary = no", _GALERA),
     Pattern("galera-split", Topic.MEMBERSHIP, _ANY, r"WSREP: .*conflicting prims", _GALERA),
@@ -84,6 +85,13 @@ PATTERNS = (
     Pattern("broker-reconnected", Topic.BACKEND, _ANY, r"Reconnected to AMQP server", RPC_CLIENT),
     # HAProxy logs each change once more on its standard error, and once for each server that tracks this one.
     Pattern("backend-down", Topic.BACKEND, "haproxy", r"^(?:Backup )?Server ([^/ ]+)/\S+ is DOWN, reason"),
+    # The proxy had no server. A relay to one database member, whose name ends with a digit, says nothing of that.
+    Pattern(
+        "proxy-restored",
+        Topic.BACKEND,
+        "haproxy",
+        r"^(?:Backup )?Server ([^/ ]*[a-z])/\S+ is UP.* (?:1 active and 0|0 active and 1) backup servers online",
+    ),
     Pattern("backend-up", Topic.BACKEND, "haproxy", r"^(?:Backup )?Server ([^/ ]+)/\S+ is UP, reason"),
     # Templates start for each connection or login, and are no daemons.
     Pattern("unit-stopping", Topic.DAEMON, _SYSTEMD, r"^Stopping ([^@ ]+)\.service"),

@@ -21,8 +21,10 @@ SATURATED = "unexplained, while the host's CPUs were saturated"
 _PAUSE = 3.0
 #: Seconds by which a log line may come later than its effect, and by which a cause may precede the episode.
 _LATE, _EARLY = 0.5, 2.0
-#: A timer accounts for this multiple of its seconds plus a second, since it runs from the last sign of life.
-_SLACK = 1.25
+#: Harm in so many pieces is a partial outage. It goes on through pauses of so many seconds.
+_PIECES, _LONGEST_PAUSE = 3, 10.0
+#: A timer accounts for this multiple of its seconds, and for the seconds that an injection may take.
+_SLACK, _INJECTION = 1.25, 3.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,19 +60,19 @@ def phases(history: History, workload: str) -> tuple[Phase, ...]:
     lost = harm_of(history, workload).intervals
     timers = history.logs.timers if history.logs else {}
     saturations = pressure.saturations(history)
+    if not lost:
+        return ()
     explained: list[Phase] = []
-    for episode in merged(lost, _PAUSE):
-        pieces = [interval for interval in lost if episode.start <= interval.start < episode.end]
-        position = episode.start
-        for step in reversed(list(_Walk(history, workload, pieces).steps())):
-            start = min(max(step.start, position), episode.end)
-            end = min(max(step.event.at, start), episode.end)
-            explained += _unexplained(Interval(position, start), lost, saturations)
-            timer = timers.get(step.rule.timer, Timer("", ""))
-            seconds = Interval(start, end).shared_with(lost)
-            explained.append(Phase(step.rule.phase, seconds, start, end, step.event.node, timer.key, timer.value))
-            position = end
-        explained += _unexplained(Interval(position, episode.end), lost, saturations)
+    position, last = lost[0].start, lost[-1].end
+    for step in reversed(list(_steps(history, workload, lost))):
+        start = min(max(step.start, position), last)
+        end = min(max(step.event.at, start), last)
+        explained += _unexplained(Interval(position, start), lost, saturations)
+        timer = timers.get(step.rule.timer, Timer("", ""))
+        seconds = Interval(start, end).shared_with(lost)
+        explained.append(Phase(step.rule.phase, seconds, start, end, step.event.node, timer.key, timer.value))
+        position = end
+    explained += _unexplained(Interval(position, last), lost, saturations)
     zero = history.injected
     return tuple(
         replace(
@@ -87,6 +89,16 @@ def totals(explained: Sequence[Phase]) -> list[Phase]:
         earlier = rows.get((phase.name, phase.setting))
         rows[phase.name, phase.setting] = _extended(earlier, phase) if earlier else phase
     return list(rows.values())
+
+
+def _steps(history: History, workload: str, lost: Sequence[Interval]) -> Iterator[_Step]:
+    """The last comes first. A step that began with the injection also covers the episodes before its own."""
+    reached = lost[-1].end
+    for episode in reversed(merged(lost, _PAUSE)):
+        if episode.start < reached:
+            for step in _Walk(history, workload, Interval(episode.start, min(episode.end, reached)), lost).steps():
+                yield step
+                reached = step.start
 
 
 def _extended(earlier: Phase, later: Phase) -> Phase:
@@ -114,16 +126,18 @@ def _unexplained(gap: Interval, lost: Sequence[Interval], saturations: Sequence[
 
 
 class _Walk:
-    """From the end of one episode, which consists of `pieces`, back to its start."""
+    """From the end of one episode back to its start. `lost` has all of the workload's harm."""
 
-    def __init__(self, history: History, workload: str, pieces: Sequence[Interval]) -> None:
-        self._episode = Interval(pieces[0].start, pieces[-1].end)
+    def __init__(self, history: History, workload: str, episode: Interval, lost: Sequence[Interval]) -> None:
+        self._episode, self._lost = episode, lost
+        self._restarts = history.of(Kind.RESTART)
         self._needs = set(history[workload].needs)
         self._injections = [event.at for event in history.of(Kind.INJECT)]
         self._timers: Mapping[str, Timer] = history.logs.timers if history.logs else {}
-        # Harm with pauses may end a whole pause before its cause does.
-        pause = max((later.start - earlier.end for earlier, later in pairwise(pieces)), default=0.0)
-        earliest, latest = max(history.injected, self._episode.start - _EARLY), self._episode.end + pause + _LATE
+        # A partial outage may end a whole pause before its cause does.
+        partial = sum(interval.start < episode.end for interval in lost) >= _PIECES
+        earliest = max(history.injected, episode.start - _EARLY)
+        latest = episode.end + (_LONGEST_PAUSE if partial else _LATE)
         undone = (NodeEvent(event.at, "", UNDONE, event.text) for event in history.of(Kind.UNDO))
         logged = history.logs.events if history.logs else ()
         nearby = (event for event in (*logged, *undone) if earliest <= event.at <= latest)
@@ -157,8 +171,17 @@ class _Walk:
                 return _Step(rule, event, cause.at, cause)
         rule = next((rule for rule in rules if not rule.after), None)
         injected = max((at for at in self._injections if at < event.at), default=None)
-        if rule is None or injected is None:
+        if rule is None or injected is None or not self._waited_since(injected, rule, event):
             return None
+        return _Step(rule, event, injected, None)
+
+    def _waited_since(self, injected: float, rule: Rule, event: NodeEvent) -> bool:
+        """Whether its timer can run so long, its node has run all that time, and the harm has gone on meanwhile."""
         at_most = self._timers[rule.timer].at_most if rule.timer in self._timers else None
-        start = injected if at_most is None else max(injected, event.at - _SLACK * at_most - 1)
-        return _Step(rule, event, start, None)
+        if at_most is not None and event.at - injected > _SLACK * at_most + _INJECTION:
+            return False
+        if any(restart.node == event.node and injected < restart.at < event.at for restart in self._restarts):
+            return False
+        harm = (interval for interval in self._lost if interval.end > injected and interval.start < event.at)
+        edges = [injected, *(edge for interval in harm for edge in (interval.start, interval.end)), event.at]
+        return all(end - start <= _LONGEST_PAUSE for start, end in zip(edges[::2], edges[1::2], strict=True))

@@ -61,12 +61,13 @@ RULES: Mapping[str, tuple[Rule, ...]] = {
     "galera-suspected": (Rule("Galera waits for the silent member", (), "galera", restores=False),),
     "galera-primary": (
         Rule("Galera agrees on the members", ("galera-suspected",)),
+        Rule("Galera admits a member", ("galera-contact",), same_node=True, within=10),
         Rule("Galera has no primary component", ("galera-not-primary",), same_node=True),
     ),
     "galera-not-primary": (Rule("Galera agrees on the members", ("galera-suspected",), restores=False),),
     "galera-synced": (Rule("Galera transfers state", ("galera-joiner", "galera-donor"), same_node=True),),
     "backend-down": (_TOLD, Rule("HAProxy's checks fail", (), "haproxy")),
-    "backend-up": (
+    "proxy-restored": (
         Rule("HAProxy's checks pass again", ("galera-synced", "unit-started"), "haproxy", same_service=True, within=30),
         Rule("HAProxy's checks pass again", (UNDONE,), "haproxy", within=10),
     ),

@@ -6,6 +6,7 @@ plotly.js reads some HTML in its labels, so every text of a run passes through `
 from __future__ import annotations
 
 import html
+import math
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import cycle
@@ -13,13 +14,14 @@ from typing import Any, TypeAlias
 
 from halab.fault import pressure
 from halab.fault.explain.patterns import TOPICS, Topic
-from halab.fault.explain.phases import Phase
+from halab.fault.explain.phases import SATURATED, Phase
 from halab.fault.harm import Interval, harm_of, merged, stalled
 from halab.fault.history import History, Kind, NodeEvent, Operation, Track
 
 Figure: TypeAlias = dict[str, Any]
 
 _SERVED, _STALLED, _FAILED, _FAULT, _UNEXPLAINED = "#2563eb", "#d97706", "#dc2626", "#64748b", "#cbd5e1"
+_STARVED = "#94a3b8"
 _PHASE_COLOURS = ("#2563eb", "#0d9488", "#7c3aed", "#ea580c", "#16a34a", "#db2777", "#0891b2", "#a16207", "#4f46e5")
 _MARKERS = {
     Topic.SUSPICION: ("#d97706", "triangle-up"),
@@ -32,7 +34,7 @@ _MARKERS = {
     Topic.ERROR: ("#0f172a", "line-ew-open"),
 }
 #: Pixels: a probe's row, a node's lane, the space between rows, and the margins above and below.
-_ROW, _LANE, _GAP, _TOP, _BOTTOM = 52, 24, 8, 60, 45
+_ROW, _LANE, _GAP, _TOP, _BOTTOM = 52, 24, 8, 36, 64
 #: With more requests than this, a row is drawn by WebGL.
 _MOST_IN_SVG = 5000
 #: Seconds around an outage that a zoom shows.
@@ -61,7 +63,7 @@ def layout(height: int, **more: Any) -> dict[str, Any]:
 def phase_bars(explained: Mapping[str, Sequence[Phase]]) -> Figure:
     """A bar for each label, such as a probe's name, with the seconds of its phases end to end."""
     names = dict.fromkeys(phase.name for phases in explained.values() for phase in phases if phase.explained)
-    colours = dict(zip(names, cycle(_PHASE_COLOURS)))
+    colours = dict(zip(names, cycle(_PHASE_COLOURS))) | {SATURATED: _STARVED}
     in_legend: set[str] = set()
     bars = []
     for label, phases in explained.items():
@@ -90,7 +92,7 @@ def phase_bars(explained: Mapping[str, Sequence[Phase]]) -> Figure:
         "xaxis": {"title": {"text": "seconds of lost service"}},
         "yaxis": {"autorange": "reversed", "automargin": True, "ticksuffix": " ", "type": "category"},
     }
-    height = 150 + _LANE * len(explained)
+    height = 170 + _LANE * len(explained)
     return {
         "data": bars,
         "layout": layout(height, barmode="stack", uniformtext={"mode": "hide", "minsize": 10}, **axes),
@@ -116,7 +118,9 @@ def timeline(history: History) -> Figure:
         traces += _requests(track, zero, axis)
         lost = harm_of(history, track.name).intervals
         shapes += [_band(interval, zero, f"{axis} domain", _FAILED, 0.18) for interval in lost]
-        axes[axis] = {"type": "log", "tickvals": [1, 30, 1000, 30_000], "ticktext": ["1 ms", "30 ms", "1 s", "30 s"]}
+        axes[axis] = {"type": "log", "tickvals": [1, 30, 1000], "ticktext": ["1 ms", "30 ms", "1 s"]}
+        slowest = max((operation.end - operation.start for operation in track.operations), default=0.0)
+        axes[axis]["range"] = [-1.2, math.log10(1000 * max(slowest, 2.0)) + 0.4]
     traces += [_pressure(history, pressure_axis), *_node_events(events, zero, node_axis)]
     axes[pressure_axis] = {"range": [0, 1.05], "tickvals": [1], "tickformat": ".0%"}
     lanes = [literal(node) for node in nodes]
@@ -241,5 +245,5 @@ def _zoom_buttons(history: History, probes: Sequence[Track], whole: Sequence[flo
     buttons = [
         {"label": name, "method": "relayout", "args": [{"xaxis.range": shown}]} for name, shown in ranges.items()
     ]
-    place = {"x": 1, "xanchor": "right", "y": 1, "yanchor": "bottom"}
+    place = {"x": 1, "xanchor": "right", "y": 0, "yanchor": "top", "pad": {"t": 24}}
     return {"type": "buttons", "direction": "right", "buttons": buttons, **place}
