@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import yaml
+
 from halab.components.variant import layout
 from halab.components.variant.problems import Odd, Path, Problem, shown
 
@@ -85,7 +86,7 @@ def tree(data: bytes) -> dict[str, Any]:
         loader = yaml.SafeLoader(layout.spaced(data.decode("utf-8-sig")))
         root = loader.get_single_node()
         _keep_as_typed(root, ())
-        found = None if root is None else loader.construct_document(root)  # type: ignore[no-untyped-call]
+        found = None if root is None else loader.construct_document(root)
     except yaml.YAMLError as error:
         raise ValueError(error) from None
     if not isinstance(found, dict):

@@ -14,6 +14,7 @@ import pytest
 
 from halab import children
 from halab.components.own import FOLDER
+from halab.components.own.node import list_options
 from halab.components.own.steps import wanted_in
 from halab.components.plan import plan
 from halab.components.services import galera, haproxy
@@ -116,11 +117,29 @@ def test_haproxy_lets_go_of_who_waits_for_a_lost_writer_and_keeps_the_next_one_o
         ("corosync: {totem: {consensus: 1, tokn: 7}}", "token?"),
         ("pacemaker: {batch-limit: 1, no-qourum-policy: freeze}", "no-quorum-policy?"),
         ("swift-proxy: {DEFAULT: {workers: 1, clint_timeout: 7}}", "client_timeout?"),
+        ("memcached: {m: 99, threads: 2, treads: 2}", "--threads? memcached would not start"),
+        ("keystone: {DEFAULT: {debug: [true, false]}}", "only its last line would count"),
+        ("ceph: {client: {rbd cache: off, rbd_cach_size: 1}}", "rbd_cache_size?"),
+        ("ceph: {global: {mon_lease: 3.0, osd_op_queue: fast}}", "'fast': Ceph cannot read this value"),
         ("horizon: {TIME_ZONE: UTC, SESION_TIMEOUT: 7}", "SESSION_TIMEOUT?"),
     ],
 )
 def test_a_users_unknown_option_gets_the_nearest_name(settings: str, meant: str, tmp_path: Path) -> None:
-    script = plan(having(f"{{{settings}}}", "full")).by_name["own.prepare@controller-1"].script()
+    stack = "ceph" if settings.startswith("ceph") else "full"
+    script = plan(having(f"{{{settings}}}", stack)).by_name["own.prepare@controller-1"].script()
     (tmp_path / "wanted.json").write_text(json.dumps(wanted_in(script)))
     lines = in_image(tmp_path, f"install -Dt {FOLDER} wanted.json; cd .python; python3 -m own check 2>&1 || :")
     assert [meant in line for line in lines] == [True], lines
+
+
+def test_the_tables_of_list_options_are_those_of_the_packages(tmp_path: Path) -> None:
+    script = "; ".join(f"python3 -P .python/own/oslo.py {project} | tail -n 1" for project in OSLO)
+    kinds = [pair for line in in_image(tmp_path, script) for pair in json.loads(line).items()]
+    tables = {
+        "repeated": list_options.OSLO_REPEATED,
+        "bracketed": list_options.OSLO_BRACKETED,
+        "joined": list_options.OSLO_JOINED,
+    }
+    options = {(name.rpartition(".")[2].replace("-", "_"), kind) for name, kind in kinds}
+    assert [(option, kind) for option, kind in options if kind != "single" and option not in tables[kind]] == []
+    assert [option for option, kind in options if kind == "single" and option in tables["joined"]] == []

@@ -8,12 +8,13 @@ import pytest
 
 from halab.components.cluster import cib
 from halab.components.own.node.merge import merge
+from halab.components.own.programs import as_read
 from halab.components.own.steps import wanted_in
 from halab.components.plan import plan
 from halab.components.topology import Topology, derive
 from halab.components.variant import StackError, stack_file
 from halab.components.variant.loading import described
-from halab.components.variant.own import FLAT, SECTIONED, Bundle, Contents, Setting
+from halab.components.variant.own import FLAT, SECTIONED, USUAL_SECTIONS, Bundle, Contents, Setting
 from halab.embedded.engine.events import Change
 from halab.project import ROOT
 from halab.provider import DiffKind
@@ -31,7 +32,7 @@ def having(settings: str, stack: str = "collapsed", contents: Contents | None = 
 def merged(topology: Topology, node: str = "controller-1") -> dict[str, str]:
     """The node's files that have settings, by their base names."""
     graph = plan(topology)
-    files = {file.path: file.content for step in graph.steps if step.node == node for file in step.files}
+    files = {file.path: file.content for step in graph.steps if step.node == node for file in as_read(step.files)}
     wanted = wanted_in(graph.by_name[f"own.prepare@{node}"].script())["settings"]
     return {
         path.rpartition("/")[2]: merge(entry["syntax"], files[path], entry["options"])
@@ -47,15 +48,20 @@ def merged(topology: Topology, node: str = "controller-1") -> dict[str, str]:
         ("{keystone: 1}", "settings.keystone: 1: a mapping of sections"),
         ("{rabbitmq: 1}", "settings.rabbitmq: 1: a mapping of options"),
         ("{galera: {max_connections: 7}}", "max_connections: 7: a mapping is needed; an option goes below its section"),
-        ("{galera: {maria: {a: 1}}}", "'maria': mariadbd, sst or client is needed"),
+        ("{galera: {maria: {a: 1}}}", "'maria': a group of MariaDB like mariadbd, sst or client is needed"),
         ("{haproxy: {keystone: {a: 1}}}", "like 'listen keystone' is needed"),
-        ("{keystone: {DEFAULT: {debug: }}}", "DEFAULT.debug: nothing: a text, a number, true or false is needed"),
+        ("{keystone: {DEFAULT: {debug: [~]}}}", "DEFAULT.debug: nothing: a text, a number, true or false is needed"),
         ("{keystone: {DEFAULT: {debug = true}}}", "a name of letters"),
         ('{keystone: {DEFAULT: {a: "1\\n[b]"}}}', "one line of printable characters is needed"),
         ("{keystone: {DEFAULT: {a: {secure: x}}}}", "settings are not encrypted"),
         ("{rabbitmq: {a: [1, 2]}}", "a list: a text"),
         ("{pacemaker: {stonith-enabled: false}}", "halab's steps rely on this property"),
-        *((f"{{rabbitmq: {{a: {text}}}}}", "write it in quotes") for text in ("ON", "0640", "2.10", "3.0", "1e3")),
+        *((f"{{rabbitmq: {{a: {text}}}}}", "write it in quotes") for text in ("0640", "10:00", "1e3")),
+        ("{memcached: {m: '64; reboot'}}", "a value of letters, digits"),
+        ("{memcached: {d: true}}", "an option of a running memcached"),
+        ("{keystone: {auth: {+methods: a}}}", "a name of letters"),
+        ("{keepalived: {vrrp_instanse: {a: 1}}}", "global_defs, vrrp_instance or"),
+        ("{ceph: {osds: {a: 1}}}", "global, mon, mgr, osd, client or"),
     ],
 )
 def test_a_bad_setting_is_refused_in_one_line(settings: str, line: str) -> None:
@@ -96,9 +102,9 @@ def test_an_option_is_merged_by_key(syntax: str, before: str, option: tuple[obje
 
 @pytest.mark.parametrize("service", sorted({*SECTIONED, *FLAT} - {"pacemaker"}))
 def test_every_service_has_a_file_for_its_settings(service: str) -> None:
-    section = {"galera": "mariadbd", "haproxy": "global", "corosync": "totem"}.get(service, "DEFAULT")
+    section, stack = USUAL_SECTIONS.get(service, "DEFAULT"), service if service in ("keepalived", "ceph") else "full"
     options = "{MINE: 4711}" if service in FLAT else f"{{{section}: {{mine: 4711}}}}"
-    files = merged(having(f"{{{service}: {options}}}", "full"), "compute-1" if "compute" in service else "controller-1")
+    files = merged(having(f"{{{service}: {options}}}", stack), "compute-1" if "compute" in service else "controller-1")
     assert {"4711" in text for text in files.values()} == {True}
 
 

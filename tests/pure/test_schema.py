@@ -93,7 +93,7 @@ def test_they_agree_on_good_and_bad_values_of_every_key() -> None:
     assert [case for case in cases if not agree(having(*case))] == []
 
 
-@pytest.mark.parametrize("service", ["keystone", "galera", "haproxy", "corosync", "nonesuch", *own.FLAT])
+@pytest.mark.parametrize("service", ["keystone", "galera", "haproxy", "corosync", "ceph", "nonesuch", *own.FLAT])
 def test_they_agree_on_settings(service: str) -> None:
     names = ("DEBUG", "mariadbd", "global", "totem", "listen keystone", "stonith-enabled", "[x]")
     paths = [("settings", service, *below) for depth in range(3) for below in product(names, repeat=depth)]

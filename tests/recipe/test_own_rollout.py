@@ -50,6 +50,8 @@ def test_a_healthy_service_restarts_once(tmp_path: Path) -> None:
         ("glance", "active() { changed && echo failed || echo active; }", "waited 0 s for glance to be", True),
         ("galera", "curl() { false; }", "waited 0 s for the other Galera members", False),
         ("rabbitmq", "_rabbitmq_can_spare() { false; }", "waited 0 s for a quorum of RabbitMQ", False),
+        ("keepalived", "keepalived() { echo why; false; }", "keepalived refuses its configuration: why", False),
+        ("memcached", "_memcached_answers() { ! changed; }", "waited 0 s for memcached to be healthy", True),
         ("haproxy", "haproxy() { echo ALERT why; false; }", "ALERT why", False),
     ],
 )
@@ -61,6 +63,25 @@ def test_a_failure_names_the_key_and_is_rolled_back(
     assert f"the.key: {seen}" in done.stderr
     assert "was rolled back" in done.stderr
     assert done.stdout == ("stop with wanted\nstop with healthy\n" if restarts else "")
+
+
+@pytest.mark.parametrize(
+    ("clean", "seen", "stops"),
+    [
+        (":", "", "stop with wanted\n"),
+        ("false", "three copies of every object, before this member restarts", ""),
+        ("! changed || [ ! -s restarted ]", "three copies of every object;", "stop with wanted\nstop with healthy\n"),
+    ],
+)
+def test_a_ceph_member_restarts_only_between_two_clean_states(
+    tmp_path: Path, clean: str, seen: str, stops: str
+) -> None:
+    topology = having("{}", "ceph")
+    (ceph,) = programs(topology, plan(topology).by_name, topology.node("storage-1"))
+    fakes = f"active() {{ echo active active active; }}; _ceph_is_clean() {{ {clean}; }}"
+    done = run(tmp_path, f"LINE='{ceph.line}'; {fakes}; apply")
+    assert (done.returncode, done.stdout.partition("own changes")[0]) == (1 if seen else 0, stops)
+    assert seen in done.stderr
 
 
 def test_the_active_units_that_require_a_restarted_unit_start_again(tmp_path: Path) -> None:

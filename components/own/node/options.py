@@ -125,8 +125,8 @@ def _known(syntax: str, project: str, code: tuple[Path, ...]) -> list[str]:
     if syntax == "ceph":
         return re.findall(r"^(\w+) =", _run("ceph-conf", "-c", "/dev/null", "--dump-all").stdout, re.MULTILINE)
     if syntax == "memcached":
-        listed = re.findall(r"^(-\w+),? +(--[\w-]+)?", _run("memcached", "-h").stdout, re.MULTILINE)
-        return [name for names in listed for name in names if name]
+        flags = re.findall(r"^(-\w+),? +(--[\w-]+)?", _run("memcached", "-h").stdout, re.MULTILINE)
+        return [name for names in flags for name in names if name]
     if syntax == "swift":
         return _words(_sources(code, "swift", "keystoneauth1", "keystonemiddleware", "paste"), rb"""['"](\w+)['"]""")
     if syntax == "python":

@@ -59,9 +59,9 @@ class _Files:
         return next((heading for heading in self.generated if section in behind(self.generated, heading)), section)
 
     def is_used(self, section: str) -> bool:
-        """Whether a line of another section names it."""
+        """Whether one of the user's lines in another section names it."""
         name = re.escape(section.partition(" ")[2])
-        others = (line for heading, body in self.merged.items() if heading != section for line in body)
+        others = (line for edit in self.edits.values() if edit.section != section for line in edit.lines)
         return any(re.search(rf"[ (,]{name}($|[ ),/])", line) for line in others)
 
 
@@ -103,7 +103,7 @@ def _dropped(files: _Files, edit: Edit) -> Iterator[str]:
         way = f"the key '+{edit.start}' adds to halab's lines instead"
         if edit.start in ("mode", "stick-table"):
             way = "keep that in your value"
-        yield f"drops halab's {'; '.join(losses)}; {way}"
+        yield f"drops halab's {', and '.join(losses)}; {way}"
 
 
 def _losses(line: str, merged: list[str]) -> Iterator[str]:
