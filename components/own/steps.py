@@ -16,7 +16,7 @@ from typing import Any
 from halab.components.own import FOLDER
 from halab.components.own.programs import PROJECTS, Program, programs
 from halab.components.recipe import File, Recipe
-from halab.components.services import haproxy, keystone, openstack
+from halab.components.services import haproxy, keystone, openstack, virtualization
 from halab.components.steps import Step, StepGraph, contents, on
 from halab.components.topology import Node, Topology
 from halab.components.variant import SINGLETONS, Membership, Service
@@ -45,6 +45,8 @@ def wanted(topology: Topology, node: Node, running: Iterable[Program]) -> dict[s
             add(file.path, program, program.syntax, setting)
             if program.overrides and program.syntax == "oslo":
                 add(program.overrides, program, "overrides", setting)
+            if program.name == Service.COMPUTE and setting.section == "libvirt":  # nova reads that file last.
+                add(virtualization.CONFIG, program, program.syntax, setting)
     for setting in stack.settings:
         if setting.service == "pacemaker" and node.membership is Membership.FULL:
             add(_CIB, Program("pacemaker", (), ()), "pacemaker", setting)

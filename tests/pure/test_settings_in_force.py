@@ -237,6 +237,8 @@ def test_a_setting_that_does_what_it_says_gets_no_warning(settings: str) -> None
         ("{horizon: {A: {b: '(1, 2)'}}}", "full", "'(1, 2)' stays a text"),
         ("{horizon: {DEBUG: off}}", "full", "Python takes for true"),
         ("{swift-proxy: {'filter:tempulr': {a: 1}}}", "full", "did you mean filter:tempurl?"),
+        ("{cinder: {backend_default: {rbd_pool: a}}}", "ceph", "did you mean backend_defaults?"),
+        ("{glance: {cehp: {rbd_store_pool: a}}}", "ceph", "did you mean ceph?"),
         ("{ceph: {global: {osd op queue: wpq}}}", "ceph", "in [osd] outranks it"),
         ("{keepalived: {vrrp_instance: {track_script: mine}}}", "keepalived", "the key +track_script adds"),
         ("{keepalived: {vrrp_instance: {preempt_delay: 5}}}", "keepalived", "add nopreempt: false"),
@@ -287,6 +289,13 @@ def test_a_setting_that_shadows_a_timer_gets_a_warning_which_names_the_timer(set
 def test_a_value_is_written_as_its_program_spells_it(settings: str, stack: str, line: str) -> None:
     (text,) = merged(having(settings, stack)).values()
     assert f"\n{line}\n" in f"\n{text}"
+
+
+def test_a_libvirt_option_also_goes_into_the_file_that_nova_compute_reads_last() -> None:
+    script = (
+        plan(having("{nova: {libvirt: {cpu_mode: custom}}}", "instances")).by_name["own.prepare@compute-1"].script()
+    )
+    assert {"/etc/nova/nova.conf", "/etc/nova/halab-virtualization.conf"} <= set(wanted_in(script)["settings"])
 
 
 def test_cephs_clients_get_only_their_sections_and_restart_for_them() -> None:

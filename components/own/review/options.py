@@ -59,6 +59,8 @@ def warnings(target: Target) -> Iterator[str]:
             yield f"{setting.key}: has no value, so the program's own default counts; write '' for an empty text"
         if target.syntax == "swift":
             yield from _swift(target, setting)
+        elif target.syntax == "oslo":
+            yield from _backend(target, setting)
         elif target.syntax == "ceph" and setting.section == "global":
             yield from _ceph(target, setting)
 
@@ -101,6 +103,18 @@ def _swift(target: Target, setting: Setting) -> Iterator[str]:
         meant = nearest(setting.section, generated)
         hint = f"; did you mean {meant}?" if meant else ""
         yield f"settings.{setting.service}.{setting.section}: no pipeline or daemon reads this section{hint}"
+
+
+def _backend(target: Target, setting: Setting) -> Iterator[str]:
+    """A backend's section can have any name, so the nodes' check takes a misspelt section for another backend."""
+    generated = _sections(target.text)
+    if setting.section in generated or "\nenabled_backends =" not in target.text:
+        return
+    enabled = " ".join(re.findall(r"^enabled_backends = (.*)", target.merged(), re.MULTILINE))
+    backends = re.findall(r"([\w.-]+)(?::\w+)?", enabled)
+    meant = nearest(setting.section, [*backends, "backend_defaults"])
+    if meant and setting.section not in (*backends, meant):
+        yield f"settings.{setting.service}.{setting.section}: no backend has this name; did you mean {meant}?"
 
 
 def _ceph(target: Target, setting: Setting) -> Iterator[str]:
