@@ -275,6 +275,7 @@ def _networks(stack: Stack) -> tuple[Network, Network]:
 
 
 def _nodes(stack: Stack, cloud: Network, outer: Network) -> Iterable[Node]:
+    ceph = any(spec.count and Service.CEPH in spec.services for spec in stack.roles)
     for spec in stack.roles:
         for ordinal in range(1, spec.count + 1):
             name = f"{spec.role}-{ordinal}"
@@ -288,7 +289,7 @@ def _nodes(stack: Stack, cloud: Network, outer: Network) -> Iterable[Node]:
                 memory=spec.memory,
                 vcpus=spec.vcpus or dict(stack.default_vcpus).get(spec.role, 1),
                 disk=spec.disk,
-                image=image(spec.role, spec.services),
+                image=image(spec.role, spec.services, ceph=ceph),
                 services=tuple(s for s in spec.services if s not in TIE_BREAKERS or ordinal == 1),
                 cluster=spec.cluster,
                 membership=spec.membership,

@@ -120,9 +120,14 @@ IMAGES: Mapping[Role, tuple[str, ...]] = {
 REMOTE_IMAGES = frozenset({"compute", "compute-full"})
 
 
-def image(role: Role, services: Iterable[Service]) -> str:
-    """The image of a role's nodes; where none has all that they run, the last, which a check refuses."""
+def image(role: Role, services: Iterable[Service], *, ceph: bool = False) -> str:
+    """The image of a role's nodes; where none has all that they run, the last, which a check refuses.
+
+    `ceph`: whether the stack's storage is Ceph. Glance then needs librbd, which comes with cinder's packages.
+    """
     wanted = frozenset(services)
+    if ceph and Service.GLANCE in wanted:
+        wanted |= {Service.CINDER}
     return next((one for one in IMAGES[role] if wanted <= CARRIES[one]), IMAGES[role][-1])
 
 

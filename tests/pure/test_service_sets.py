@@ -85,3 +85,9 @@ def test_swift_s_proxies_share_their_caches_also_where_the_other_apis_do_not(pro
     for node in nodes:
         assert f"\nmemcache_servers = {every}\n" in swift_proxy.config(topology, node)
         assert every not in keystone.config(topology, node)
+
+
+@pytest.mark.parametrize("variant", Variant)
+def test_glance_alone_on_ceph_gets_an_image_with_librbd(project: Path, variant: Variant) -> None:
+    topology = derive(written(project, variant, "core", ceph=True))
+    assert {node.image for node in topology.running(Service.GLANCE)} == {"controller-full"}
