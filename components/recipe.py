@@ -9,6 +9,8 @@ from functools import cache
 from pathlib import Path
 
 _LIB = Path(__file__).parent / "lib.sh"
+#: The lines that keep an operator's variables and client files from redirecting a script's clients.
+PLAIN_CLIENTS = (Path(__file__).parent / "plain_clients.sh").read_text()
 #: From a pipe bash reads its script octet by octet, which costs an emulated guest half a second a step.
 _AT_ONCE = 'eval "$(cat)"\n'
 
@@ -66,7 +68,7 @@ class Recipe:
         exports = "".join(f"export {key}={shlex.quote(value)}\n" for key, value in sorted(env.items()))
         puts = "".join(_put(file) for file in files)
         return (
-            f"{_AT_ONCE}set -euo pipefail\n"
+            f"{_AT_ONCE}{PLAIN_CLIENTS}set -euo pipefail\n"
             f"export HALAB_STEP={shlex.quote(step)}\n{exports}{_text(_LIB)}\n{self._body()}\n"
             f'put_files() {{\n:\n{puts}}}\nrun_action "$@"\n'
         )

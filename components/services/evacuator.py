@@ -31,6 +31,7 @@ After=network-online.target
 [Service]
 User=hacluster
 Group=haclient
+Environment=no_proxy=*
 ExecStart=/usr/bin/python3 -I {_PROGRAM} {CONFIG}
 TimeoutStopSec=150
 CPUWeight=20

@@ -3,7 +3,7 @@
 
 # database NAME SECRET [OPTION...]: MariaDB's client as the database's own user.
 database() {
-    mysql --defaults-extra-file=<(printf '[client]\nhost=%s\nuser=%s\npassword=%s\nssl-ca=%s\nconnect-timeout=10\n' \
+    command mysql --defaults-file=<(printf '[client]\nhost=%s\nuser=%s\npassword=%s\nssl-ca=%s\nconnect-timeout=10\n' \
         "$DATABASE_HOST" "$1" "$(secret "$2")" "$CA_FILE") -N -B "${@:3}" "$1"
 }
 

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # The Galera member on this node.
 
-status() { timeout 20 mysql --connect-timeout=10 -N -B -e "SHOW GLOBAL STATUS LIKE '$1'" | cut -f2; }
+status() { timeout 20 "${OWN_MYSQL[@]}" --connect-timeout=10 -N -B -e "SHOW GLOBAL STATUS LIKE '$1'" | cut -f2; }
 
 synced() {
     local component state

@@ -15,6 +15,7 @@ from typing import Any, TypeVar
 import asyncssh
 from asyncssh import SSHClientConnection as Ssh
 
+from halab.components.recipe import PLAIN_CLIENTS
 from halab.errors import HalabError
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
@@ -78,9 +79,15 @@ class Remote(AbstractAsyncContextManager["Remote"]):
         """Log in, unless there is a connection."""
         await self._within(node, self._connection(node), timeout)
 
-    async def execute(self, node: str, script: str, *, timeout: float | None = None, check: bool = False) -> Outcome:
-        """Run `bash -s` as root with the script on stdin. With `check`, a failing script raises RemoteError."""
-        done = await self._within(node, self._execute(node, script), timeout)
+    async def execute(
+        self, node: str, script: str, *, timeout: float | None = None, check: bool = False, as_operator: bool = False
+    ) -> Outcome:
+        """Run `bash -s` as root with the script on stdin. With `check`, a failing script raises RemoteError.
+
+        Only `as_operator` do the script's clients follow the node's proxy variables, ~/.my.cnf and their like.
+        """
+        prelude = "" if as_operator else PLAIN_CLIENTS
+        done = await self._within(node, self._execute(node, prelude + script), timeout)
         if check and done.status:
             lines = (done.stderr.strip() or done.stdout.strip() or "no output").splitlines()
             raise RemoteError(node, f"exit {done.status}: {' | '.join(lines[-3:])}", done.status)

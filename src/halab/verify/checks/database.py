@@ -118,7 +118,7 @@ async def one_writer(context: Context) -> list[Finding]:
     if not (writer := await aside(lambda: _writer(context))):
         return [Finding(check, False, f"{evidence}; no member answers through the VIP")]
     kills = (
-        f"{ssh(context, node)} \"mariadb -e '{'; '.join(f'KILL USER {user}' for user in sorted(users))}'\""
+        f"{ssh(context, node)} \"mariadb --no-defaults -e '{'; '.join(f'KILL USER {u}' for u in sorted(users))}'\""
         for node, users in used.items()
         if node != writer
     )

@@ -52,9 +52,9 @@ def _unsaved(copy: Copy) -> set[str]:
 
 
 def _copy_grants(context: Context, source: str, target: str) -> str:
-    load = "mariadb --init-command='SET wsrep_on=OFF' mysql"
+    load = "mariadb --no-defaults --init-command='SET wsrep_on=OFF' mysql"
     return (
-        f"{ssh(context, source)} mariadb-dump --skip-lock-tables mysql {_GRANT_TABLES} | "
+        f"{ssh(context, source)} mariadb-dump --no-defaults --skip-lock-tables mysql {_GRANT_TABLES} | "
         f"{ssh(context, target)} \"{load} && {load} -e 'FLUSH PRIVILEGES'\""
     )
 
@@ -77,7 +77,9 @@ async def accounts(context: Context) -> list[Finding]:
         commands = " && ".join(_copy_grants(context, reference, node) for node in found.unlike(reference))
         advice = f"{commands} (copies the grant tables of {reference})"
     else:
-        advice = f"{ssh(context, reference)} mariadb (create the accounts again before any member restarts)"
+        advice = (
+            f"{ssh(context, reference)} mariadb --no-defaults (create the accounts again before any member restarts)"
+        )
     evidence = f"{len(_accounts(found.copies[reference], _ACCOUNT))} accounts on {', '.join(found.copies)}"
     return [all_of("galera: the same accounts and grants on every member", problems, evidence, advice)]
 

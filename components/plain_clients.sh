@@ -1,0 +1,11 @@
+# shellcheck shell=bash
+# Comes ahead of every script that halab runs on a node. An operator's variables (/etc/environment, ~/.bashrc) and client
+# files (~/.my.cnf, the client groups in /etc/mysql, ~/.curlrc) must not change what these scripts talk to.
+unset "${!MYSQL_@}" "${!MARIADB_@}" "${!LIBMYSQL_@}" "${!RABBITMQ_@}" "${!ERL_@}" "${!REDISCLI_@}" "${!OS_@}" \
+    "${!CEPH_@}" "${!CIB_@}" "${!OVN_@}" "${!OVS_@}" "${!CURL_@}" "${!SSL_CERT_@}" REQUESTS_CA_BUNDLE \
+    {http,https,all,no}_proxy {HTTP,HTTPS,ALL,NO}_PROXY
+
+# This node's own MariaDB. `timeout` runs no function, and so takes these words.
+OWN_MYSQL=(mysql --no-defaults --protocol=socket --socket=/run/mysqld/mysqld.sock --user=root --skip-ssl)
+mysql() { command "${OWN_MYSQL[@]}" "$@"; }
+curl() { command curl --disable "$@"; }
