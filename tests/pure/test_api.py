@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -219,6 +220,18 @@ def test_a_handle_follows_another_handle_s_changes_and_outlives_its_down(host: H
             cloud.status()
         host.up("mine")
         assert cloud.connection.keys.secrets.seed != first.keys.secrets.seed
+
+
+def test_powering_off_pausing_and_cutting_a_link_count_as_disruptions_and_their_repairs_do_not(host: Host) -> None:
+    with host.up("mine") as cloud:
+        cloud.connection.power = Mock()
+        node = cloud.node("storage-1")
+        for disrupt in (node.power_off, node.pause, lambda: node.set_link(up=False)):
+            disrupt()
+        assert cloud.disruptions == 3
+        for repair in (node.power_on, node.resume, lambda: node.set_link(up=True)):
+            repair()
+        assert (cloud.disruptions, cloud.injections) == (3, 0)
 
 
 def test_a_closed_connection_ends_its_requests_with_an_error(host: Host) -> None:

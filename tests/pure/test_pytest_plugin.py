@@ -99,6 +99,26 @@ def test_last(cloud): note("last"); cloud.injections += 1
     ]
 
 
+@pytest.mark.parametrize(
+    "damage",
+    [
+        "cloud.disruptions += 1",
+        "cloud.report = replace(cloud.report, problems=(Trouble('glance-api is inactive', Reason.UNIT_STOPPED),))",
+        "cloud.report = None",
+    ],
+    ids=["a node was powered off", "a command stopped a service", "no node answers"],
+)
+def test_a_cloud_that_a_test_broke_without_a_scenario_is_restored_for_the_next(project: Project, damage: str) -> None:
+    tests = f"""
+from dataclasses import replace
+from halab.status import Reason, Trouble
+def test_breaks(cloud): {damage}
+def test_next(cloud): assert cloud.status().healthy
+"""
+    project.run(tests).assert_outcomes(passed=2)
+    assert [call.split()[0] for call in project.calls] == ["up", "down", "up", "down"]
+
+
 def test_a_test_s_marker_adds_to_its_module_s_unless_it_names_a_stack(project: Project) -> None:
     tests = """
 pytestmark = halab("collapsed", set={"timers.token": 4000, "timers.recheck": 77}, golden=False)
@@ -123,7 +143,7 @@ def write(cloud, name):
     (folder / f"{name}.history.jsonl").write_text("X-Auth-Token: hunter2")
 def test_passes(cloud): write(cloud, "earlier")
 @pytest.mark.parametrize("path", ["../a"])
-def test_fails(cloud, path): write(cloud, "own"); assert False
+def test_fails(cloud, path): write(cloud, "own"); cloud.report = None; assert False
 """
     result = project.run(tests)
     (folder,) = (project.pytester.path / "halab-logs").iterdir()

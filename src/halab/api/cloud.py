@@ -74,6 +74,8 @@ class Cloud(AbstractContextManager["Cloud"]):
         self._opening, self._token = threading.RLock(), ""
         #: How many faults scenarios have injected through this handle.
         self.injections = 0
+        #: How often a node was powered off, paused or cut off through this handle.
+        self.disruptions = 0
         #: For a fork or an import: the restore that created it.
         self.source: SnapshotResult | None = None
 
@@ -222,7 +224,7 @@ class Cloud(AbstractContextManager["Cloud"]):
     @property
     def nodes(self) -> tuple[Node, ...]:
         return tuple(
-            Node(node.name, str(node.role), str(node.ip), tuple(map(str, node.services)), self._use)
+            Node(node.name, str(node.role), str(node.ip), tuple(map(str, node.services)), self._use, self._disrupted)
             for node in self.topology.nodes
         )
 
@@ -238,7 +240,11 @@ class Cloud(AbstractContextManager["Cloud"]):
 
     @translated()
     def status(self, *, gently: bool = False) -> Status:
-        """Check the cloud's health, as `halab status` does. `gently`: node after node, to spare measured clients."""
+        """Check the cloud's health, as `halab status` does.
+
+        `gently` spares measured clients: it asks node after node, and leaves out a user's logins, the catalog, messages
+        between RabbitMQ's members, and the errors and drift of failed members.
+        """
         from halab.status import waiting
 
         return (connection := self._connect()).wait(waiting.look(connection, gently=gently))
@@ -409,6 +415,9 @@ class Cloud(AbstractContextManager["Cloud"]):
         """The connection, for something that may change the cloud."""
         (connection := self._connect()).workspace.mark_touched()
         return connection
+
+    def _disrupted(self) -> None:
+        self.disruptions += 1
 
     def _deployed(self) -> Workspace:
         return self._workspace.as_deployed() if self._workspace.description.exists() else self._workspace

@@ -22,6 +22,7 @@ class Node:
     address: str
     services: tuple[str, ...]
     _connect: Callable[[], Connection] = field(repr=False, compare=False)
+    _note_disruption: Callable[[], None] = field(default=lambda: None, repr=False, compare=False)
 
     def __str__(self) -> str:
         return self.name
@@ -32,7 +33,8 @@ class Node:
         Raises RemoteError if the node does not answer within `timeout` seconds, or with `check` if the script fails.
         """
         connection = self._connect()
-        return connection.wait(connection.remote.execute(self.name, script, timeout=timeout, check=check))
+        running = connection.remote.execute(self.name, script, timeout=timeout, check=check, as_operator=True)
+        return connection.wait(running)
 
     def power_state(self) -> PowerState:
         """The node as its hypervisor sees it."""
@@ -40,6 +42,7 @@ class Node:
 
     def power_off(self) -> None:
         """Cut the power, without a shutdown."""
+        self._note_disruption()
         with (connection := self._connect()).inside():
             connection.power.off(self.name)
 
@@ -48,6 +51,7 @@ class Node:
 
     def pause(self) -> None:
         """Stop all of the node's processes; their memory and connections stay."""
+        self._note_disruption()
         self._connect().power.pause(self.name)
 
     def resume(self) -> None:
@@ -55,5 +59,7 @@ class Node:
 
     def set_link(self, *, up: bool) -> None:
         """Bring all of the node's network links up or down. They are up again after a restart."""
+        if not up:
+            self._note_disruption()
         with (connection := self._connect()).inside():
             connection.power.set_link(self.name, up=up)

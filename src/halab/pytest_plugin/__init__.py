@@ -46,7 +46,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.fixture
 def cloud(request: pytest.FixtureRequest) -> Iterator[Cloud]:
-    """A running halab.Cloud. Tests with the same stack share it; it is restored after a test that injects a fault."""
+    """A running halab.Cloud. Tests with the same stack share it; it is restored after a test that breaks it."""
     item = request.node
     try:
         asked = wanted(item)

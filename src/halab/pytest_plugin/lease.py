@@ -78,10 +78,12 @@ class Lease:
 
     @contextmanager
     def used(self, restore: bool | None) -> Iterator[None]:
-        """The block is one test."""
-        injections, self._earlier = self.cloud.injections, self._histories()
+        """The block is one test. Unless it says whether to `restore`, a fault or an unhealthy cloud decides that."""
+        faults_before, self._earlier = self._faults(), self._histories()
         yield
-        self.record = replace(self.record, dirty=self.cloud.injections > injections if restore is None else restore)
+        if restore is None:
+            restore = self._faults() > faults_before or not self._healthy()
+        self.record = replace(self.record, dirty=restore)
 
     def release(self) -> None:
         try:
@@ -128,6 +130,15 @@ class Lease:
         except HalabError as error:
             return f"{self.record.name} was not exported: {error}"
         return f"to start a copy of it on any host: halab snapshot import {file} --stack failed"
+
+    def _faults(self) -> int:
+        return self.cloud.injections + self.cloud.disruptions
+
+    def _healthy(self) -> bool:
+        try:
+            return self.cloud.status().healthy
+        except HalabError:
+            return False
 
     def _histories(self) -> set[Path]:
         return set(result.folder(Path(self.record.state), self.record.name).glob("*.history.jsonl"))

@@ -7,6 +7,7 @@ from pathlib import Path
 from halab.api import inputs
 from halab.errors import HalabError, RefusedError
 from halab.pytest_plugin import lease
+from halab.status import Report
 
 
 def note(line):
@@ -17,6 +18,7 @@ def note(line):
 class Cloud:
     def __init__(self, workspace):
         self.workspace, self.name, self.injections = workspace, workspace.stack, 0
+        self.disruptions, self.report = 0, Report(self.name, (), (), (), (), (), ())
 
     @classmethod
     @inputs.translated()
@@ -48,7 +50,9 @@ class Cloud:
     def close(self): ...
 
     def status(self):
-        raise HalabError("no node answers")
+        if self.report is None:
+            raise HalabError("no node answers")
+        return self.report
 
     def snapshot(self, name, *, as_it_is):
         note(f"save as_it_is={as_it_is}")
