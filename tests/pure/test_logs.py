@@ -18,7 +18,7 @@ from halab.components.variant import load
 from halab.stack import connection
 from halab.stack.console import log_file, plain
 from halab.stack.keys import Keys
-from halab.stack.remote import Remote, RemoteError
+from halab.stack.remote import Outcome, Remote, RemoteError
 from halab.stack.workspace import Workspace
 
 ROOT = Path(__file__).parents[2]
@@ -103,6 +103,30 @@ def test_a_bundle_that_cannot_be_written_is_one_line(
     said = capsys.readouterr().err
     assert said.count("\n") == 1
     assert "--bundle" in said
+
+
+@pytest.mark.parametrize(
+    "arguments", [["--unit", "haproxy"], ["controller-1", "--unit", "a b"], ["controller-1", "-u", ""]]
+)
+def test_a_unit_without_a_node_or_without_a_name_is_one_line(
+    workspace: Workspace, arguments: list[str], capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert run(["logs", *arguments]) == 2
+    said = capsys.readouterr().err
+    assert (said.count("\n"), "--unit" in said) == (1, True)
+
+
+def test_a_unit_s_log_is_masked_text_and_an_unknown_unit_is_refused(
+    workspace: Workspace, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def execute(nodes: Nodes, node: str, script: str, timeout: float) -> Outcome:
+        return Outcome(0, f"\x1b[2J[bold]{nodes.secret}\n", "") if "UNIT=haproxy" in script else Outcome(3, "", "")
+
+    monkeypatch.setattr(Nodes, "execute", execute, raising=False)
+    assert run(["logs", "controller-1", "--unit", "haproxy"]) == 0
+    assert capsys.readouterr().out == "[bold][secret]\n"
+    assert run(["logs", "controller-1", "--unit", "haproxi"]) == 2
+    assert "controller-1 has no such unit" in capsys.readouterr().err
 
 
 def test_the_console_s_log_is_shown_without_what_moves_a_terminal_s_cursor(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import re
 import tarfile
 import time
 from pathlib import Path
@@ -27,24 +28,34 @@ EPILOG = """Examples:
 
 ./halab logs controller-1                   its step logs and its journal of this boot and the previous one
 
+./halab logs controller-1 --unit haproxy    only what this systemd unit has logged
+
 ./halab logs --bundle halab-logs.tar.gz     runs, nodes, consoles and hypervisor; no secret in it"""
+
+_UNIT = re.compile(r"\w[\w.@:\\-]*", re.ASCII)
 
 
 def logs(
     node: Annotated[str | None, typer.Argument(metavar="NODE", help="A node's name.")] = None,
     bundle: Annotated[Path | None, options.output("Write a .tar.gz of everything there.")] = None,
+    unit: Annotated[str | None, typer.Option("--unit", "-u", metavar="UNIT", help="Only this unit's log.")] = None,
     lines: Annotated[int, typer.Option("--lines", "-n", min=1, help="Print this many lines of each log.")] = 100,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> None:
     found = options.deployed(stack)
     if node and bundle:
         raise RefusedError("NODE and --bundle: a bundle has the logs of all nodes; leave one of the two out")
+    if unit is not None and not node:
+        raise RefusedError(f"--unit: {unit!r}: it needs a NODE")
+    if unit is not None and not _UNIT.fullmatch(unit):
+        raise RefusedError(f"--unit: {unit!r}: the name of a systemd unit is needed")
     if bundle:
         _bundle(found, bundle, lines * 20)
     elif node:
         from halab.stack import logs, ssh
 
-        print(logs.of_node(found, ssh.node(found, node).name, lines), end="")
+        name = ssh.node(found, node).name
+        print(logs.of_unit(found, name, unit, lines) if unit else logs.of_node(found, name, lines), end="")
     elif runs := sorted(found.logs.glob("*.log"), key=lambda path: path.stat().st_mtime):
         print("\n".join(runs[-1].read_text(errors="replace").splitlines()[-lines:]))
         print(f"\n{runs[-1]}; {len(runs) - 1} earlier in {found.logs}")

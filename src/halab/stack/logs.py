@@ -5,17 +5,18 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import shlex
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
 from halab.components.variant import LabHost
-from halab.errors import HalabError
+from halab.errors import HalabError, RefusedError
 from halab.screen.progress import Reporter
 from halab.stack import masking
 from halab.stack.connection import Connection, connected
-from halab.stack.console import log_file, remote_log
+from halab.stack.console import log_file, plain, remote_log
 from halab.stack.hosts import shell
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
@@ -23,6 +24,8 @@ from halab.stack.workspace import Workspace
 #: Seconds for a node to send its logs.
 _TIMEOUT = 120.0
 _SCRIPT = Path(__file__).with_suffix(".sh")
+_UNIT_SCRIPT = Path(__file__).with_name("unit_log.sh")
+_NO_SUCH_UNIT = 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +39,21 @@ class Logs:
 
 def of_node(workspace: Workspace, node: str, lines: int) -> str:
     """The last `lines` of each of the node's logs."""
-    return connected(workspace, lambda connection: connection.remote.run(node, _script(lines)))
+    return _printable(workspace, connected(workspace, lambda connection: connection.remote.run(node, _script(lines))))
+
+
+def of_unit(workspace: Workspace, node: str, unit: str, lines: int) -> str:
+    """The last `lines` that a unit has logged. Raises RefusedError if the node has no such unit."""
+    script = f"export UNIT={shlex.quote(unit)} LINES_OF_EACH={lines}\n{_UNIT_SCRIPT.read_text()}"
+    done = connected(workspace, lambda connection: connection.remote.execute(node, script, timeout=_TIMEOUT))
+    if done.status == _NO_SUCH_UNIT:
+        raise RefusedError(f"--unit: {unit!r}: {node} has no such unit")
+    return _printable(workspace, done.stdout + done.stderr)
+
+
+def _printable(workspace: Workspace, log: str) -> str:
+    mask = masking.Mask.of(Keys.of(workspace).secrets, workspace.plan)
+    return mask(plain(log).encode()).decode()
 
 
 def _script(lines: int) -> str:

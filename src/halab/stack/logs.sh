@@ -23,4 +23,8 @@ if journalctl --quiet --boot=-1 --lines=0 2>/dev/null; then
     part journalctl --boot=-1 --no-pager --lines "$LINES_OF_EACH"
 fi
 part journalctl --boot --no-pager --lines "$LINES_OF_EACH"
+# Last, where a reader looks first: the units that have failed in this boot (the id of that message), and do not run.
+for unit in $(journalctl --boot --output cat --output-fields UNIT MESSAGE_ID=d9b373ed55a64feb8242e02dbe79a49c | sort -u); do
+    systemctl is-active --quiet "$unit" || part journalctl --boot --no-pager --lines 30 --unit "$unit"
+done
 exit 0
