@@ -44,6 +44,8 @@ ADMINISTRATOR = Account("admin", Service.KEYSTONE, ADMIN)
 #: The account of halab's own checks and steps, with the admin role in `PROJECT`.
 HALAB = Account("halab", Service.KEYSTONE, "KEYSTONE_HALAB")
 PROJECT = "admin"
+#: The id of the project halab-checks, in which `HALAB` has only the role member, like an ordinary user.
+MEMBER_PROJECT = "68616c61622d68616c61622d68616c61"
 #: It makes the users of heat's stacks, in a domain that is there for them.
 STACK_ADMIN = Account("heat_domain_admin", Service.HEAT, "HEAT_DOMAIN", "68656174686561746865617468656174")
 
@@ -109,6 +111,7 @@ def catalog(topology: Topology) -> str:
             "admin": ADMINISTRATOR.name,
             "own": HALAB.name,
             "project": PROJECT,
+            "member_project": MEMBER_PROJECT,
             "users": [
                 {"name": account.name, "domain": account.domain, "secret": account.secret} for account in _accounts()
             ],

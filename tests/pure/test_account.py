@@ -36,7 +36,7 @@ def test_checks_use_admin_on_an_older_release_s_cloud_until_up_has_added_the_acc
     assert account.login(workspace) == account.Login("admin", secrets.value(keystone.ADMIN), "admin")
     deployed(workspace, BOOTSTRAP.script())
     found = account.login(workspace)
-    assert found == account.Login("halab", secrets.value(keystone.HALAB.secret), "admin")
+    assert found == account.Login("halab", secrets.value(keystone.HALAB.secret), "admin", member=True)
     assert found.password not in repr(found)
 
 
@@ -47,6 +47,15 @@ def test_a_cloud_whose_state_is_in_another_backend_has_the_account_once_the_prog
     assert account.login(workspace).user == "admin"
     account.note(workspace)
     assert account.login(workspace).user == "halab"
+
+
+def test_checks_are_no_ordinary_member_on_a_cloud_that_has_the_account_but_not_its_project(
+    workspace: Workspace,
+) -> None:
+    Keys.create(workspace.stack, workspace.state)
+    deployed(workspace, BOOTSTRAP.script().replace(keystone.MEMBER_PROJECT, ""))
+    login = account.login(workspace)
+    assert (login.user, login.member_request()) == ("halab", login.request())
 
 
 def test_a_stack_that_is_not_up_has_no_login(workspace: Workspace) -> None:

@@ -17,6 +17,7 @@ import pytest
 from rich.console import Console
 
 from halab import status
+from halab.components.recipe import PLAIN_CLIENTS
 from halab.components.topology import Topology, derive
 from halab.components.variant import Service, load
 from halab.stack.remote import RemoteError
@@ -418,6 +419,7 @@ def test_every_reason_has_a_command(topology: Topology, reason: Reason) -> None:
         "status",
         "env",
         "doctor",
+        "verify",
     }
 
 
@@ -443,7 +445,7 @@ def test_programs_that_hang_on_a_node_time_out_together_and_the_rest_is_answered
     for name, body in programs.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{body}\n")
         (tmp_path / name).chmod(0o755)
-    text, began = script(topology, topology.node("controller-1"), 2), time.monotonic()
+    text, began = PLAIN_CLIENTS + script(topology, topology.node("controller-1"), 2), time.monotonic()
     environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
     done = subprocess.run(["bash", "-s"], input=text, capture_output=True, text=True, timeout=60, env=environment)
     assert (done.returncode, time.monotonic() - began < 8) == (0, True)

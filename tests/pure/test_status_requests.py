@@ -18,7 +18,7 @@ from halab.components.services.openstack import Api
 from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.stack.account import Login
-from halab.status import Reason, apis, clients
+from halab.status import Reason, apis, brokers, clients
 from halab.status.answers import Reply
 from halab.status.poll import request_timeout
 from halab.status.session import Session
@@ -32,7 +32,7 @@ REQUESTS: dict[str, Request] = {
     "galera": lambda port: clients.galera_check(HOST, port),
     "memcached": lambda port: clients.memcached(HOST, port),
     "redis": lambda port: clients.redis(HOST, port, port, "secret", "cloud"),
-    "publish": lambda port: asyncio.to_thread(clients.publish, HOST, port, "user", "secret", 0.3),
+    "publish": lambda port: asyncio.to_thread(brokers.Client(port, "user", "secret", 0.3).publish, HOST),
 }
 
 
@@ -117,11 +117,12 @@ def test_a_name_server_that_does_not_know_the_name_has_failed() -> None:
     async def request() -> Reply:
         transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(Echo, (HOST, 0))
         try:
-            return await clients.within(30, clients.dns(HOST, transport.get_extra_info("sockname")[1], "a.halab"))
+            port = transport.get_extra_info("sockname")[1]
+            return await clients.within(30, clients.dns(HOST, port, {"a.halab": "10.0.0.5"}))
         finally:
             transport.close()
 
-    assert asyncio.run(request()) == Reply("does not resolve a.halab", Reason.REQUEST_FAILED)
+    assert asyncio.run(request()) == Reply("does not resolve a.halab to 10.0.0.5", Reason.REQUEST_FAILED)
 
 
 class Cloud:

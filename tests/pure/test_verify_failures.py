@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from halab.components.secrets import Secrets
-from halab.components.services.keystone import ADMIN
+from halab.components.services.keystone import ADMIN, MEMBER_PROJECT
 from halab.components.topology import Topology, derive
 from halab.components.variant import load
 from halab.status.model import Health, Member, Reason
@@ -176,6 +176,7 @@ CASES = (
          Answers("GET .*/file", 204, b"", SECOND)),
     case(apis.image, _IMAGE, "controller-1 answered 413 to the upload", Answers("PUT .*/file", 413),
          Answers("GET .*/file", 204, b"")),
+    case(apis.image, _IMAGE, "controller-3 answered 403 to a new image", Answers("POST /v2/images", 403, node=THIRD)),
     *(
         case(keys.repositories, f"keystone: the same {kind} keys on every node", evidence, wrong)
         for kind in ("fernet", "credential")
@@ -324,6 +325,15 @@ def test_a_token_is_validated_under_a_text_that_no_cache_has(connect: Connect) -
     assert {request.headers["X-Subject-Token"] for request in validations} == {"gAAAAAtoken="}
 
 
+def test_the_image_is_uploaded_by_an_ordinary_member_and_through_every_backend(connect: Connect) -> None:
+    cloud = Cloud(stack("collapsed"))
+    connected = connect(cloud)
+    assert check(replace(connected, login=replace(connected.account, member=True)), apis.image).ok
+    last_login = [request for request in cloud.requests if request.path == "/v3/auth/tokens"][-1]
+    assert last_login.body["auth"]["scope"] == {"project": {"id": MEMBER_PROJECT}}
+    assert len({request.host for request in cloud.requests if request.method == "PUT"}) == 3
+
+
 def test_a_check_that_hangs_on_an_unhealthy_cloud_is_ended_and_removes_what_it_made(connect: Connect) -> None:
     events = []
 
@@ -382,7 +392,9 @@ def test_the_writer_is_the_member_with_the_sessions_and_only_other_members_lose_
     assert found.evidence == "controller-3 has 3 sessions of glance, keystone, placement"
     found = failure(connect, database.one_writer, Prints("PROCESSLIST", r"\A", "glance\n" * 9, (FIRST,)))
     assert found.evidence.endswith("the VIP leads to controller-3")
-    assert found.advice.startswith(f"./halab ssh --stack collapsed {FIRST} -- \"mariadb -e 'KILL USER glance'\" (")
+    assert found.advice.startswith(
+        f"./halab ssh --stack collapsed {FIRST} -- \"mariadb --no-defaults -e 'KILL USER glance'\" ("
+    )
 
 
 @pytest.mark.parametrize(("question", "kind"), [(replication.schemas, "table"), (replication.accounts, "loaded")])

@@ -66,8 +66,22 @@ def own_account(name: str, project: str) -> Iterator[str]:
     yield f"INSERT IGNORE INTO system_assignment SELECT {system}, id, 0 FROM role WHERE {role}"
 
 
+def own_membership(project_id: str) -> Iterator[str]:
+    """The project in which halab's user is an ordinary member."""
+    yield (
+        "INSERT IGNORE INTO project (id, name, extra, description, enabled, domain_id, parent_id, is_domain) "
+        f"VALUES ('{project_id}', 'halab-checks', '{{}}', 'Used by halab', 1, 'default', 'default', 0)"
+    )
+    yield f"UPDATE project SET enabled = 1 WHERE id = '{project_id}'"
+    yield (
+        f"INSERT IGNORE INTO assignment SELECT 'UserProject', '{_HALAB}', project.id, role.id, 0 FROM project, role "
+        f"WHERE project.id = '{project_id}' AND role.name = 'member' AND role.domain_id = '<<null>>'"
+    )
+
+
 def accounts(wanted: Mapping[str, Any], passwords: Mapping[str, str]) -> Iterator[str]:
     yield from own_account(wanted["own"], wanted["project"])
+    yield from own_membership(wanted["member_project"])
     tables = "user JOIN local_user ON user_id = user.id JOIN password ON local_user_id = local_user.id"
     for user in wanted["users"]:
         name, secret = user["name"], user["secret"]

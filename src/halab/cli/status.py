@@ -13,7 +13,8 @@ from halab.errors import DONE, FAILED
 HELP = options.prose(
     """Show the cloud's health: nodes, VIP owners, services, fence devices, gateway.
 
-Polls all nodes at once with cheap requests. ./halab verify is the thorough check.
+Polls all nodes at once with a user's requests, and shows the last error and the drift of failed members.
+./halab verify is the thorough check.
 
 With --drift it lists instead how the nodes differ from the stack file of the last up: generated files, units, the CIB
 and package versions. ./halab up --repair undoes that."""

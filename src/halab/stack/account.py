@@ -15,11 +15,15 @@ from halab.stack.workspace import Workspace, write_text
 
 @dataclass(frozen=True, slots=True)
 class Login:
-    """A user with the admin role in a project; both are in the domain `default`."""
+    """A user with the admin role in a project; both are in the domain `default`.
+
+    `member`: it is also an ordinary member of halab's own project, which the clouds of older releases lack.
+    """
 
     user: str
     password: str = field(repr=False)
     project: str
+    member: bool = False
 
     def request(self, token: str = "") -> dict[str, Any]:
         """The body of a request for a token in the project: by the password, or in exchange for `token`."""
@@ -29,29 +33,40 @@ class Login:
         identity = {"methods": [method], method: proof}
         return {"auth": {"identity": identity, "scope": {"project": {"name": self.project, "domain": domain}}}}
 
+    def member_request(self) -> dict[str, Any]:
+        """The same by the password, with the rights of an ordinary member if the account can have those alone."""
+        if not self.member:
+            return self.request()
+        identity = self.request()["auth"]["identity"]
+        return {"auth": {"identity": identity, "scope": {"project": {"id": keystone.MEMBER_PROJECT}}}}
+
 
 def login(workspace: Workspace) -> Login:
     """halab's own account; admin's on a cloud of an older release, until `up` has added the account.
 
     Raises RefusedError for a stack without keys.
     """
-    account = keystone.HALAB if _has_account(workspace) else keystone.ADMINISTRATOR
-    return Login(account.name, Keys.of(workspace).secrets.value(account.secret), keystone.PROJECT)
+    scripts = _bootstrap_scripts(workspace)
+    marker = _marker(workspace)
+    has_account = keystone.HALAB.secret in scripts if scripts else marker.exists()
+    is_member = has_account and keystone.MEMBER_PROJECT in (scripts or marker.read_text())
+    account = keystone.HALAB if has_account else keystone.ADMINISTRATOR
+    return Login(account.name, Keys.of(workspace).secrets.value(account.secret), keystone.PROJECT, is_member)
 
 
 def note(workspace: Workspace) -> None:
     """Record that the cloud has the account: a plain `pulumi up` may keep its state where halab cannot read it."""
-    write_text(_marker(workspace), f"{keystone.HALAB.name}\n")
+    write_text(_marker(workspace), f"{keystone.HALAB.name}\n{keystone.MEMBER_PROJECT}\n")
 
 
 def _marker(workspace: Workspace) -> Path:
     return workspace.paths.keys / "account"
 
 
-def _has_account(workspace: Workspace) -> bool:
-    scripts = [
+def _bootstrap_scripts(workspace: Workspace) -> str:
+    """The text of the steps that made the accounts; "" if the state is out of reach."""
+    return "".join(
         str(properties(resource).get("stdin"))
         for resource in Deployed.of(workspace).resources
         if name_of(resource.get("urn", "")).startswith("keystone.bootstrap@")
-    ]
-    return any(keystone.HALAB.secret in script for script in scripts) if scripts else _marker(workspace).exists()
+    )

@@ -2,22 +2,42 @@
 
 from __future__ import annotations
 
+from halab.components.services import APIS
 from halab.components.topology import Topology
 from halab.components.variant import Service
-from halab.status.model import Reason, Report, Trouble
+from halab.status.model import DIAGNOSED, Reason, Report, Trouble
+from halab.status.script import UNITS, mounts, unit_of
 
 _DEFAULT_STACK = "collapsed"
+_NOT_RUNNING = (Reason.CLUSTER_STOPPED, Reason.RESOURCE_FAILED, Reason.RESOURCE_STOPPED, Reason.UNIT_STOPPED)
 
 
 def next_command(topology: Topology, report: Report) -> str:
     """The command that addresses the report's first cause, with a short reason; "" for a healthy cloud."""
     if not report.causes:
         return ""
-    command, why = _advice(topology, report, report.causes[0])
+    cause = report.causes[0]
+    command, why = _from_diagnosis(report, cause) or _advice(topology, report, cause)
     if report.stack != _DEFAULT_STACK:
         head, dashes, tail = command.partition(" -- ")
         command = f"{head} --stack {report.stack}{dashes}{tail}"
     return f"./halab {command} ({why})"
+
+
+def _from_diagnosis(report: Report, cause: Trouble) -> tuple[str, str] | None:
+    """Starting a unit again does not help while its files are wrong, or the cause of its error remains."""
+    diagnosis = next((diagnosis for diagnosis in report.diagnoses if diagnosis.node == cause.node), None)
+    if diagnosis is None or cause.reason not in DIAGNOSED:
+        return None
+    if diagnosis.repairable:
+        return "up --repair", f"undoes the drift on {cause.node}"
+    if cause.reason in (Reason.FORBIDDEN, Reason.KEYS_DIFFER):
+        return None
+    for error in diagnosis.errors:
+        if not cause.subject or error.unit == unit_of(cause.subject):
+            then = "; when they are fixed, up --repair starts it" if cause.reason in _NOT_RUNNING else ""
+            return f"logs {cause.node} --unit {error.unit}", f"shows its errors{then}"
+    return None
 
 
 def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, str]:
@@ -54,14 +74,29 @@ def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, st
             return "up --repair", "restores the cluster's settings"
         case Reason.CLUSTER_STOPPED | Reason.UNIT_STOPPED | Reason.NOT_MOUNTED:
             return "up --repair", "starts the units that are stopped"
-        case Reason.LOGIN_REFUSED:
+        case Reason.LOGIN_REFUSED | Reason.ROLE_MISSING:
             return "up --repair", "restores halab's account"
+        case Reason.ENDPOINT_WRONG:
+            return "up --repair", "restores the stack's endpoints in the catalog"
+        case Reason.ENDPOINT_ADDED:
+            return "env -- openstack endpoint list", "shows the id of the added endpoint, to correct or delete it"
+        case Reason.KEYS_DIFFER:
+            return "verify --only keys", "compares the fernet keys, and prints the command that copies them"
+        case Reason.FORBIDDEN:
+            folder = next((f"/etc/{api.user}" for api in APIS if api.service == subject), "/etc")
+            why = "lists its policy files; if the roles lack reader, see openstack implied role list"
+            return f"{on_node} find {folder} -type f -path '*policy*' -ls", why
+        case Reason.STORE_READ_ONLY:
+            folder = mounts(topology).get(Service(subject), "/") if subject else "/"
+            return f"{on_node} 'findmnt {folder}; ls -ld {folder}'", "shows the mount's options and the folder's owner"
+        case Reason.SPLIT:
+            return f"{on_node} systemctl restart rabbitmq-server", "it rejoins, and loses what only it has"
         case Reason.NO_PRIMARY:
             return "recover", "gives the database a primary component"
         case Reason.RESOURCE_STOPPED:
             return f"{in_cluster} crm_mon -1 --inactive --pending --failcounts", "shows what Pacemaker is doing"
         case Reason.NOT_WRITABLE:
-            return f"{on_node} mysqladmin processlist", "shows the client that holds a lock"
+            return f"{on_node} mysqladmin --no-defaults processlist", "shows the client that holds a lock"
         case Reason.ALARM:
             return f"{on_node} rabbitmq-diagnostics alarms", "names the alarm and its node"
         case Reason.CEPH_WARNING:
@@ -76,4 +111,6 @@ def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, st
             return f"env -- openstack server event list {subject}", "shows the step that failed; a hard reboot may help"
         case Reason.VIP_UNHELD | Reason.VIP_DUPLICATED:
             node = cause.node or topology.running(Service.HAPROXY)[0].name
+    if cause.reason in DIAGNOSED and any(unit_of(subject) in units for units in UNITS.values()):
+        return f"logs {node} --unit {unit_of(subject)}", "shows the unit's log"
     return f"logs {node}", "shows the node's journal"

@@ -65,9 +65,12 @@ class NodeAnswer:
 @dataclass(frozen=True, slots=True)
 class CloudAnswer:
     """`vips`: a request through its VIP, by service. `reporting`: whether a worker has reported in, by binary and host,
-    as the service lists have it; `listed`: the services whose list was read. `stranded`: instances that run nowhere."""
+    as the service lists have it; `listed`: the services whose list was read. `stranded`: instances that run nowhere.
+    `endpoints`: why the catalog does not lead to a service. `brokers`: why a member of RabbitMQ is cut off, by node."""
 
     vips: Mapping[str, Reply] = field(default_factory=dict)
     reporting: Mapping[tuple[str, str], bool] = field(default_factory=dict)
     listed: frozenset[str] = frozenset()
     stranded: tuple[Trouble, ...] = ()
+    endpoints: Mapping[str, Reply] = field(default_factory=dict)
+    brokers: Mapping[str, Reply] = field(default_factory=dict)

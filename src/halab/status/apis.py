@@ -9,13 +9,13 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
-from halab.components.services import APIS, horizon
+from halab.components.services import APIS, horizon, openstack
 from halab.components.services.files.evacuator import FINISH
 from halab.components.services.openstack import KEYSTONE, NOVA, Api
 from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 from halab.stack.account import Login
-from halab.status import clients
+from halab.status import catalog, clients, users
 from halab.status.answers import Reply
 from halab.status.model import Reason, Trouble
 from halab.status.session import Session, Token
@@ -34,39 +34,88 @@ _REFUSED = Reply("refuses a valid token (HTTP 401)", Reason.REQUEST_FAILED)
 
 @dataclass
 class Apis:
-    """One poll of the APIs on `nodes`. The fields after `timeout` are its results; `replies` by service and node."""
+    """One poll of the APIs on `nodes`. With a `client` it goes an ordinary user's way; without, admin lists things.
+
+    The fields after `client` are its results: `replies` by service and node; `through_vip` and `endpoints`, the
+    failures of the stack's own URLs and of edited ones, by service.
+    """
 
     topology: Topology
     nodes: tuple[Node, ...]
     session: Session
     login: Callable[[], Login]
     timeout: float
+    client: catalog.Client | None = None
     replies: dict[tuple[str, str], Reply] = field(default_factory=dict)
+    through_vip: dict[str, Reply] = field(default_factory=dict)
+    endpoints: dict[str, Reply] = field(default_factory=dict)
     reporting: dict[tuple[str, str], bool] = field(default_factory=dict)
     listed: set[str] = field(default_factory=set)
     stranded: list[Trouble] = field(default_factory=list)
 
     async def poll(self, obstacle: Callable[[Api], Awaitable[str]]) -> None:
         """`obstacle`: the broken dependency of an API, or "". A request would only hang, and hold a thread there."""
-        why, token = await obstacle(KEYSTONE), None
-        if not why:
-            token = await self._keystone()
-            why = "" if token else "keystone issues no token"
+        if why := await obstacle(KEYSTONE):
+            self._skip(AUTHENTICATED, why)
+            return
+        if (admin := await self._keystone()) is None:
+            self._skip(AUTHENTICATED, "keystone issues no token")
+            return
+        user = users.User(self._not_failed(KEYSTONE), self.login(), self.timeout) if self.client else None
 
-        async def one(api: Api) -> None:
-            if hindered := why or await obstacle(api):
-                for node in self._members(api):
-                    skipped = Reply(f"not checked: {hindered}", Reason.NOT_CHECKED)
-                    self.replies.setdefault((api.service, node.name), skipped)
-            elif token and api is not KEYSTONE:
-                await self._request(api, token, self._members(api))
-                await self._list(api, token)
+        async def check(api: Api) -> None:
+            if api is KEYSTONE:
+                await self._check_keystone(admin, user)
+            elif why := await obstacle(api):
+                self._skip([api], why)
+                return
+            else:
+                await self._check_backends(api, admin, user)
+            await asyncio.gather(self._list(api, admin), self._check_endpoints(api, admin, user))
 
-        async def rest() -> None:
-            if token and self._unverified:
-                await self._request(KEYSTONE, token, self._unverified)
+        await asyncio.gather(*(check(api) for api in AUTHENTICATED if self._members(api)))
 
-        await asyncio.gather(rest(), *(one(api) for api in AUTHENTICATED if self._members(api)))
+    def _skip(self, apis: Iterable[Api], why: str) -> None:
+        for api in apis:
+            for node in self._members(api):
+                self.replies.setdefault((api.service, node.name), Reply(f"not checked: {why}", Reason.NOT_CHECKED))
+
+    async def _check_keystone(self, admin: Token, user: users.User | None) -> None:
+        if user is None:
+            await self._request(KEYSTONE, admin, self._unverified, KEYSTONE.listing)
+            return
+        await user.log_in_everywhere()
+        self.replies |= {(KEYSTONE.service, node): reply for node, reply in user.replies.items()}
+
+    async def _check_backends(self, api: Api, admin: Token, user: users.User | None) -> None:
+        if user is None or api in users.ADMIN_ONLY:
+            await self._request(api, admin, self._members(api), api.listing)
+            return
+        requests = [
+            self._request(api, await user.token(number) or admin, [node], users.listing(api))
+            for number, node in enumerate(self._members(api))
+        ]
+        await asyncio.gather(*requests)
+
+    async def _check_endpoints(self, api: Api, admin: Token, user: users.User | None) -> None:
+        """Only while every backend answers: HAProxy could pass the request to one that has failed."""
+        if self.client is None or user is None or (own := await user.token()) is None:
+            return
+        edits = list(catalog.edits(self.topology, api, own))
+        token = admin if api in users.ADMIN_ONLY else own
+        all_answer = self._not_failed(api) == self._members(api)
+        if not all_answer:
+            edits = [edit for edit in edits if not edit.url]
+        if failure := await self.client.check_edits(api, edits, token):
+            self.endpoints[api.service] = failure
+        elif all_answer:
+            url = token.expand(openstack.interfaces(self.topology, api, api.path)["public"])
+            if (reply := await self.client.follow(api, url, token)).reason:
+                self.through_vip[api.service] = reply
+
+    def _not_failed(self, api: Api) -> list[Node]:
+        failed = {node for (service, node), reply in self.replies.items() if service == api.service and reply.reason}
+        return [node for node in self._members(api) if node.name not in failed]
 
     def _members(self, api: Api) -> list[Node]:
         return [node for node in self.nodes if api.service in node.services]
@@ -79,7 +128,7 @@ class Apis:
         """The token of an earlier poll unless keystone has stopped accepting it; else a new one."""
         members = self._members(KEYSTONE)
         if token := self.session.token:
-            await self._request(KEYSTONE, token, members)
+            await self._request(KEYSTONE, token, members, KEYSTONE.listing)
             replies = list(self.replies.values())
             if _REFUSED not in replies or any(reply.reason is None for reply in replies):
                 return token if any(reply.reason is None for reply in replies) else None
@@ -91,16 +140,14 @@ class Apis:
         return self.session.token
 
     async def _get(self, api: Api, node: Node, token: Token, path: str) -> clients.Response:
-        path = path.replace("%(project_id)s", token.project)
-        response = await clients.http(str(node.ip), api.port, path, {"X-Auth-Token": token.value})
+        response = await clients.http(str(node.ip), api.port, token.expand(path), {"X-Auth-Token": token.value})
         if response.status == 401:
             raise clients.RequestError(_REFUSED)
         return response
 
-    async def _request(self, api: Api, token: Token, nodes: Iterable[Node]) -> None:
+    async def _request(self, api: Api, token: Token, nodes: Iterable[Node], listing: str) -> None:
         async def request(node: Node) -> Reply:
-            clients.accepted(await self._get(api, node, token, api.listing))
-            return Reply("answers")
+            return clients.listed(await self._get(api, node, token, listing), token.expand(listing), token.roles)
 
         async def record(node: Node) -> None:
             self.replies[api.service, node.name] = await clients.within(self.timeout, request(node))
@@ -109,7 +156,7 @@ class Apis:
 
     async def _list(self, api: Api, token: Token) -> None:
         """From one backend only: concurrent listings of neutron's agents make live agents look dead for a moment."""
-        answering = [node for node in self._members(api) if self.replies[api.service, node.name].reason is None]
+        answering = self._not_failed(api)
         if api.service not in _LISTS or not answering:
             return
         node, (listing, name, alive) = answering[0], _LISTS[api.service]

@@ -9,8 +9,7 @@ import os
 import socket
 import ssl
 import struct
-from collections.abc import Awaitable, Mapping
-from contextlib import suppress
+from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -57,9 +56,11 @@ async def within(timeout: float, request: Awaitable[Reply]) -> Reply:
         return failure(error, timeout)
 
 
-async def _exchange(host: str, port: int, request: bytes, tls: ssl.SSLContext | None = None) -> bytes:
+async def _exchange(
+    host: str, port: int, request: bytes, tls: ssl.SSLContext | None = None, name: str | None = None
+) -> bytes:
     """Everything that the server sends until it closes the connection."""
-    reader, writer = await asyncio.open_connection(host, port, ssl=tls)
+    reader, writer = await asyncio.open_connection(host, port, ssl=tls, server_hostname=name if tls else None)
     try:
         writer.write(request)
         return await reader.read()
@@ -74,20 +75,25 @@ async def http(
     headers: Mapping[str, str] | None = None,
     body: Any = None,
     tls: ssl.SSLContext | None = None,
+    name: str | None = None,
 ) -> Response:
-    """A GET, or a POST of `body` as JSON. HTTP/1.0 has no chunks, and unlike a thread this can be cancelled."""
+    """A GET, or a POST of `body` as JSON. HTTP/1.0 has no chunks, and unlike a thread this can be cancelled.
+
+    `name`: the host as a URL names it, for the certificate and the Host header.
+    """
     data = b"" if body is None else json.dumps(body).encode()
-    sent = {"Host": f"{host}:{port}", "Accept": "application/json, */*", "Connection": "close", **(headers or {})}
+    sent = {"Host": f"{name or host}:{port}", "Accept": "application/json, */*", "Connection": "close"}
+    sent |= headers or {}
     if data:
         sent |= {"Content-Type": "application/json", "Content-Length": str(len(data))}
-    lines = [f"{'POST' if data else 'GET'} {path} HTTP/1.0", *(f"{name}: {value}" for name, value in sent.items())]
-    answer = await _exchange(host, port, "\r\n".join((*lines, "", "")).encode() + data, tls)
+    lines = [f"{'POST' if data else 'GET'} {path} HTTP/1.0", *(f"{key}: {value}" for key, value in sent.items())]
+    answer = await _exchange(host, port, "\r\n".join((*lines, "", "")).encode() + data, tls, name)
     head, _, content = answer.partition(b"\r\n\r\n")
     first, *fields = head.decode("latin-1").split("\r\n")
     if not first.startswith("HTTP/"):
         raise ValueError("closes the connection without an HTTP response")
     pairs = (field.partition(":") for field in fields)
-    return Response(int(first[9:12]), {name.lower(): value.strip() for name, _, value in pairs}, content)
+    return Response(int(first[9:12]), {key.lower(): value.strip() for key, _, value in pairs}, content)
 
 
 def accepted(response: Response) -> Response:
@@ -95,6 +101,15 @@ def accepted(response: Response) -> Response:
     if response.status // 100 != 2:
         raise RequestError(Reply(f"answers HTTP {response.status}", Reason.REQUEST_FAILED))
     return response
+
+
+def listed(response: Response, path: str, roles: Sequence[str]) -> Reply:
+    """The outcome of a GET with a token that has these roles. Raises RequestError."""
+    if response.status == 403:
+        user = f"a user with the roles {', '.join(roles)}" if roles else "admin"
+        return Reply(f"forbids GET {path.partition('?')[0]} to {user} (HTTP 403)", Reason.FORBIDDEN)
+    accepted(response)
+    return Reply("answers")
 
 
 async def page(host: str, port: int, path: str, headers: Mapping[str, str] | None = None) -> Reply:
@@ -151,41 +166,22 @@ async def redis(host: str, port: int, sentinel_port: int, password: str, master:
     return Reply("replica") if "master_link_status:up" in replication else Reply("has no master", Reason.NOT_SYNCED)
 
 
-async def dns(host: str, port: int, name: str) -> Reply:
-    """A query for the name's address (RFC 1035, 4.1)."""
+async def dns(host: str, port: int, addresses: Mapping[str, str]) -> Reply:
+    """Each of the names has to resolve to its address."""
+    for name, address in addresses.items():
+        if socket.inet_aton(address) not in await _resolve(host, port, name):
+            raise ValueError(f"does not resolve {name} to {address}")
+    return Reply("answers")
+
+
+async def _resolve(host: str, port: int, name: str) -> bytes:
+    """The response to a query for the name's address (RFC 1035, 4.1)."""
     labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
     loop = asyncio.get_running_loop()
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) as wire:
         wire.connect((host, port))
         wire.send(struct.pack("!6H", 1, 0, 1, 0, 0, 0) + labels + struct.pack("!BHH", 0, 1, 1))
-        answer = await loop.sock_recv(wire, 512)
-    if not int.from_bytes(answer[6:8]):
-        raise ValueError(f"does not resolve {name}")
-    return Reply("answers")
-
-
-def publish(host: str, port: int, user: str, password: str, timeout: float) -> Reply:
-    """Publishes a confirmed message that no queue receives. Blocks."""
-    import amqp  # type: ignore[import-untyped]
-
-    def blocked(_: str) -> None:
-        raise RequestError(Reply("a memory or disk alarm blocks publishers", Reason.ALARM))
-
-    # RabbitMQ does not read from a blocked connection: only a heartbeat that fails tells it that the client has gone.
-    connection = amqp.Connection(f"{host}:{port}", user, password, connect_timeout=timeout, heartbeat=60)
-    connection.on_blocked = blocked
-    try:
-        connection.connect()
-        connection.transport.sock.settimeout(timeout)
-        channel = connection.channel()
-        channel.basic_publish_confirm(amqp.Message("1"), routing_key="halab-status", timeout=timeout)
-        connection.close()
-    except (OSError, RequestError, amqp.AMQPError, amqp.exceptions.MessageNacked) as error:
-        return failure(error, timeout)
-    finally:
-        with suppress(OSError):
-            connection.collect()
-    return Reply("publishes")
+        return await loop.sock_recv(wire, 512)
 
 
 def query(host: str, port: int, user: str, password: str, ca: Path, timeout: float) -> Reply:

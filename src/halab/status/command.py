@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import ssl
 from collections import defaultdict
 from collections.abc import Mapping
 from dataclasses import replace
-from functools import partial
+from functools import cache, partial
 
 from halab.errors import HalabError
 from halab.stack import account, nodes, starved
@@ -14,7 +15,7 @@ from halab.stack.connection import Connection, stamps
 from halab.stack.keys import Keys
 from halab.stack.remote import Remote
 from halab.stack.workspace import Workspace
-from halab.status import assess, pacing
+from halab.status import assess, catalog, pacing
 from halab.status.advice import next_command
 from halab.status.answers import NodeAnswer
 from halab.status.apis import Apis
@@ -26,8 +27,10 @@ from halab.status.session import Session
 LASTING = (
     *(Reason.MAINTENANCE, Reason.STANDBY, Reason.FENCING_OFF, Reason.UNMANAGED, Reason.DISABLED, Reason.BANNED),
     *(Reason.RESOURCE_MISSING, Reason.LOGIN_REFUSED, Reason.INSTANCE_STRANDED),
+    *(Reason.ENDPOINT_WRONG, Reason.ENDPOINT_ADDED, Reason.ROLE_MISSING, Reason.FORBIDDEN),
 )
 _GRACE = 30.0
+_ONLY_ADMIN = "the APIs were checked as admin only; ./halab up adds the project in which halab is an ordinary member"
 #: This process's token and last answers for each cloud, by `_identity`.
 _SESSIONS: defaultdict[object, Session] = defaultdict(Session)
 _ANSWERS: dict[object, Mapping[str, NodeAnswer]] = {}
@@ -46,17 +49,25 @@ async def poll(connection: Connection, spacing: float = 0.0) -> tuple[Mapping[st
 async def ask(
     workspace: Workspace, remote: Remote, vms: Mapping[str, str], spacing: float = 0.0
 ) -> tuple[Mapping[str, NodeAnswer], Report]:
-    """One poll: what each node answered, and what it means. `vms`: libvirt's state of each node."""
+    """One poll: what each node answered, and what it means. `vms`: libvirt's state of each node.
+
+    With a `spacing` the poll is gentle, and does not go an ordinary user's way.
+    """
     topology, cloud = workspace.topology, _identity(workspace)
     timeout = stretched(usual_timeout(workspace), _ANSWERS.get(cloud, {}).values())
     running = tuple(node for node in topology.nodes if vms.get(node.name) == "running")
-    apis = Apis(topology, running, _SESSIONS[cloud], lambda: account.login(workspace), timeout)
-    answers, shared = await Poll(topology, remote, Keys.of(workspace), vms, timeout, spacing).collect(apis)
+    keys, login = Keys.of(workspace), cache(lambda: account.login(workspace))
+    tls = ssl.create_default_context(cafile=str(keys.ca))
+    client = None if spacing else catalog.Client(topology, tls, timeout)
+    apis = Apis(topology, running, _SESSIONS[cloud], login, timeout, client)
+    answers, shared = await Poll(topology, remote, keys, tls, vms, timeout, spacing).collect(apis)
     _ANSWERS[cloud], record = answers, workspace.record()
     proofs = record.fenced if record else {}
     report = assess.report(topology, answers, proofs, shared, containers=nodes.contained(workspace))
-    danger = starved.check(topology)
-    return answers, replace(report, warnings=(f"{danger.seen}; {danger.fix}",) if danger else ())
+    warnings = [f"{danger.seen}; {danger.fix}"] if (danger := starved.check(topology)) else []
+    if client and not login().member:
+        warnings.append(_ONLY_ADMIN)
+    return answers, replace(report, warnings=tuple(warnings))
 
 
 def usual_timeout(workspace: Workspace) -> float:

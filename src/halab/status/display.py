@@ -55,6 +55,7 @@ def screen(report: Report) -> RenderableType:
     parts += [Text(f"  {text}") for text in listed]
     if len(troubles) > len(listed):
         parts.append(Text(f"  and {len(troubles) - len(listed)} more, which --json lists"))
+    parts += [Text(f"  {line}") for line in report.explanations]
     return Group(*parts)
 
 

@@ -62,13 +62,15 @@ frozen() {
 if [ "$MEMBER" = yes ]; then aside limited crm crm_mon -1 --inactive --output-as=xml; fi
 aside units
 for folder in $MOUNTS; do
-    # shellcheck disable=SC2016
-    aside limited "mount $folder" sh -c 'mountpoint -q "$0" && stat -f -c mounted "$0"' "$folder"
+    # The folders are /var/lib/USER/...
+    user=${folder#/var/lib/}
+    aside limited "mount $folder" sh -c 'mountpoint -q "$0" && stat -f -c mounted "$0" &&
+        { setpriv --reuid "$1" --regid "$1" --init-groups test -w "$0" || echo read-only; }' "$folder" "${user%%/*}"
 done
 for service in $SERVICES; do
     case $service in
         galera)
-            aside limited galera mysql -N -B -e "SHOW GLOBAL STATUS WHERE Variable_name IN \
+            aside limited galera "${OWN_MYSQL[@]}" -N -B -e "SHOW GLOBAL STATUS WHERE Variable_name IN \
                 ('wsrep_local_state_comment', 'wsrep_cluster_size', 'wsrep_cluster_status')"
             ;;
         haproxy) aside haproxy_statistics ;;

@@ -83,7 +83,10 @@ class Evidence:
                 return self._is("answers, but its quorum queues have stopped", Health.FAILED, Reason.QUEUES_STOPPED)
             peers = self.answer.said.get("rabbitmq", "").split()
             voters = self.topology.voters(Service.RABBITMQ)
-            return self._among(sum(one is self.node or str(one.ip) in peers for one in voters), len(voters), reply.text)
+            connected = sum(voter is self.node or str(voter.ip) in peers for voter in voters)
+            if connected == len(voters) and (cut_off := self.cloud.brokers.get(self.node.name)):
+                return self._replied(cut_off)
+            return self._among(connected, len(voters), reply.text)
         return self._replied(reply)
 
     def _among(self, size: int, wanted: int, state: str) -> Member:
@@ -147,6 +150,8 @@ class Evidence:
             return self._is(f"the shared storage at {folder} does not answer", Health.UNKNOWN, Reason.TIMEOUT)
         if not self.answer.said.get(f"mount {folder}"):
             return self._is(f"{folder} is not mounted", Health.FAILED, Reason.NOT_MOUNTED)
+        if self.answer.said[f"mount {folder}"].endswith("read-only"):
+            return self._is(f"cannot write to {folder}", Health.FAILED, Reason.STORE_READ_ONLY)
         return None
 
     def _units(self, health: Health) -> Member | None:

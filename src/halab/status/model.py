@@ -45,6 +45,7 @@ class Reason(StrEnum):
     RESOURCE_FAILED = auto()
     RESOURCE_STOPPED = auto()
     NOT_MOUNTED = auto()
+    STORE_READ_ONLY = auto()
     UNIT_STOPPED = auto()
     STARTING = auto()
     NOT_SYNCED = auto()
@@ -52,11 +53,17 @@ class Reason(StrEnum):
     ALARM = auto()
     QUEUES_STOPPED = auto()
     MEMBERS_MISSING = auto()
+    SPLIT = auto()
     CEPH_WARNING = auto()
     VIP_UNHELD = auto()
     VIP_DUPLICATED = auto()
     ACTIVE_TWICE = auto()
     LOGIN_REFUSED = auto()
+    ROLE_MISSING = auto()
+    KEYS_DIFFER = auto()
+    ENDPOINT_WRONG = auto()
+    ENDPOINT_ADDED = auto()
+    FORBIDDEN = auto()
     REQUEST_FAILED = auto()
     QUEUE = auto()
     TIMEOUT = auto()
@@ -65,6 +72,16 @@ class Reason(StrEnum):
     UNIT_FAILED = auto()
     INSTANCE_STRANDED = auto()
     NOT_CHECKED = auto()
+
+
+#: The reasons that a unit's own error, or drift on its node, may explain.
+DIAGNOSED = frozenset(
+    {
+        *(Reason.CLUSTER_STOPPED, Reason.NODE_OFFLINE, Reason.RESOURCE_FAILED, Reason.RESOURCE_STOPPED),
+        *(Reason.UNIT_STOPPED, Reason.STARTING, Reason.UNIT_FAILED, Reason.NOT_SYNCED, Reason.MEMBERS_MISSING),
+        *(Reason.KEYS_DIFFER, Reason.FORBIDDEN, Reason.REQUEST_FAILED, Reason.TIMEOUT, Reason.NOT_REPORTING),
+    }
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,6 +128,10 @@ class Member:
     health: Health = Health.HEALTHY
     reason: Reason | None = None
     unit: str = ""
+
+    @property
+    def only_lacks_peers(self) -> bool:
+        return self.reason is Reason.MEMBERS_MISSING and self.health.serves
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,6 +186,24 @@ class Virtualization:
 
 
 @dataclass(frozen=True, slots=True)
+class UnitError:
+    """The last error that a unit has logged, with secrets masked."""
+
+    unit: str
+    line: str
+
+
+@dataclass(frozen=True, slots=True)
+class Diagnosis:
+    """What may explain the failures on a node. `repairable`: `up --repair` undoes some of its `drift`."""
+
+    node: str
+    errors: tuple[UnitError, ...]
+    drift: tuple[str, ...]
+    repairable: bool
+
+
+@dataclass(frozen=True, slots=True)
 class Report:
     """`problems` belong to no single line. `history` holds past failures and `warnings` dangers; neither counts
     against health."""
@@ -180,6 +219,7 @@ class Report:
     history: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
     virtualization: tuple[Virtualization, ...] = ()
+    diagnoses: tuple[Diagnosis, ...] = ()
 
     @property
     def health(self) -> Health:
@@ -202,8 +242,9 @@ class Report:
     @property
     def causes(self) -> tuple[Trouble, ...]:
         """Everything that is not healthy, causes before their effects. A skipped check is only an effect."""
-        found = sorted(self._causes(), key=lambda trouble: list(Reason).index(trouble.reason))
-        return tuple([trouble for trouble in found if trouble.reason is not Reason.NOT_CHECKED] or found)
+        echoes = set(self._echoes())
+        ordered = sorted(self._causes(), key=lambda trouble: (trouble in echoes, list(Reason).index(trouble.reason)))
+        return tuple([trouble for trouble in ordered if trouble.reason is not Reason.NOT_CHECKED] or ordered)
 
     @property
     def reason(self) -> Reason | None:
@@ -214,10 +255,25 @@ class Report:
         """The causes, a line each."""
         return tuple(trouble.text for trouble in self.causes)
 
+    @property
+    def explanations(self) -> tuple[str, ...]:
+        """The diagnoses, a line for each error and each difference."""
+        lines = []
+        for diagnosis in self.diagnoses:
+            lines += [f"last error of {error.unit} on {diagnosis.node}: {error.line}" for error in diagnosis.errors]
+            lines += [f"drift on {diagnosis.node}: {difference}" for difference in diagnosis.drift]
+        return tuple(lines)
+
     def serving(self, service: str) -> frozenset[str]:
         """The nodes on which the service is healthy or degraded."""
         members = (member for line in self.services if line.service == service for member in line.members)
         return frozenset(member.node for member in members if member.health.serves)
+
+    def _echoes(self) -> Iterator[Trouble]:
+        """The troubles of members that only miss a peer which has failed."""
+        for line in self.services:
+            if not all(member.health.serves for member in line.members):
+                yield from (_trouble(line, member) for member in line.members if member.only_lacks_peers)
 
     def _causes(self) -> Iterator[Trouble]:
         """A node that does not answer is named once, not again for each of its services."""
@@ -225,10 +281,9 @@ class Report:
         yield from (Trouble(f"{node.name}: {node.state}", node.reason, node.name) for node in self.nodes if node.reason)
         yield from self.problems
         for line in self.services:
-            for one in line.members:
-                if one.reason and one.node not in silent:
-                    text = f"{line.service} on {one.node}: {one.state}"
-                    yield Trouble(text, one.reason, one.node, one.unit or line.service)
+            yield from (
+                _trouble(line, member) for member in line.members if member.reason and member.node not in silent
+            )
             if line.reason and line.reason not in {one.reason for one in line.members}:
                 nodes = [one.node for one in line.members if one.node not in silent]
                 yield Trouble(f"{line.service}: {line.note}", line.reason, next(iter(nodes), ""), line.service)
@@ -237,3 +292,9 @@ class Report:
         for vip in self.vips:
             if vip.reason:
                 yield Trouble(f"VIP {vip.name}: {vip.state}", vip.reason, next(iter(vip.holders), ""))
+
+
+def _trouble(line: ServiceLine, member: Member) -> Trouble:
+    assert member.reason is not None
+    text = f"{line.service} on {member.node}: {member.state}"
+    return Trouble(text, member.reason, member.node, member.unit or line.service)

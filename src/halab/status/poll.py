@@ -5,18 +5,17 @@ from __future__ import annotations
 import asyncio
 import ssl
 import time
-from collections.abc import Awaitable, Iterable, Mapping
+from collections.abc import Awaitable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
 from statistics import median_low
 
 from halab.components.services import PARTS, galera, horizon, memcached, nova_novncproxy, rabbitmq, redis, swift_storage
 from halab.components.services.openstack import CHECK_PATH, HEAT, KEYSTONE, Api
-from halab.components.topology import Node, Topology
+from halab.components.topology import Node, Topology, Vip
 from halab.components.variant import Service
 from halab.stack.keys import Keys
 from halab.stack.remote import Remote, RemoteError
-from halab.status import clients
+from halab.status import brokers, clients
 from halab.status.answers import CloudAnswer, NodeAnswer, Reply
 from halab.status.apis import AUTHENTICATED, Apis
 from halab.status.script import script, sections
@@ -31,6 +30,7 @@ _SCRIPTS = 10
 _SCRIPT, _EACH_NODE = 5.0, 1.0
 #: Processor seconds that a poll costs for each node, about.
 _COST = 0.2
+_BROKERS = (Service.RABBITMQ, Service.TIEBREAKER)
 
 
 def request_timeout(topology: Topology, *, emulated: bool) -> float:
@@ -53,11 +53,15 @@ def stretched(timeout: float, earlier: Iterable[NodeAnswer]) -> float:
 
 @dataclass(frozen=True)
 class Poll:
-    """`vms`: libvirt's state of each node. `spacing`: seconds between the starts of two nodes' scripts."""
+    """`vms`: libvirt's state of each node. `spacing`: seconds between the starts of two nodes' scripts.
+
+    A poll with a spacing is gentle, and sends no messages between RabbitMQ's members. `tls` trusts the stack's CA.
+    """
 
     topology: Topology
     remote: Remote
     keys: Keys
+    tls: ssl.SSLContext
     vms: Mapping[str, str]
     timeout: float
     spacing: float = 0.0
@@ -91,13 +95,29 @@ class Poll:
                 return ""
 
             group.create_task(apis.poll(obstacle))
+            publishes = [task for (service, _), task in members.items() if service in _BROKERS]
+            cut_off = group.create_task(self._cut_off(publishes))
         replies = {(str(service), name): task.result() for (service, name), task in members.items()} | apis.replies
         answers = {
             name: replace(task.result(), replies={key[0]: reply for key, reply in replies.items() if key[1] == name})
             for name, task in scripts.items()
         }
         through = {str(service): task.result() for service, task in vips.items()}
-        return answers, CloudAnswer(through, apis.reporting, frozenset(apis.listed), tuple(apis.stranded))
+        through |= {service: reply for service, reply in apis.through_vip.items() if not through[service].reason}
+        listed, stranded = frozenset(apis.listed), tuple(apis.stranded)
+        return answers, CloudAnswer(through, apis.reporting, listed, stranded, apis.endpoints, cut_off.result())
+
+    async def _cut_off(self, publishes: Sequence[Awaitable[Reply]]) -> Mapping[str, Reply]:
+        """Only among members that all answer: a new queue waits for one that is gone."""
+        hosts = {node.name: str(node.ip) for node in self.topology.voters(Service.RABBITMQ)}
+        answering = [reply for reply in await asyncio.gather(*publishes) if reply.reason is None]
+        if self.spacing or len(answering) < max(2, len(hosts)):
+            return {}
+        return await asyncio.to_thread(self._broker.cut_off, hosts)
+
+    @property
+    def _broker(self) -> brokers.Client:
+        return brokers.Client(rabbitmq.PORT, rabbitmq.USER, self.keys.secrets.value(rabbitmq.PASSWORD), self.timeout)
 
     async def _script(self, node: Node) -> NodeAnswer:
         await asyncio.sleep(self.spacing * self.topology.nodes.index(node))
@@ -126,15 +146,15 @@ class Poll:
             case Service.GALERA:
                 return clients.galera_check(host, galera.CHECK_PORT)
             case Service.RABBITMQ | Service.TIEBREAKER:
-                account = (rabbitmq.USER, secret(rabbitmq.PASSWORD))
-                return asyncio.to_thread(clients.publish, host, rabbitmq.PORT, *account, self.timeout)
+                return asyncio.to_thread(self._broker.publish, host)
             case Service.MEMCACHED:
                 return clients.memcached(host, memcached.PORT)
             case Service.REDIS:
                 ports = (redis.PORT, redis.SENTINEL_PORT)
                 return clients.redis(host, *ports, secret(redis.PASSWORD), self.topology.stack.cloud)
             case Service.GATEWAY:
-                return clients.dns(host, 53, f"{node.name}.{self.topology.domain}")
+                named: list[Node | Vip] = [node, *self.topology.vips]
+                return clients.dns(host, 53, {f"{each.name}.{self.topology.domain}": str(each.ip) for each in named})
             case Service.HORIZON:
                 headers = {"Host": self.topology.endpoint_host(service), "X-Forwarded-Proto": "https"}
                 return clients.page(host, horizon.HORIZON.port, horizon.LOGIN, headers)
@@ -152,12 +172,8 @@ class Poll:
             ((user, secret),) = KEYSTONE.schemas.items()
             account = (user, self.keys.secrets.value(secret), self.keys.ca)
             return await self._reply(asyncio.to_thread(clients.query, host, listener.port, *account, self.timeout))
-        tls = self._tls if listener.tls else None
+        tls = self.tls if listener.tls else None
         return await self._reply(clients.proxied(host, listener.port, listener.check, tls))
-
-    @cached_property
-    def _tls(self) -> ssl.SSLContext:
-        return ssl.create_default_context(cafile=str(self.keys.ca))
 
 
 def _runs(answer: NodeAnswer, unit: str) -> bool:

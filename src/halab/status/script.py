@@ -39,6 +39,11 @@ UNITS: Mapping[Service, tuple[str, ...]] = {
 PROGRAMS: Mapping[Service, str] = {Service.GALERA: "mariadbd", Service.RABBITMQ: "beam.smp"}
 
 
+def unit_of(subject: str) -> str:
+    """The main unit of a service. Any other subject of a trouble is a unit already."""
+    return next((units[0] for service, units in UNITS.items() if service == subject), subject)
+
+
 def mounts(topology: Topology) -> Mapping[Service, str]:
     """Where a service needs an NFS export. Cinder mounts its own, and reports as down without it."""
     folders = {Service.GLANCE: glance.IMAGES, Service.COMPUTE: nova_compute.INSTANCES}

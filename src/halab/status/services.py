@@ -43,6 +43,8 @@ def service_line(
         note = f"{proxy.queued} {'request waits' if proxy.queued == 1 else 'requests wait'} in HAProxy's queue"
         if health is Health.HEALTHY:
             health, reason = Health.DEGRADED, Reason.QUEUE
+    if endpoint := cloud.endpoints.get(service):
+        health, reason, note = Health.FAILED, endpoint.reason, endpoint.text
     if service in _PRECAUTIONS and not health.serves:
         health = Health.DEGRADED
     how = "Pacemaker" if topology.managed(service) else "systemd"

@@ -7,6 +7,7 @@ import json
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 from halab.stack.account import Login
 from halab.status import clients
@@ -19,16 +20,22 @@ _RENEWAL, _REFUSAL = 1800.0, 600.0
 
 @dataclass(frozen=True, slots=True)
 class Token:
-    """`project` is the id of its project."""
+    """`project` is the id of its project. Only the token of a `users.User` comes with its `roles` and `catalog`."""
 
     value: str = field(repr=False)
     project: str
+    roles: tuple[str, ...] = ()
+    catalog: tuple[Mapping[str, Any], ...] = ()
+
+    def expand(self, path: str) -> str:
+        return path.replace("%(project_id)s", self.project)
 
 
 class Session:
     def __init__(self) -> None:
         self._token: Token | None = None
         self._refusal: Reply | None = None
+        self._refusals_left = 0
         self._until = 0.0
 
     @property
@@ -46,11 +53,13 @@ class Session:
     ) -> dict[str, Reply]:
         """Gets a `token` from the first backend that gives one. Returns the failures, by node.
 
-        The next backend is tried when one fails or is slow. A 401 ends it: keystone locks accounts after several.
+        The next backend is tried when one fails or is slow. A 401 ends it, because keystone locks accounts after
+        several. halab's own account is exempt, and so only the last backend's 401 counts against its password.
         """
         if self._refusal and time.monotonic() < self._until:
             return dict.fromkeys(backends, self._refusal)
         self._token = self._refusal = None
+        self._refusals_left = len(backends)
         account, waiting = login(), list(backends)
         tasks: dict[str, asyncio.Task[Reply]] = {}
         try:
@@ -72,6 +81,9 @@ class Session:
     async def _request(self, account: Login, host: str, port: int) -> Reply:
         response = await clients.http(host, port, "/v3/auth/tokens?nocatalog", body=account.request())
         if response.status == 401:
+            self._refusals_left -= 1
+            if account.member and self._refusals_left:
+                return Reply("refuses a login (HTTP 401)", Reason.REQUEST_FAILED)
             self._refusal = Reply(f"refuses the password of {account.user}", Reason.LOGIN_REFUSED)
             self._until = time.monotonic() + _REFUSAL
             return self._refusal

@@ -9,7 +9,7 @@ from halab.components.topology import Topology
 from halab.stack.connection import Connection, connected
 from halab.stack.nodes import EMULATED
 from halab.stack.workspace import Workspace
-from halab.status import Reason, Report, pacing
+from halab.status import Reason, Report, diagnosis, pacing
 from halab.status import command as status
 from halab.status.advice import next_command
 from halab.status.poll import gentle_spacing
@@ -29,10 +29,16 @@ _SHOWN = 6
 
 
 async def look(connection: Connection, *, wait: bool = False, gently: bool = False) -> Report:
-    """The cloud's health. With `wait`: once it is healthy or has stopped changing."""
+    """The cloud's health. With `wait`: once it is healthy or has stopped changing.
+
+    Unless `gently`, it includes the errors and the drift of failed members.
+    """
     poll = partial(status.poll, connection, gentle_spacing(len(os.sched_getaffinity(0))) if gently else 0.0)
     slowdown = _EMULATED_SLOWDOWN if connection.domain_type == EMULATED else 1
-    return await (settled(poll, slowdown) if wait else pacing.confirmed(poll))
+    report = await (settled(poll, slowdown) if wait else pacing.confirmed(poll))
+    if gently or report.healthy:
+        return report
+    return await diagnosis.diagnosed(connection, report, 2 * status.usual_timeout(connection.workspace))
 
 
 async def serving(connection: Connection) -> Report:
@@ -79,5 +85,5 @@ def summary(topology: Topology, report: Report, advice: str = "") -> str:
     head = "is degraded, but serves" if report.serves else f"does not serve (health: {report.health})"
     hidden = len(report.troubles) - _SHOWN
     troubles = [*report.troubles[:_SHOWN], *([f"and {hidden} more; see ./halab status"] if hidden > 0 else [])]
-    lines = (f"  {trouble}" for trouble in troubles)
+    lines = [f"  {line}" for line in (*troubles, *report.explanations)]
     return "\n".join([f"{name} {head}:", *lines, f"next: {advice or next_command(topology, report)}"])

@@ -47,16 +47,31 @@ async def get_token(context: Context, node: Node | None) -> str:
     return await _log_in(context, node)
 
 
+async def member_token(context: Context) -> str:
+    """A token without the admin role; admin's on a cloud of an older release. Raises ValueError like `get_token`."""
+    if not context.account.member:
+        return await get_token(context, None)
+    if not context.logins.accepted:
+        await get_token(context, None)
+    answer = await _request_token(context, None, context.account.member_request())
+    if answer.status != 201:
+        raise ValueError(f"the VIP answered {answer.status} to a login with the role member")
+    return answer.headers["x-subject-token"]
+
+
+async def _request_token(context: Context, node: Node | None, body: Any) -> Response:
+    port = openstack.KEYSTONE.port
+    if node:
+        return await context.http("POST", str(node.ip), port, "/v3/auth/tokens", body=body)
+    vip, name = context.topology.vip(Service.KEYSTONE), context.topology.endpoint_host(Service.KEYSTONE)
+    return await context.http("POST", str(vip.ip), port, "/v3/auth/tokens", body=body, tls_name=name)
+
+
 async def _log_in(context: Context, node: Node | None) -> str:
-    logins, port, body = context.logins, openstack.KEYSTONE.port, context.account.request()
+    logins = context.logins
     if logins.rejection:
         raise Rejected(logins.rejection)
-    if node is None:
-        vip = context.topology.vip(Service.KEYSTONE)
-        name = context.topology.endpoint_host(Service.KEYSTONE)
-        answer = await context.http("POST", str(vip.ip), port, "/v3/auth/tokens", body=body, tls_name=name)
-    else:
-        answer = await context.http("POST", str(node.ip), port, "/v3/auth/tokens", body=body)
+    answer = await _request_token(context, node, context.account.request())
     answered = f"{node.name if node else 'the VIP'} answered {answer.status}"
     if answer.status == 401:
         logins.rejection = f"{answered} to the login of {context.account.user}"

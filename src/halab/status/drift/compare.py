@@ -8,7 +8,7 @@ from xml.etree import ElementTree as ET
 
 from halab.components.cluster.files import cib_merge
 from halab.components.steps import StepGraph
-from halab.components.topology import Cluster, Topology
+from halab.components.topology import Cluster, Node, Topology
 from halab.components.variant import Service
 from halab.status.drift import Difference, Drift, Fix, Kind, Unknown, facts
 from halab.status.drift.facts import Facts
@@ -32,15 +32,20 @@ def drift(topology: Topology, plan: StepGraph, answers: Mapping[str, Facts | str
             continue
         if lacking := [step for step in facts.steps(plan, node) if step not in answer.finished]:
             unknown.append(Unknown(node.name, f"nothing shows that step {lacking[0]} finished", silent=False))
-        if answer.finished:
-            differences += _files(node.name, answer)
-            differences += _units(node.name, answer, facts.resources(topology, node))
-            differences += _packages(node.name, answer)
+        differences += of_node(topology, node, answer)
     for cluster in topology.clusters:
         found = _cluster(cluster, answers)
         differences += found.differences
         unknown += found.unknown
     return Drift(_with_recovery(topology, differences), tuple(unknown))
+
+
+def of_node(topology: Topology, node: Node, said: Facts) -> list[Difference]:
+    """The differences of its files, units and packages; none for a node without a record."""
+    if not said.finished:
+        return []
+    units = _units(node.name, said, facts.resources(topology, node))
+    return [*_files(node.name, said), *units, *_packages(node.name, said)]
 
 
 def unit_of(path: str) -> str:

@@ -80,11 +80,11 @@ def resources(topology: Topology, node: Node) -> dict[str, Resource]:
     return {unit: one for one in here if (unit := one.parameters.get("unit") or _OWN_AGENTS.get(one.service))}
 
 
-def script(topology: Topology, plan: StepGraph, node: Node) -> str:
+def script(topology: Topology, plan: StepGraph, node: Node, *, with_cib: bool = True) -> str:
     values = {
         "STEPS": " ".join(steps(plan, node)),
         "UNITS": " ".join(resources(topology, node)),
-        "MEMBER": "yes" if node.membership is Membership.FULL else "",
+        "MEMBER": "yes" if with_cib and node.membership is Membership.FULL else "",
     }
     return "".join(f"{name}={shlex.quote(value)}\n" for name, value in values.items()) + _SCRIPT.read_text()
 

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import secrets as random
+from collections.abc import Mapping, Sequence
 
 from halab.components import services
 from halab.components.parts import Listener
 from halab.components.topology import Node
 from halab.components.variant import Service
-from halab.verify.client import get_token
+from halab.verify.client import get_token, member_token
 from halab.verify.context import Context
 from halab.verify.report import Finding, all_of
 
 _IMAGE = "glance: an uploaded image is readable through every backend"
+_IMAGE_SIZE = 262_144
 
 
 def _listener(context: Context, service: Service) -> Listener:
@@ -76,35 +78,50 @@ async def vips(context: Context) -> list[Finding]:
 
 
 async def image(context: Context) -> list[Finding]:
-    """An image uploaded through one glance is read through every other."""
+    """An image that an ordinary user uploads through one glance is read through every other."""
     nodes = context.topology.running(Service.GLANCE)
     if not nodes:
         return []
-    writer, readers = nodes[0], nodes[1:] or nodes
-    port = _listener(context, Service.GLANCE).backend_port
-    headers = {"X-Auth-Token": await get_token(context, None)}
-    content = random.token_bytes(262_144)
+    headers = {"X-Auth-Token": await member_token(context)}
+    problems = []
+    for writer in nodes:
+        readers = [node for node in nodes if node is not writer] or [writer]
+        problems += await _upload_and_read(context, writer, readers, headers)
+    names = ", ".join(node.name for node in nodes)
+    return [all_of(_IMAGE, problems, f"{_IMAGE_SIZE} bytes uploaded and downloaded through each of {names}")]
+
+
+async def _upload_and_read(
+    context: Context, writer: Node, readers: Sequence[Node], headers: Mapping[str, str]
+) -> list[str]:
+    """The problems."""
+    port, content = _listener(context, Service.GLANCE).backend_port, random.token_bytes(_IMAGE_SIZE)
     description = {"name": "halab-verify", "container_format": "bare", "disk_format": "raw", "visibility": "private"}
     made = await context.http("POST", str(writer.ip), port, "/v2/images", body=description, headers=headers)
     if made.status != 201:
-        return [Finding(_IMAGE, False, f"{writer.name} answered {made.status}")]
+        return [f"{writer.name} answered {made.status} to a new image"]
     path = f"/v2/images/{made.json()['id']}"
     try:
-        sent = await context.http("PUT", str(writer.ip), port, path + "/file", body=content, headers=headers)
-        got = await asyncio.gather(
-            *(context.http("GET", str(node.ip), port, path + "/file", headers=headers) for node in readers)
+        sent = await context.http("PUT", str(writer.ip), port, f"{path}/file", body=content, headers=headers)
+        if sent.status != 204:
+            return [f"{writer.name} answered {sent.status} to the upload"]
+        downloads = await asyncio.gather(
+            *(context.http("GET", str(reader.ip), port, f"{path}/file", headers=headers) for reader in readers)
         )
     finally:
-        await context.http("DELETE", str(writer.ip), port, path, headers=headers)
-    problems = [] if sent.status == 204 else [f"{writer.name} answered {sent.status} to the upload"]
-    problems += [
-        f"{node.name} answered {answer.status} with {len(answer.body)} bytes that are not the image"
-        for node, answer in zip(readers, got, strict=True)
+        await _delete_image(context, writer, path, headers)
+    return [
+        f"{reader.name} answered {answer.status} with {len(answer.body)} bytes that are not the image"
+        for reader, answer in zip(readers, downloads, strict=True)
         if answer.body != content
     ]
-    names = ", ".join(node.name for node in readers)
-    evidence = f"{len(content)} bytes uploaded through {writer.name}, downloaded through {names}"
-    return [all_of(_IMAGE, problems, evidence)]
+
+
+async def _delete_image(context: Context, node: Node, path: str, headers: Mapping[str, str]) -> None:
+    """As admin if a policy forbids it to the owner."""
+    port = _listener(context, Service.GLANCE).backend_port
+    if (await context.http("DELETE", str(node.ip), port, path, headers=headers)).status == 403:
+        await context.http("DELETE", str(node.ip), port, path, headers={"X-Auth-Token": await get_token(context, None)})
 
 
 CHECKS = (tokens, vips, image)
