@@ -9,3 +9,11 @@ unset "${!MYSQL_@}" "${!MARIADB_@}" "${!LIBMYSQL_@}" "${!RABBITMQ_@}" "${!ERL_@}
 OWN_MYSQL=(mysql --no-defaults --protocol=socket --socket=/run/mysqld/mysqld.sock --user=root --skip-ssl)
 mysql() { command "${OWN_MYSQL[@]}" "$@"; }
 curl() { command curl --disable "$@"; }
+
+# For root, Debian's wrapper of these goes through su, which reads /etc/environment again.
+if [ -d /usr/lib/rabbitmq/bin ]; then
+    _as_rabbitmq() { setpriv --reuid rabbitmq --regid rabbitmq --init-groups env HOME=/var/lib/rabbitmq "$@"; }
+    rabbitmqctl() { _as_rabbitmq rabbitmqctl "$@"; }
+    rabbitmq-diagnostics() { _as_rabbitmq rabbitmq-diagnostics "$@"; }
+    rabbitmq-queues() { _as_rabbitmq rabbitmq-queues "$@"; }
+fi

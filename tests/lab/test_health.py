@@ -18,6 +18,7 @@ from tests.lab.incidents.keystone import Client, connected, outdate_steps
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
 FIRST, SECOND, THIRD = CONTROLLERS = ("controller-1", "controller-2", "controller-3")
+UP = ("up", "--overcommit", "--no-golden", "--no-fence-proof")
 
 
 def status_once(cloud: Cloud, reason: str) -> Any:
@@ -30,6 +31,12 @@ def status_once(cloud: Cloud, reason: str) -> Any:
 
     assert wait_for(has_reason, 90), reports[-1]["troubles"]
     return reports[-1]
+
+
+def repair(cloud: Cloud, report: Any) -> None:
+    """Follows the advice, without the fence test that this cloud has never had."""
+    assert report["next"].startswith("./halab up --repair")
+    cli(cloud).run(*UP, "--repair")
 
 
 def endpoints(client: Client, kind: str, interface: str = "") -> list[Any]:
@@ -54,7 +61,7 @@ def test_h1_endpoints_with_the_wrong_scheme_fail_status_and_verify_until_the_adv
     assert report["health"] == "failed"
     assert f"image endpoint http://{cloud.topology.endpoint_host(Service.GLANCE)}:9292 fails" in report["troubles"][0]
     assert "image endpoint http://" in cli(cloud).run("verify", "--only", "health", code=1)
-    follow(cloud, report)
+    repair(cloud, report)
     assert status(cloud)["well"]
 
 
@@ -124,8 +131,7 @@ def test_h2_a_second_listen_section_shows_haproxy_s_own_error_and_the_advice_rep
     (diagnosis,) = report["diagnoses"]
     assert (diagnosis["node"], diagnosis["drift"]) == (SECOND, ["/etc/haproxy/haproxy.cfg has other content"])
     assert "'keystone' has the same name" in diagnosis["errors"][0]["line"]
-    assert report["next"].startswith("./halab up --repair")
-    follow(cloud, report)
+    repair(cloud, report)
     cloud.wait_healthy(300)
 
 
@@ -136,14 +142,15 @@ def test_h3_the_member_whose_name_leads_to_loopback_comes_first_with_its_cause(c
         f"sed 's/^[0-9.]* {SECOND}/127.0.1.1 {SECOND}/' /etc/hosts >/run/hosts; cat /run/hosts >/etc/hosts",
     )
     sh(cloud, SECOND, "systemctl restart --no-block rabbitmq-server")
-    assert wait_for(lambda: members(status(cloud), "rabbitmq")[FIRST] == "members_missing", 90)
+    assert wait_for(lambda: "epmd error" in str(status(cloud)["diagnoses"]), 90)
     report = status(cloud)
+    assert members(report, "rabbitmq")[FIRST] == "members_missing"
     assert report["troubles"][0].startswith(f"rabbitmq on {SECOND}: ")
     assert (report["diagnoses"][0]["node"], report["diagnoses"][0]["drift"]) == (
         SECOND,
         ["/etc/hosts has other content"],
     )
-    follow(cloud, report)
+    repair(cloud, report)
     cloud.wait_healthy(300)
 
 
@@ -160,6 +167,14 @@ def test_h4_the_advice_for_a_unit_that_fails_without_drift_shows_its_errors(clou
         shown = follow(cloud, report)
         assert ("Address already in use" in shown, "sshd" in shown) == (True, False)
         assert "Address already in use" in "".join(cli(cloud).run("logs", SECOND).splitlines()[-30:])
+
+
+def test_h4_an_option_that_mariadb_does_not_know_is_named_although_its_file_is_not_halab_s(cloud: Cloud) -> None:
+    file = "/etc/mysql/mariadb.conf.d/99-mine.cnf"
+    damage = rf"printf '[mariadbd]\nno_such_option = 1\n' >{file} && mysqladmin shutdown"
+    with changed(cloud, SECOND, damage, f"rm {file}; crm_resource --cleanup --resource galera"):
+        assert wait_for(lambda: "no_such_option" in str(status(cloud)["diagnoses"]), 120)
+        assert "no_such_option" in follow(cloud, status(cloud))
 
 
 def test_h4_a_unit_that_was_only_stopped_has_no_error_and_is_started_by_the_advice(cloud: Cloud) -> None:
@@ -200,7 +215,7 @@ def test_h5_an_operator_s_client_files_and_variables_redirect_no_check_step_or_a
         assert "returned 8" in sh(cloud, member, monitor), "the agent finds its own member promoted"
 
         outdate_steps(cloud)
-        cli(cloud).run("up", "--overcommit", "--no-golden", "--no-fence-proof")
+        cli(cloud).run(*UP)
 
 
 def test_a_rabbitmq_that_is_connected_again_but_split_is_found_and_the_advice_heals_it(cloud: Cloud) -> None:

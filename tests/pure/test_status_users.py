@@ -1,4 +1,4 @@
-"""The way of an ordinary user through keystone, its catalog and the APIs, and of messages between RabbitMQ's members."""
+"""An ordinary user's way through keystone, its catalog and the APIs, and of messages between RabbitMQ's members."""
 
 from __future__ import annotations
 
@@ -189,7 +189,9 @@ def test_h1_the_keystone_that_takes_no_password_or_has_other_keys_is_the_one_tha
     cloud.without_passwords = node
     assert [(cause.node, cause.reason) for cause in cloud.report().causes] == [(node, Reason.REQUEST_FAILED)]
     cloud.without_passwords, cloud.other_keys = "", node
-    assert [(cause.node, cause.reason) for cause in cloud.report().causes] == [(node, Reason.KEYS_DIFFER)]
+    report = cloud.report()
+    assert (report.causes[0].node, report.reason) == (node, Reason.KEYS_DIFFER)
+    assert report.serving("keystone") == set(CONTROLLERS) - {node}
 
 
 def test_a_password_that_every_keystone_refuses_is_named_as_such(cloud: Cloud, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -207,7 +209,13 @@ def test_a_lost_role_of_halab_s_account_is_named_and_the_apis_are_still_checked(
 def test_each_backend_gets_a_token_that_no_other_backend_has_cached(cloud: Cloud) -> None:
     cloud.poll()
     tokens = [token for host, port, token in cloud.requests if host in cloud.nodes and port == openstack.GLANCE.port]
-    assert sorted(tokens) == [f"member {node}" for node in CONTROLLERS]
+    assert len(set(tokens)) == len(CONTROLLERS)
+    assert all(token.startswith("member ") for token in tokens)
+
+
+def test_each_keystone_hashes_the_password_once(cloud: Cloud) -> None:
+    cloud.poll()
+    assert sorted(cloud.nodes[host] for host, _, token in cloud.requests if not token) == list(CONTROLLERS)
 
 
 def test_a_node_that_hangs_does_not_keep_the_others_from_being_checked(cloud: Cloud) -> None:

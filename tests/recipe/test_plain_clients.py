@@ -76,7 +76,9 @@ def test_h5_scripts_and_the_galera_agent_ask_their_own_member_and_read_no_option
 
 
 def test_h5_no_script_starts_a_client_past_the_functions() -> None:
-    bypass = re.compile(r"\b(timeout|limited|xargs|exec|env|setpriv|runuser)\b[^|;&#\n]* (mysql|mariadb|curl) +-")
+    bypass = re.compile(
+        r"\b(timeout|limited|xargs|exec|env|setpriv|runuser)\b[^|;&#\n]* (mysql|mariadb|curl|rabbitmqctl) +-"
+    )
     scripts = [path for folder in ("components", "src/halab") for path in (ROOT / folder).rglob("*.sh")]
     assert bypass.search("timeout 20 mysql -N")
     assert [path.name for path in scripts if bypass.search(path.read_text())] == []

@@ -58,10 +58,12 @@ class Apis:
         if why := await obstacle(KEYSTONE):
             self._skip(AUTHENTICATED, why)
             return
+        earlier = self.session.token
         if (admin := await self._keystone()) is None:
             self._skip(AUTHENTICATED, "keystone issues no token")
             return
-        user = users.User(self._not_failed(KEYSTONE), self.login(), self.timeout) if self.client else None
+        just_issued = {} if admin is earlier else {self.session.issuer: admin}
+        user = users.User(self._not_failed(KEYSTONE), self.login(), self.timeout, just_issued) if self.client else None
 
         async def check(api: Api) -> None:
             if api is KEYSTONE:

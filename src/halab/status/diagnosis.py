@@ -80,5 +80,5 @@ def diagnosis(topology: Topology, node: str, logs: str, drift: str, printable: C
 
 def _printable(connection: Connection, plan: StepGraph, line: str) -> str:
     """Masked before it is cut, which could leave half a secret."""
-    masked = Mask.of(connection.keys.secrets, plan)(plain(line).encode()).decode()
+    masked = Mask.of(connection.keys.secrets, plan)(line.encode()).decode()
     return " ".join(masked.split())[:_LONGEST_ERROR]

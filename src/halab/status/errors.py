@@ -8,16 +8,17 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from halab.stack.console import plain
 from halab.status.script import sections
 
 _SCRIPT = Path(__file__).with_name("errors.sh")
-#: Seconds for which an error still explains a failure.
-_RECENT = 120.0
+#: Seconds for which an error still explains a failure, and in which a restarted unit may be about to fail again.
+_RECENT, _STARTING = 120.0, 15.0
 _ENTRY = re.compile(r"(?P<time>\d+\.\d+) (?P<program>[^:]*): ?(?P<text>.*)")
 _SYSTEMD = "systemd[1]"
 #: From the surest sign of an error to the weakest: an exception, a log level, and the words of programs without levels.
 _SIGNS = (
-    re.compile(r"(^|\s)[\w.]*[A-Z]\w*(Error|Exception)\w*: |^(\w+\.)+[A-Z]\w+: "),
+    re.compile(r"(^|\s)[\w.]*[A-Z]\w*(Error|Exception)\w*: |^(\w+\.)+[A-Z]\w+: |(^|\s)ERROR: "),
     re.compile(r"\b(ALERT|EMERG|FATAL|CRITICAL|ERROR)\b|\[(error|critical|alert)\]"),
     re.compile(
         r"\b(errors?|fatal|failed|cannot|can't|could not|couldn't|unable|denied|invalid|illegal|unrecognized|refused"
@@ -47,7 +48,7 @@ def script(units: Iterable[str]) -> str:
 
 def last_errors(output: str) -> dict[str, str]:
     """By unit, from the script's output. A unit that was stopped in order, or only killed, has none."""
-    said = sections(output)
+    said = sections(plain(output))
     errors = {
         heading.removeprefix("unit "): _of_journal(_entries(journal), float(said["now"]))
         for heading, journal in said.items()
@@ -68,14 +69,23 @@ def _entries(journal: str) -> list[Entry]:
     return entries
 
 
-def _of_journal(entries: Sequence[Entry], now: float) -> str:
+def _of_journal(journal: Sequence[Entry], now: float) -> str:
+    entries = _since_last_stop(journal)
     failed, started = _last(entries, "Failed with result"), _last(entries, "Started ")
-    if _last(entries, "Deactivated successfully") > max(failed, started):
-        return ""
-    restarts_in_a_loop = failed >= 0 and now - entries[failed].time < _RECENT
-    if (failed > started or restarts_in_a_loop) and (error := _before_failure(entries[:failed])):
+    has_recovered = started > failed and now - entries[started].time > _STARTING
+    if failed >= 0 and not has_recovered and (error := _before_failure(entries[:failed])):
         return error
-    return _most_telling([entry.text for entry in entries if not entry.by_systemd and now - entry.time < _RECENT])
+    this_run = entries[failed + 1 :]
+    return _most_telling([entry.text for entry in this_run if not entry.by_systemd and now - entry.time < _RECENT])
+
+
+def _since_last_stop(entries: Sequence[Entry]) -> Sequence[Entry]:
+    """What a unit said before somebody stopped it, or meanwhile, explains nothing."""
+    if (stopping := _last(entries, "Stopping ")) < 0:
+        return entries
+    later = entries[stopping:]
+    ends = (position for position, entry in enumerate(later) if entry.by_systemd and entry.text.startswith("Stopped "))
+    return later[next(ends, len(later)) :]
 
 
 def _last(entries: Sequence[Entry], words: str) -> int:
@@ -91,7 +101,8 @@ def _before_failure(entries: Sequence[Entry]) -> str:
         return ""
     spoken = entries[: own_positions[-1] + 1]
     run = spoken[max(_last(spoken, "Starting "), _last(spoken, "Started ")) + 1 :]
-    lines = [entry.text for entry in run if not entry.by_systemd and entries[-1].time - entry.time < _RECENT]
+    ended = entries[min(len(spoken), len(entries) - 1)].time
+    lines = [entry.text for entry in run if not entry.by_systemd and ended - entry.time < _RECENT]
     exited = _last(entries, "code=exited") >= len(spoken)
     return _most_telling(lines) or (lines[-1] if lines and exited else "")
 

@@ -36,6 +36,8 @@ class Session:
         self._token: Token | None = None
         self._refusal: Reply | None = None
         self._refusals_left = 0
+        #: The node that issued the token.
+        self.issuer = ""
         self._until = 0.0
 
     @property
@@ -66,7 +68,8 @@ class Session:
             while not self._token and not self._refusal:
                 if waiting:
                     node = waiting.pop(0)
-                    tasks[node] = asyncio.create_task(clients.within(timeout, self._request(account, *backends[node])))
+                    request = self._request(account, node, *backends[node])
+                    tasks[node] = asyncio.create_task(clients.within(timeout, request))
                 if not (pending := [task for task in tasks.values() if not task.done()]):
                     break
                 await asyncio.wait(pending, timeout=timeout / 3 if waiting else None, return_when="FIRST_COMPLETED")
@@ -78,7 +81,7 @@ class Session:
             return dict.fromkeys(backends, self._refusal)
         return {node: task.result() for node, task in tasks.items() if not task.cancelled() and task.result().reason}
 
-    async def _request(self, account: Login, host: str, port: int) -> Reply:
+    async def _request(self, account: Login, node: str, host: str, port: int) -> Reply:
         response = await clients.http(host, port, "/v3/auth/tokens?nocatalog", body=account.request())
         if response.status == 401:
             self._refusals_left -= 1
@@ -89,4 +92,5 @@ class Session:
             return self._refusal
         project = json.loads(clients.accepted(response).body)["token"]["project"]["id"]
         self._token, self._until = Token(response.headers["x-subject-token"], project), time.monotonic() + _RENEWAL
+        self.issuer = node
         return Reply("answers")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from halab.components.services.openstack import KEYSTONE, NOVA, PLACEMENT, Api
 from halab.components.topology import Node
@@ -28,24 +28,36 @@ def listing(api: Api) -> str:
     return _LISTINGS.get(api, api.listing)
 
 
+def _padded(token: Token) -> Token:
+    """Tokens are cached under their text. With base64 padding it is the same token, but has to be decrypted again."""
+    return replace(token, value=f"{token.value}=")
+
+
 @dataclass
 class User:
-    """One poll's logins. `tokens` and `replies` are its results, by node."""
+    """One poll's logins. `tokens` and `replies` are its results, by node.
+
+    `admin_tokens`: what backends have just issued for the password. A second login there would only cost time.
+    """
 
     backends: Sequence[Node]
     account: Login
     timeout: float
+    admin_tokens: Mapping[str, Token] = field(default_factory=dict)
     tokens: dict[str, Token] = field(default_factory=dict)
     replies: dict[str, Reply] = field(default_factory=dict)
     _logged_in: asyncio.Event = field(default_factory=asyncio.Event)
 
     async def log_in_everywhere(self) -> None:
-        logins = asyncio.gather(*map(self._log_in, self.backends))
+        untried = [backend for backend in self.backends if backend.name not in self.admin_tokens]
+        logins = asyncio.gather(*map(self._log_in, untried))
         # The other APIs need not wait for a backend that hangs.
         await asyncio.wait([logins], timeout=self.timeout / 3)
         if self.tokens:
             self._logged_in.set()
         await logins
+        if not self.tokens:
+            await asyncio.gather(*(self._log_in(backend) for backend in self.backends if backend not in untried))
         self._logged_in.set()
         if self.account.member and set(self.replies.values()) == {_LOGIN_REFUSED}:
             self.replies = dict.fromkeys(self.replies, _NO_ROLE)
@@ -56,7 +68,12 @@ class User:
         would hide one that cannot ask keystone."""
         await self._logged_in.wait()
         issued = list(self.tokens.values())
-        return issued[number % len(issued)] if issued else None
+        spellings = [*issued, *map(_padded, issued)]
+        return spellings[number % len(spellings)] if issued else None
+
+    @property
+    def _issued(self) -> Mapping[str, Token]:
+        return {**self.admin_tokens, **self.tokens}
 
     async def _log_in(self, backend: Node) -> None:
         async def request() -> Reply:
@@ -78,7 +95,7 @@ class User:
         self.replies[backend.name] = await clients.within(self.timeout, request())
 
     async def _exchange_tokens(self) -> None:
-        issuers = [backend for backend in self.backends if backend.name in self.tokens]
+        issuers = [backend for backend in self.backends if backend.name in self._issued]
         validators = issuers[1:] + issuers[:1]
         answers = await asyncio.gather(*map(self._offer, issuers, validators))
         for issuer, validator, reply in zip(issuers, validators, answers, strict=True):
@@ -86,6 +103,8 @@ class User:
                 self.replies[issuer.name] = Reply("issues tokens that the other backends refuse", Reason.KEYS_DIFFER)
             elif reply.reason:
                 self.replies[validator.name] = reply
+            else:
+                self.replies.setdefault(validator.name, reply)
 
     async def _others_refuse_too(self, issuer: Node, validator: Node, backends: Sequence[Node]) -> bool:
         others = [backend for backend in backends if backend not in (issuer, validator)]
@@ -93,11 +112,10 @@ class User:
         return {reply.reason for reply in answers} == {Reason.KEYS_DIFFER}
 
     async def _offer(self, issuer: Node, validator: Node) -> Reply:
-        """Keystone caches a token under its text. With base64 padding, the validator has to decrypt it itself."""
-        token = self.tokens[issuer.name]
+        token = _padded(self._issued[issuer.name])
 
         async def request() -> Reply:
-            headers = {"X-Auth-Token": f"{token.value}="}
+            headers = {"X-Auth-Token": token.value}
             response = await clients.http(str(validator.ip), KEYSTONE.port, listing(KEYSTONE), headers)
             if response.status in (401, 404):
                 return Reply(f"refuses a token of {issuer.name}", Reason.KEYS_DIFFER)

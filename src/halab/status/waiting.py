@@ -9,7 +9,7 @@ from halab.components.topology import Topology
 from halab.stack.connection import Connection, connected
 from halab.stack.nodes import EMULATED
 from halab.stack.workspace import Workspace
-from halab.status import Reason, Report, diagnosis, pacing
+from halab.status import Reason, Report, pacing
 from halab.status import command as status
 from halab.status.advice import next_command
 from halab.status.poll import gentle_spacing
@@ -38,7 +38,9 @@ async def look(connection: Connection, *, wait: bool = False, gently: bool = Fal
     report = await (settled(poll, slowdown) if wait else pacing.confirmed(poll))
     if gently or report.healthy:
         return report
-    return await diagnosis.diagnosed(connection, report, 2 * status.usual_timeout(connection.workspace))
+    from halab.status.diagnosis import diagnosed
+
+    return await diagnosed(connection, report, 2 * status.usual_timeout(connection.workspace))
 
 
 async def serving(connection: Connection) -> Report:
