@@ -182,4 +182,5 @@ def test_mariadb_under_pacemaker_has_its_error_in_its_own_log() -> None:
     log = " [ERROR] earlier\n [Note] Starting MariaDB\n [ERROR] unknown variable 'x=1'\n [ERROR] Aborting\n"
     output = f"== now\n{NOW}\n== unit mariadb\n== error.log\n{log}"
     assert errors.last_errors(output) == {"mariadb": "[ERROR] unknown variable 'x=1'"}
+    assert errors.last_errors(f"{output} [Note] Starting MariaDB\n") == errors.last_errors(output)
     assert errors.last_errors(f"{output} [Note] ready for connections\n") == {}

@@ -108,10 +108,10 @@ def _before_failure(entries: Sequence[Entry]) -> str:
 
 
 def _of_mariadb(log: str) -> str:
-    """The first error of the server's last run: the later ones follow from it."""
-    last_run = re.split(r"Starting MariaDB|ready for connections|Normal shutdown", log)[-1]
-    errors = (line.strip() for line in last_run.splitlines() if "[ERROR]" in line and not _AFTERMATH.search(line))
-    return next(errors, "")
+    """The first error of the last attempt to start that had any: its later errors follow from that one."""
+    attempts = re.split(r"ready for connections|Normal shutdown", log)[-1].split("Starting MariaDB")
+    lines = (line.strip() for attempt in reversed(attempts) for line in attempt.splitlines())
+    return next((line for line in lines if "[ERROR]" in line and not _AFTERMATH.search(line)), "")
 
 
 def _most_telling(lines: Sequence[str]) -> str:

@@ -8,6 +8,7 @@ for unit in $UNITS; do
     if [ "$unit" = mariadb ]; then
         # Pacemaker runs the server outside its unit.
         printf '== error.log\n'
-        tail -n 300 /var/log/mysql/error.log 2>/dev/null | sed 's/^/ /'
+        tail -n 2000 /var/log/mysql/error.log 2>/dev/null |
+            grep -E 'ERROR|Starting MariaDB|ready for connections|Normal shutdown' | sed 's/^/ /'
     fi
 done
