@@ -365,3 +365,14 @@ def test_a_history_that_lost_a_line_is_not_judged(tmp_path: Path) -> None:
     writer.operation("sql", Operation(1, 0.0, 0.1, value={(1, 2): 3}))
     with pytest.raises(HalabError, match="is incomplete"):
         writer.close()
+
+
+@pytest.mark.parametrize("trouble", ["", "glance's endpoint is wrong"])
+def test_a_named_fault_ends_with_the_health_check_that_goes_a_user_s_way(trouble: str) -> None:
+    def wait_healthy(timeout: float) -> None:
+        if trouble:
+            raise HalabError(trouble)
+
+    cloud = SimpleNamespace(connection=SimpleNamespace(domain_type="lxc"), wait_healthy=wait_healthy)
+    served = experiment.serves_users(cloud)
+    assert (served.ok, served.evidence) == (not trouble, trouble)

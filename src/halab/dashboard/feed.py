@@ -19,6 +19,7 @@ from queue import SimpleQueue
 from typing import Any
 
 from halab.api.cloud import Cloud
+from halab.embedded.engine.lock import held
 from halab.errors import DONE, HalabError, RefusedError
 from halab.fault import Operation, Workload, workloads
 from halab.fault.catalog import FAULTS
@@ -82,7 +83,8 @@ def _put(queue: SimpleQueue[tuple[str, Operation]], name: str, operation: Operat
 
 def observe(cloud: Cloud) -> dict[str, Any]:
     """One health check, and for a healthy cloud what each fault would do now."""
-    report, targets, hits = cloud.status(), Targets(cloud), {}
+    measuring = held(cloud.workspace.fault_lock)
+    report, targets, hits = cloud.status(gently=measuring), Targets(cloud), {}
     for entry in FAULTS if report.healthy else ():
         if not entry.why_not(cloud.topology, cloud.connection.domain_type):
             with suppress(HalabError):

@@ -14,6 +14,7 @@ from datetime import datetime
 from pathlib import Path
 
 from halab.api.node import Node
+from halab.components.recipe import PLAIN_CLIENTS
 from halab.errors import HalabError
 
 _SCRIPT = Path(__file__).with_suffix(".sh")
@@ -81,7 +82,8 @@ class Boots:
     def _check(self, node: Node) -> str:
         first = self._first.get(node.name)
         try:
-            output = node.run(f"EARLIER={first.id if first else ''}\n{_SCRIPT.read_text()}", timeout=_TIMEOUT).stdout
+            script = f"{PLAIN_CLIENTS}EARLIER={first.id if first else ''}\n{_SCRIPT.read_text()}"
+            output = node.run(script, timeout=_TIMEOUT).stdout
         except HalabError as error:
             return str(error)
         boot = self._last[node.name] = parse(output)

@@ -111,7 +111,8 @@ def _run(
         observed = play(scenario, entry, fault, options.timeout)
     history = scenario.history
     judged = judge(history, standard_checkers(entry, load, tuple(held))).verdicts
-    report = Report((*judged, *observed, *verified(cloud)))
+    healthy = [serves_users(cloud)] if history.of(Kind.RECOVERED) else []
+    report = Report((*judged, *observed, *verified(cloud), *healthy))
     if history.of(Kind.RECOVERED) and cloud.topology.clusters:
         # Pacemaker then probes those resources again, which the next fault must wait for.
         with suppress(HalabError):
@@ -248,6 +249,17 @@ def standard_checkers(entry: Entry, load: Mapping[str, object], victims: Sequenc
     if "disk" in load:
         found["ceph: no block that the instance synced is lost"] = checkers.no_lost_blocks("disk")
     return [named(name, checker) for name, checker in found.items()]
+
+
+def serves_users(cloud: Cloud) -> Verdict:
+    """The health checks of a scenario spare its probes, and so leave out a user's logins and the catalog."""
+    name = "status: a user's requests work on every member"
+    emulated = cloud.connection.domain_type == nodes.EMULATED
+    try:
+        cloud.wait_healthy(10 * _CLEARED if emulated else _CLEARED)
+    except HalabError as error:
+        return Verdict(False, " ".join(str(error).split()), name)
+    return Verdict(True, "", name)
 
 
 def verified(cloud: Cloud) -> list[Verdict]:

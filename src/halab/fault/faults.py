@@ -9,6 +9,7 @@ from pathlib import Path
 
 from halab.api.node import Node
 from halab.components.cluster import fencing
+from halab.components.recipe import PLAIN_CLIENTS
 from halab.components.variant import Service, VipManager
 from halab.errors import RefusedError
 from halab.fault import bridge
@@ -57,7 +58,7 @@ def _names(nodes: Iterable[Node]) -> str:
 
 def script(*call: object) -> str:
     """A script that calls a function of faults.sh."""
-    return f"{_FUNCTIONS.read_text()}\n{shlex.join(map(str, call))}"
+    return f"{PLAIN_CLIENTS}{_FUNCTIONS.read_text()}\n{shlex.join(map(str, call))}"
 
 
 def _call(

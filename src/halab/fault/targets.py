@@ -11,6 +11,7 @@ from functools import cached_property
 from halab.api.cloud import Cloud
 from halab.api.node import Node
 from halab.components.cluster import fencing
+from halab.components.recipe import PLAIN_CLIENTS
 from halab.components.services import ceph
 from halab.components.topology import Cluster
 from halab.components.variant import Service
@@ -124,7 +125,13 @@ class Targets:
 def _outputs(nodes: Iterable[Node], script: str) -> dict[Node, str]:
     alive = [node for node in nodes if node.power_state().runs]
     with ThreadPoolExecutor() as pool:
-        return dict(zip(alive, pool.map(lambda node: node.run(script, timeout=_TIMEOUT).stdout, alive), strict=True))
+        return dict(
+            zip(
+                alive,
+                pool.map(lambda node: node.run(PLAIN_CLIENTS + script, timeout=_TIMEOUT).stdout, alive),
+                strict=True,
+            )
+        )
 
 
 def active_backend(statistics: str, proxy: str) -> str:

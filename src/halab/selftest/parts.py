@@ -141,10 +141,11 @@ PARTS = (
     ),
     Part(
         "faults",
-        "the catalog's faults, RabbitMQ's members",
+        "the catalog's faults, RabbitMQ's members, health on a user's way",
         (
             Selection("faults", minutes=35),
             Selection("messages", minutes=12),
+            Selection("health", minutes=8),
         ),
     ),
     Part(

@@ -40,6 +40,8 @@ _ROUNDS = 4
 _VOTING = frozenset(
     f"{unit}.service" for unit in ("corosync", "pacemaker", "mariadb", "garb", "rabbitmq-server", "ovn-databases")
 )
+#: What the step that makes halab's account and its endpoints repairs.
+_OF_THE_ACCOUNT = (Reason.LOGIN_REFUSED, Reason.ROLE_MISSING, Reason.ENDPOINT_WRONG)
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +104,7 @@ class Repair:
         report = await self._restart(stale, await self._settle())
         if stale:
             _, found = await self._look(0.0)
-        if refused := not found.unknown and any(cause.reason is Reason.LOGIN_REFUSED for cause in report.causes):
+        if refused := not found.unknown and any(cause.reason in _OF_THE_ACCOUNT for cause in report.causes):
             await self._restore_account()
         if (tried or refused) and not report.healthy:
             report = await waiting.look(self._connection, wait=True)
@@ -178,7 +180,7 @@ class Repair:
         resets.show(await resets.of_catalog(self._topology, self._remote), self._reporter)
         for step in self._workspace.plan.steps:
             if resets.writes_catalog((step.name,)):
-                self._say(f"keystone refused halab's account, so {step.name} ran again: {await self._run(step)}")
+                self._say(f"halab's account or endpoints were wrong, so {step.name} ran again: {await self._run(step)}")
         # Unlike a single poll, it tries a refused login again. What stays unhealthy is for the acceptance to report.
         with suppress(HalabError):
             await status.until_healthy(self._workspace, timeout=0)

@@ -12,6 +12,7 @@ import pymysql
 from halab.api.cloud import Cloud
 from halab.api.node import Node
 from halab.components import services
+from halab.components.recipe import PLAIN_CLIENTS
 from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.fault.runner import Workload
@@ -92,7 +93,7 @@ class _Table(Workload):
 def _run(member: Node, statements: str) -> str:
     if not member.power_state().runs:
         raise HalabError(f"{member} is not running")
-    return member.run(f"mysql -N -B <<'SQL'\n{statements}\nSQL\n", timeout=_SCRIPT_TIMEOUT).stdout
+    return member.run(f"{PLAIN_CLIENTS}mysql -N -B <<'SQL'\n{statements}\nSQL\n", timeout=_SCRIPT_TIMEOUT).stdout
 
 
 class SqlInserts(_Table):
