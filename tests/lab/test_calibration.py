@@ -22,15 +22,16 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed
 EVERY_FOURTH = """
     http-request set-var(proc.seen) var(proc.seen,0),add(1) if { path /v3 } { var(proc.harm,0) -m int eq 1 }
     http-request return status 503 if { path /v3 } { var(proc.harm,0) -m int eq 1 } { var(proc.seen),mod(4) eq 0 }"""
-SET_HARM = "socat stdio /run/haproxy/admin.sock <<<'set var proc.harm int({})'"
+SET_HARM = "socat stdio /run/haproxy/admin.sock <<<'experimental-mode on; set var proc.harm int({})'"
 
 
 def measure(cloud: Cloud, load: Mapping[str, Workload], fault: Fault, seconds: float = 0.0) -> History:
+    """The health checks come afterwards: on two cores they can stall a request, which would add to the known harm."""
     with Scenario(cloud, load) as run:
         with run.inject(fault):
             run.sleep(seconds)
         run.sleep(3)
-        run.wait_recovered(300)
+    cloud.wait_healthy(300)
     return run.history
 
 
@@ -82,7 +83,6 @@ def test_a_crash_that_a_restart_hides_fails_the_checker_and_a_change_is_read_bac
     history = measure(
         cloud, {"project": workloads.ProjectUpdates()}, faults.Script(member, "pkill -SEGV memcached"), 20
     )
-    assert checkers.recovered(history).ok
     assert checkers.no_stale_resources("project")(history).ok
     crashed = checkers.no_crashes(member.name)(history)
     assert crashed.ok is False

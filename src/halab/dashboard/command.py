@@ -65,7 +65,7 @@ class Injected:
             with closing(Cloud(workspace)) as cloud:
                 entries = [experiment.applicable(workspace, self.name)]
                 for result in experiment.run(cloud, entries, self._options, self._lines.append):
-                    self._result = asdict(result)
+                    self._result = {**asdict(result), "missed": result.missed}
         except HalabError as error:
             self._lines.append(str(error))
 

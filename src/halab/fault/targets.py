@@ -124,11 +124,12 @@ class Targets:
 
 def _outputs(nodes: Iterable[Node], script: str) -> dict[Node, str]:
     alive = [node for node in nodes if node.power_state().runs]
+    plain = PLAIN_CLIENTS + script
     with ThreadPoolExecutor() as pool:
         return dict(
             zip(
                 alive,
-                pool.map(lambda node: node.run(PLAIN_CLIENTS + script, timeout=_TIMEOUT).stdout, alive),
+                pool.map(lambda node: node.run(plain, timeout=_TIMEOUT).stdout, alive),
                 strict=True,
             )
         )
