@@ -81,6 +81,15 @@ def test_events_of_other_services_and_a_timer_that_is_far_too_short_explain_noth
 
 
 @pytest.mark.parametrize(
+    ("delay", "phase"), [(4, "oslo.messaging reconnects"), (0.1, "oslo.messaging dials a broker that does not answer")]
+)
+def test_a_setting_gets_no_wait_that_is_much_longer_than_its_value(delay: float, phase: str) -> None:
+    topology = with_settings({"openstack": {"oslo_messaging_rabbit": {"kombu_reconnect_delay": delay}}})
+    events = (NodeEvent(6, "b", "broker-unreachable", ""), NodeEvent(10, "b", "broker-reconnected", ""))
+    assert seconds(outage(10, events, topology))[phase] == 4
+
+
+@pytest.mark.parametrize(
     ("settings", "key"),
     [({}, "timers.token"), ({"corosync": {"totem": {"token": 3000}}}, "settings.corosync.totem.token")],
 )

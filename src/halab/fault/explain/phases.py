@@ -6,6 +6,7 @@ and goes back from each event to the one that it waited for. What no such step c
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
@@ -167,7 +168,8 @@ class _Walk:
         """From the latest event that it can have waited for; failing that from the injection, if a timer ran since."""
         rules = RULES.get(event.kind, ())
         for cause in reversed([earlier for earlier in self._events if earlier.at < event.at]):
-            if rule := next((rule for rule in rules if rule.links(cause, event)), None):
+            linking = (rule for rule in rules if rule.links(cause, event))
+            if rule := next((rule for rule in linking if event.at - cause.at <= self._longest(rule) + _LATE), None):
                 return _Step(rule, event, cause.at, cause)
         rule = next((rule for rule in rules if not rule.after), None)
         injected = max((at for at in self._injections if at < event.at), default=None)
@@ -175,10 +177,14 @@ class _Walk:
             return None
         return _Step(rule, event, injected, None)
 
+    def _longest(self, rule: Rule) -> float:
+        """The seconds for which the rule's timer can account."""
+        at_most = self._timers[rule.timer].at_most if rule.timer in self._timers else None
+        return math.inf if at_most is None else _SLACK * at_most
+
     def _waited_since(self, injected: float, rule: Rule, event: NodeEvent) -> bool:
         """Whether its timer can run so long, its node has run all that time, and the harm has gone on meanwhile."""
-        at_most = self._timers[rule.timer].at_most if rule.timer in self._timers else None
-        if at_most is not None and event.at - injected > _SLACK * at_most + _INJECTION:
+        if event.at - injected > self._longest(rule) + _INJECTION:
             return False
         if any(restart.node == event.node and injected < restart.at < event.at for restart in self._restarts):
             return False

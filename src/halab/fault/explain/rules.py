@@ -15,7 +15,8 @@ UNDONE = "undone"
 class Rule:
     """The `phase` lasts from an event of one of the kinds `after`; without any, from the injection.
 
-    `timer`: the name of the timer that governs it. `restores`: whether service can return with the event, which
+    `timer`: the name of the timer that governs it; a wait that is too long for it falls to the next rule.
+    `restores`: whether service can return with the event, which
     otherwise counts only as a cause. `same_node`, `same_service`: what both events must have in common.
     `within`: the most seconds between them.
     """
@@ -38,7 +39,10 @@ class Rule:
 
 _ENDED = ("unit-died", "unit-failed", "unit-stopping")
 _TOLD = Rule("the survivors drop their connections", ("survivor-told",), same_node=True, within=1.0)
-_RECONNECTS = Rule("oslo.messaging reconnects", ("broker-unreachable",), "reconnect", same_node=True)
+_RECONNECTS = (
+    Rule("oslo.messaging reconnects", ("broker-unreachable",), "reconnect", same_node=True),
+    Rule("oslo.messaging dials a broker that does not answer", ("broker-unreachable",), same_node=True),
+)
 
 RULES: Mapping[str, tuple[Rule, ...]] = {
     "token-lost": (Rule("corosync waits for the token", (), "token", restores=False),),
@@ -77,7 +81,7 @@ RULES: Mapping[str, tuple[Rule, ...]] = {
     "queue-leader": (Rule("RabbitMQ elects a queue's leader", (), "raft"),),
     "rabbitmq-lost": (_TOLD, Rule("RabbitMQ waits for the silent member", (), "tick")),
     "rabbitmq-started": (Rule("the daemon restarts", (*_ENDED, "rabbitmq-paused"), same_node=True, same_service=True),),
-    "broker-unreachable": (_RECONNECTS, _TOLD, Rule("oslo.messaging waits for its broker", (), "heartbeat")),
-    "broker-reconnected": (_RECONNECTS,),
+    "broker-unreachable": (*_RECONNECTS, _TOLD, Rule("oslo.messaging waits for its broker", (), "heartbeat")),
+    "broker-reconnected": _RECONNECTS,
     UNDONE: (Rule("nothing takes over until the fault ends"),),
 }

@@ -30,7 +30,8 @@ def in_force(topology: Topology) -> dict[str, Timer]:
         for setting in topology.stack.settings:
             if re.match(rf"settings\.{pattern}", f"{setting.key}={setting.value}"):
                 value = setting.value if isinstance(setting.value, str) else setting.encoded
-                timers[name] = Timer(setting.key, value)
+                is_the_wait = name == "reconnect" and re.fullmatch(r"\d+(\.\d+)?", value)
+                timers[name] = Timer(setting.key, value, float(value) if is_the_wait else None)
                 break
     return timers
 
@@ -62,5 +63,7 @@ def _generated(topology: Topology) -> dict[str, Timer]:
         "raft": of_profile(f"raft heartbeat {timing.raft_heartbeat} ms", 15),
         "tick": of_profile(f"net_ticktime {silence.tick} s", 1.25 * silence.tick),
         "heartbeat": of_profile(f"heartbeat_timeout_threshold {heartbeat} s", 2 * heartbeat),
-        "reconnect": of_profile(f"kombu_reconnect_delay {timing.reconnect_delay or 1:g} s"),
+        "reconnect": of_profile(
+            f"kombu_reconnect_delay {timing.reconnect_delay or 1:g} s", timing.reconnect_delay or 1
+        ),
     }
