@@ -69,7 +69,9 @@ RULES: Mapping[str, tuple[Rule, ...]] = {
         Rule("Galera has no primary component", ("galera-not-primary",), same_node=True),
     ),
     "galera-not-primary": (Rule("Galera agrees on the members", ("galera-suspected",), restores=False),),
-    "galera-synced": (Rule("Galera transfers state", ("galera-joiner", "galera-donor"), same_node=True),),
+    "galera-synced": (
+        Rule("Galera transfers state", ("galera-joiner", "galera-donor"), restores=False, same_node=True),
+    ),
     "backend-down": (_TOLD, Rule("HAProxy's checks fail", (), "haproxy")),
     "proxy-restored": (
         Rule("HAProxy's checks pass again", ("galera-synced", "unit-started"), "haproxy", same_service=True, within=30),

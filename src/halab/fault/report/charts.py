@@ -22,7 +22,10 @@ Figure: TypeAlias = dict[str, Any]
 
 _SERVED, _STALLED, _FAILED, _FAULT, _UNEXPLAINED = "#2563eb", "#d97706", "#dc2626", "#64748b", "#cbd5e1"
 _STARVED = "#94a3b8"
-_PHASE_COLOURS = ("#2563eb", "#0d9488", "#7c3aed", "#ea580c", "#16a34a", "#db2777", "#0891b2", "#a16207", "#4f46e5")
+_PHASE_COLOURS = (
+    *("#2563eb", "#0d9488", "#7c3aed", "#ea580c", "#16a34a", "#db2777", "#0891b2"),
+    *("#a16207", "#1e3a8a", "#b91c1c", "#4d7c0f", "#86198f", "#134e4a", "#78350f"),
+)
 _MARKERS = {
     Topic.SUSPICION: ("#d97706", "triangle-up"),
     Topic.MEMBERSHIP: ("#7c3aed", "circle"),
@@ -37,6 +40,8 @@ _MARKERS = {
 _ROW, _LANE, _GAP, _TOP, _BOTTOM = 52, 24, 8, 36, 64
 #: With more requests than this, a row is drawn by WebGL.
 _MOST_IN_SVG = 5000
+#: Seconds of a phase from which its bar has room for a number.
+_LABELLED = 0.25
 #: Seconds around an outage that a zoom shows.
 _AROUND = 2.0
 
@@ -78,7 +83,7 @@ def phase_bars(explained: Mapping[str, Sequence[Phase]]) -> Figure:
                     "showlegend": phase.name not in in_legend,
                     "x": [phase.seconds],
                     "y": [literal(label)],
-                    "text": [f"{phase.seconds:.1f}"],
+                    "text": [f"{phase.seconds:.1f}" if phase.seconds >= _LABELLED else ""],
                     "textposition": "inside",
                     "insidetextanchor": "middle",
                     "textangle": 0,
@@ -95,7 +100,7 @@ def phase_bars(explained: Mapping[str, Sequence[Phase]]) -> Figure:
     height = 170 + _LANE * len(explained)
     return {
         "data": bars,
-        "layout": layout(height, barmode="stack", uniformtext={"mode": "hide", "minsize": 10}, **axes),
+        "layout": layout(height, barmode="stack", **axes),
     }
 
 
