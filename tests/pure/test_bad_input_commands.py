@@ -88,6 +88,7 @@ COMMANDS = (
         ["replace", "controller-1", "--yes"],
         ["fault", "list"],
         ["fault", "run", "api-kill"],
+        ["fault", "report"],
     ),
     *(["fault", "watch", "true"], ["snapshot", "save", "x"], ["snapshot", "restore", "x"], ["snapshot", "show", "x"]),
     *(["snapshot", "rm", "x"], ["dashboard"], ["dashboard-feed"], ["env"], ["open"], ["stop"]),

@@ -1,5 +1,8 @@
 """Comparisons use lost service, keep victims of different roles apart, and leave starved runs out."""
 
+# The fixture `project` is imported, and each test that uses it names it again.
+# ruff: noqa: F811
+
 from __future__ import annotations
 
 import json
@@ -105,7 +108,7 @@ def test_two_stacks_get_their_runs_for_the_victims_of_each_role() -> None:
 
 
 def test_a_starved_run_is_not_compared_not_published_and_run_again(
-    project: Path,  # noqa: F811
+    project: Path,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     store(project, "collapsed", FAST)
@@ -123,7 +126,7 @@ def test_a_starved_run_is_not_compared_not_published_and_run_again(
     assert campaign.pending(planned, [starved], starved.versions) == planned
 
 
-def test_what_compare_prints_as_json_is_a_baseline(project: Path, capsys: pytest.CaptureFixture[str]) -> None:  # noqa: F811
+def test_what_compare_prints_as_json_is_a_baseline(project: Path, capsys: pytest.CaptureFixture[str]) -> None:
     store(project, "mine", FAST)
     assert halab(["compare", "-s", "mine", "--json"]) == 0
     (file := project / "baseline.json").write_text(capsys.readouterr().out)
@@ -141,7 +144,7 @@ def test_what_compare_prints_as_json_is_a_baseline(project: Path, capsys: pytest
     ],
 )
 def test_a_useless_baseline_is_refused_before_any_run(
-    project: Path,  # noqa: F811
+    project: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
     text: str,

@@ -240,7 +240,7 @@ def named_run(planted: History) -> dict[str, Any]:
     ("fault", "victim", "ok"), [("freeze", "a", True), ("freeze", "b", False), ("all-reset", "b", True)]
 )
 def test_a_named_fault_fails_if_a_healthy_node_is_fenced(fault: str, victim: str, ok: bool) -> None:
-    planted = history(events(Kind.INJECT, (Kind.RESTART, "a"), Kind.RECOVERED))
+    planted = history(events(Kind.INJECT, (Kind.RESTART, "a"), Kind.RECOVERED), Logs())
     assert judge(planted, experiment.standard_checkers(find(fault), planted.tracks, [victim])).ok is ok
 
 

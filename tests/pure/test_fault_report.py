@@ -1,5 +1,8 @@
 """`halab fault report` and the last line of a run."""
 
+# The fixture `project` is imported, and each test that uses it names it again.
+# ruff: noqa: F811
+
 from __future__ import annotations
 
 import shutil
@@ -64,7 +67,7 @@ def draw(browser: Browser, file: Path) -> None:
 def test_the_reports_are_drawn_in_a_browser_without_a_network_and_log_lines_stay_text(
     project: Path,
     state: Path,
-    browser: Browser,  # noqa: F811
+    browser: Browser,
 ) -> None:
     history = store.load(result.read(stored(project, state, "collapsed", HOSTILE)).history)
     assert halab(["fault", "report", "--output", str(project / "run.html")]) == 0
@@ -94,7 +97,7 @@ def test_the_reports_are_drawn_in_a_browser_without_a_network_and_log_lines_stay
     assert "timers.token" in browser.run("document.querySelector('#files').textContent")
 
 
-def test_a_report_has_none_of_the_stack_s_secrets(project: Path, state: Path) -> None:  # noqa: F811
+def test_a_report_has_none_of_the_stack_s_secrets(project: Path, state: Path) -> None:
     secret = Keys.create("collapsed", state).secrets.value(SECRET)
     stored(project, state, "collapsed", f"rabbit://nova:{secret}@controller-1")
     assert halab(["fault", "report", "-o", str(project / "run.html")]) == 0
@@ -106,7 +109,7 @@ def test_a_report_has_none_of_the_stack_s_secrets(project: Path, state: Path) ->
 def test_a_result_or_a_history_is_taken_from_any_folder(
     project: Path,
     state: Path,
-    capsys: pytest.CaptureFixture[str],  # noqa: F811
+    capsys: pytest.CaptureFixture[str],
 ) -> None:
     file = stored(project, state, "mine")
     moved = Path(shutil.move(file.parent, project / "artifacts"))
@@ -132,7 +135,7 @@ def test_a_result_or_a_history_is_taken_from_any_folder(
     ],
 )
 def test_bad_input_is_refused_in_one_line_and_nothing_is_written(
-    project: Path,  # noqa: F811
+    project: Path,
     state: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
@@ -153,7 +156,7 @@ def test_bad_input_is_refused_in_one_line_and_nothing_is_written(
 @pytest.mark.parametrize(("options", "code"), [([], 0), (["--json"], 0), (["--strict"], 1)])
 @pytest.mark.parametrize("faults", [["freeze"], ["freeze", "api-kill"]])
 def test_the_last_line_names_a_missed_goal_and_only_strict_fails_for_it(
-    project: Path,  # noqa: F811
+    project: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
     faults: list[str],
