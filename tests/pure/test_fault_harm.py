@@ -143,3 +143,11 @@ def test_a_run_is_starved_by_a_long_saturation_or_by_harm_that_only_a_saturation
     assert explained["starved"].startswith(starved)
     assert bool(explained["starved"]) == bool(starved)
     assert explained["pressure"]["longest"] == len(saturated)
+
+
+def test_one_calm_second_does_not_bring_the_full_rate_back_but_a_calm_host_does() -> None:
+    count, factors = 0.0, []
+    for sample in (*[1.0] * 60, 0.5, *[1.0] * 2, *[0.5] * 16):
+        count = pressure.saturated_seconds(count, sample, 1.0)
+        factors.append(pressure.stretch(count))
+    assert (factors[2], factors[3], factors[60], factors[-1]) == (1, 2, 4, 1)

@@ -77,7 +77,7 @@ class CpuPressure(Workload):
         else:
             share = min(1.0, (stalled - self._stalled) / max(seconds, 0.001))
         self._sampled, self._stalled = now, stalled
-        self._saturated_for = self._saturated_for + seconds if share >= pressure.SATURATED else 0.0
+        self._saturated_for = pressure.saturated_seconds(self._saturated_for, share, seconds)
         return round(share, 2)
 
     def stretch(self) -> float:

@@ -30,6 +30,13 @@ class Pressure:
     longest: float
 
 
+def saturated_seconds(earlier: float, pressure: float, seconds: float) -> float:
+    """The count for `stretch` after a further sample. It falls slowly: the relief may be due to the fewer requests."""
+    if pressure >= SATURATED:
+        return min(earlier + seconds, 4 * _EASE_AFTER)
+    return max(0.0, earlier - seconds)
+
+
 def stretch(saturated_for: float) -> float:
     """The factor for the intervals of costly probes, after so many seconds of saturation."""
     if saturated_for >= 2 * _EASE_AFTER:

@@ -51,7 +51,7 @@ class Workload:
     `timeout`: seconds after which a request's outcome is unknown.
     `usual`: seconds that a request takes on a healthy cloud. An answer that takes half a second more is a stall.
     `needs`: the services on which a request depends, whose events may explain its outages; by default all.
-    `costly`: whether a request takes so much of the cloud's CPU that fewer are sent while the host is saturated.
+    `costly`: whether its requests load the cloud, so that fewer are sent while the host is saturated.
     `probe`: whether a failed request is an outage, for whose end a scenario waits.
     `spares_victim`: whether it hurries only once a fault is in place, so that its extra request is a new request and
     not work under way on the victim.

@@ -128,7 +128,7 @@ class KeystoneClient(Workload):
 class ApiRequests(KeystoneClient):
     """`GET /v3` of keystone: a static page, which shows only that the VIP, HAProxy and a keystone answer."""
 
-    usual, costly = 0.0, False
+    usual = 0.0
     needs = (Service.KEYSTONE,)
 
     def invoke(self, n: int) -> None:

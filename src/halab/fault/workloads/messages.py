@@ -44,7 +44,7 @@ class Messages(Workload):
     is the list of delivered numbers. See `checkers.delivered_once`.
     """
 
-    interval, timeout = 0.1, 2.0
+    interval, timeout, costly = 0.1, 2.0, True
     needs = (Service.RABBITMQ,)
 
     def __init__(self, broker: Node | None = None) -> None:

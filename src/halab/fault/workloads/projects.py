@@ -24,7 +24,9 @@ class ProjectUpdates(KeystoneClient):
     for which halab lets keystone cache a project. See `checkers.no_stale_resources`.
     """
 
-    interval, fast_interval, backoff, timeout, usual, concurrency = 2.0, 0.5, 1.0, 3.0, 0.4, 4
+    interval, fast_interval, backoff, concurrency = 2.0, 1.0, 1.0, 4
+    #: For all three of its calls.
+    timeout, usual = 6.0, 0.4
 
     def __init__(self, keystone: Keystone | None = None) -> None:
         super().__init__(keystone)

@@ -57,7 +57,7 @@ class RpcCalls(Workload):
     """
 
     #: oslo.messaging sleeps for half a second in every call.
-    timeout, usual = 2.0, 0.5
+    timeout, usual, costly = 2.0, 0.5, True
     needs = (Service.RABBITMQ, RPC_CLIENT)
 
     def __init__(self, broker: Node | None = None, *, avoid: Iterable[Node] = ()) -> None:

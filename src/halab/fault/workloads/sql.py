@@ -35,7 +35,7 @@ class _Table(Workload):
     """A database and an account of its own, both called `name`. The final read maps each member to the result of
     `query` there, or to None if the member cannot be read."""
 
-    interval, timeout = 0.1, 2.0
+    interval, timeout, costly = 0.1, 2.0, True
     needs = (Service.GALERA,)
     name = schema = query = ""
 
@@ -127,7 +127,7 @@ class SqlReads(Workload):
     `[place, counter]`, and the final read lists the places. See `checkers.no_stale_reads`.
     """
 
-    interval, timeout, probe = 0.1, 2.0, False
+    interval, timeout, probe, costly = 0.1, 2.0, False, True
 
     def __init__(self, counter: SqlCounter) -> None:
         self._counter = counter
