@@ -177,7 +177,7 @@ def test_after_a_down_an_up_brings_the_golden_cloud_back(cloud: Cloud) -> None:
     cli(cloud).run("verify")
 
 
-@pytest.mark.thorough
+@pytest.mark.long
 def test_a_controller_that_is_cut_off_is_fenced(cloud: Cloud) -> None:
     result = cli(cloud).json("fault", "run", "network-cut", "--no-restore", "--limit", "400")
     assert list(result["fenced"]) == result["victims"]

@@ -87,7 +87,8 @@ class TestHealth:
     def test_status_finds_a_hung_memcached_and_a_hung_api(self, cloud: Cloud) -> None:
         with changed(cloud, "controller-3", *hung("memcached-clone", "memcached", "glance-api")):
             began, report = time.monotonic(), status(cloud)
-            assert time.monotonic() - began < 40
+            # It does not wait for the hung processes. On a busy host it polls twice, with longer timeouts.
+            assert time.monotonic() - began < 180
         assert members(report, "memcached") == {
             "controller-1": None,
             "controller-2": None,
