@@ -89,7 +89,7 @@ class TestProxy:
         assert wait_for(lambda: bool(sh(cloud, node, f"ip -o address show to {vip}")), timeout, interval=1)
         cloud.wait_healthy(300)
 
-    @pytest.mark.thorough
+    @pytest.mark.long
     def test_a_controller_reboots_unfenced_and_its_journal_has_no_ordering_cycle(self, cloud: Cloud) -> None:
         node = holder(cloud, Service.GALERA)
         result = cli(cloud).watch("ssh", node, "--", "systemctl", "reboot")
