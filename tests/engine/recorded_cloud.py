@@ -71,7 +71,7 @@ def record(project: Path, variant: str = "collapsed", off: str = "", clients: Ma
     proofs = {node.name: 13.4 for node in topology.nodes}
 
     cloud = StandIn(topology, project / "stand-in")
-    cloud.status = lambda: status.report(topology, answers, proofs)
+    cloud.status = lambda **_: status.report(topology, answers, proofs)
     seen = feed.observe(cloud)
     lines = [{"samples": clients or {}}, seen]
     (project / "feed.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
