@@ -119,12 +119,9 @@ def single_vip_owner(history: History) -> Verdict:
 @_factory
 def max_outage(history: History, workload: str, *, seconds: float) -> Verdict:
     """No outage of the workload was longer than `seconds`."""
-    found = summary(history[workload].operations, history.injected)
-    if found.outage > seconds:
-        return Verdict(False, f"an outage of {found.outage:.1f} s; {seconds:g} s are allowed")
-    if not found.over or not found.asked:
-        return Verdict(None, "the scenario ended before a request succeeded again")
-    return Verdict(True, f"the longest outage was {found.outage:.1f} s")
+    measured = _summary(history, workload)
+    words = "an outage of" if measured.outage > seconds else "the longest outage was"
+    return _within(measured, measured.outage, seconds, f"{words} {measured.outage:.1f} s")
 
 
 @_factory
