@@ -29,7 +29,7 @@ def halab() -> Iterator[Cli]:
     """The runs of `collapsed` serve every comparison: the same seed resumes, and finds them done."""
     with described("collapsed", shipped("collapsed")) as project:
         for name, settings in STACKS.items():
-            project.run("new", name, "--from", "collapsed", *(f"--set={setting}" for setting in settings))
+            project.run("new", name, *(f"--set={setting}" for setting in settings))
         yield Cli(project.stack, project.folder, timeout=3000)
 
 
