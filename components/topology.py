@@ -336,3 +336,8 @@ def derive(stack: Stack) -> Topology:
         for name in names
     )
     return Topology(stack, nodes, (cloud, outer), tuple(_vips(stack, nodes, cloud)), clusters)
+
+
+def role_of(node: str) -> str:
+    """From a node's name alone, so that it also serves for nodes that a stack no longer has."""
+    return node.rpartition("-")[0] or node

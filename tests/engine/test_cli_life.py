@@ -25,7 +25,7 @@ from tests.engine.cli import build, home
 from tests.engine.noted_stack import Stack
 from tests.engine.notes import Note
 
-pytestmark = [*build.needed(), pytest.mark.timeout(1800)]
+pytestmark = [*build.needed(), pytest.mark.long, pytest.mark.timeout(1800)]
 _GONE, _MADE = ("delete",), ("create", "update")
 
 
@@ -125,18 +125,15 @@ def vms(done: Sequence[Note], what: str) -> set[str]:
     return {name.removesuffix("-domain") for one, name in done if one == what and name.endswith("-domain")}
 
 
-@pytest.mark.long
 def test_a_second_up_does_nothing(pair: Pair) -> None:
     assert pair.up() == []
 
 
-@pytest.mark.long
 def test_a_timer_is_told_to_those_that_keep_it(pair: Pair) -> None:
     pair.edit(("timers", "haproxy_check"), 9)
     assert {(what, name.partition("@")[0]) for what, name in pair.up()} == {("update", "haproxy.configure")}
 
 
-@pytest.mark.long
 def test_a_recipe_runs_again_where_it_ran(pair: Pair) -> None:
     pair.append("components/services/memcached.sh", "# another\n")
     assert {(what, name.partition(".")[0]) for what, name in pair.up()} == {("update", "memcached")}
@@ -150,7 +147,6 @@ def test_another_memory_rebuilds_the_vm_and_no_other(pair: Pair) -> None:
     assert done.index(("delete", "pacemaker.push@controller-1")) < done.index(("delete", "compute-1-domain"))
 
 
-@pytest.mark.long
 def test_a_compute_comes_and_goes(pair: Pair) -> None:
     pair.edit(("roles", "compute", "count"), 2)
     done = pair.up()
@@ -173,7 +169,6 @@ def test_a_controller_is_replaced_while_the_cloud_works_on(pair: Pair) -> None:
     assert done.index(("delete", "rabbitmq.member@controller-3")) < gone
 
 
-@pytest.mark.long
 def test_three_controllers_become_five_and_three_again(pair: Pair) -> None:
     pair.edit(("roles", "controller", "count"), 5)
     done = pair.up()
@@ -185,15 +180,12 @@ def test_three_controllers_become_five_and_three_again(pair: Pair) -> None:
     assert done.index(("update", "pacemaker.push@controller-1")) < first
 
 
-@pytest.mark.long
 def test_a_refresh_finds_what_is_there_and_changes_nothing(pair: Pair) -> None:
     well(pair.cli.cli().refresh(lambda event: None))
     assert pair.up() == []
 
 
-@pytest.mark.parametrize(
-    "blow", [signal.SIGINT, pytest.param(signal.SIGKILL, marks=pytest.mark.long)], ids=["interrupted", "killed"]
-)
+@pytest.mark.parametrize("blow", [signal.SIGINT, signal.SIGKILL], ids=["interrupted", "killed"])
 def test_one_that_is_ended_half_way_goes_on_where_it_was(pair: Pair, blow: signal.Signals) -> None:
     pair.edit(("roles", "gateway", "memory"), 640 if blow is signal.SIGINT else 704)
     pair.cli.notes.clear()
@@ -233,7 +225,6 @@ def test_after_a_destroy_nothing_is_left(pair: Pair) -> None:
     assert resources(pair.cli) == {}
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("name", [str(variant) for variant in Variant if variant is not Variant.COLLAPSED])
 def test_every_other_architecture_comes_changes_and_goes(name: str, folder: Path) -> None:
     pair = Pair(folder / name[0], name)

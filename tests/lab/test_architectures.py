@@ -25,7 +25,7 @@ def keeps_golden(variant: Variant) -> bool:
 
 def case(variant: Variant) -> object:
     marks = [own_cloud(variant.value, fence_proof=False, golden=keeps_golden(variant))]
-    if variant in (Variant.CLONED, Variant.ENDPOINT) and not os.environ.get(CHOICE):
+    if variant is not Variant.KEEPALIVED and not os.environ.get(CHOICE):
         marks.append(pytest.mark.long)
     return pytest.param(variant, marks=marks)
 

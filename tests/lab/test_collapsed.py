@@ -112,7 +112,7 @@ def test_a_bundle_of_logs_holds_no_secret(cloud: Cloud, tmp_path: Path) -> None:
             assert [name for name, value in sought.items() if value in text] == [], member.name
 
 
-@pytest.mark.thorough
+@pytest.mark.long
 def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Cloud) -> None:
     row = "mysql -N -e 'SELECT n FROM kept.t'; cat /srv/halab-shared/glance/kept; test ! -e /etc/issue"
     sh(cloud, "controller-1", "mysql -e 'CREATE DATABASE kept; CREATE TABLE kept.t (n INT PRIMARY KEY) SELECT 7 AS n'")
@@ -136,7 +136,7 @@ def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Clo
     cli(cloud).run("status")
 
 
-@pytest.mark.thorough
+@pytest.mark.long
 def test_a_controller_is_rebuilt_with_its_peers_keys_while_the_other_nodes_run_on(cloud: Cloud) -> None:
     before = cli(cloud).containers()
     sh(cloud, "controller-2", "touch /root/old")

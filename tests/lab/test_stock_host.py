@@ -106,6 +106,7 @@ def test_doctor_has_installed_no_tool_of_the_tests(host: StockHost) -> None:
     assert host.run("command -v haproxy corosync mariadbd chromium-headless-shell", 1) == ""
 
 
+@pytest.mark.long
 def test_a_vm_starts_on_a_newly_installed_system_libvirtd_and_down_leaves_nothing(host: StockHost) -> None:
     host.install_libvirtd()
     seen = observe(host, "system_vm", "running_container")["system_vm"]
@@ -136,6 +137,7 @@ def test_apparmor_has_denied_nothing_and_a_denial_would_be_noticed(host: StockHo
     assert any('profile="nothing"' in line for line in host.denials())
 
 
+@pytest.mark.long
 def test_the_host_shuts_down_without_waiting_for_a_running_container(host: StockHost) -> None:
     assert host.run("pgrep -c libvirt_lxc").strip() == "1"
     said = host.shut_down()

@@ -124,6 +124,7 @@ def test_settings_are_put_where_they_belong(project: Path) -> None:
         (["mine", "--set", "roles={"], ["YAML"]),
         (["mine", "--example", "ful"], ["did you mean full?"]),
         (["mine", "--example", "full", "--variant", "collapsed"], ["--variant or --example"]),
+        (["mine", "--variant", "cloned"], ["'cloned': no file stacks/Pulumi.cloned.yaml"]),
         (["Mine"], ["'Mine'"]),
         (["../mine"], ["'../mine'"]),
     ],

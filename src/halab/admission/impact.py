@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from halab.components.services import swift
-from halab.components.topology import Cluster, Topology
+from halab.components.topology import Cluster, Topology, role_of
 from halab.components.variant import Membership, Service
 from halab.labels import name_of, type_of
 from halab.stack.deployed import DOMAIN, VOLUME
@@ -158,18 +158,18 @@ def quorum(votes: int) -> int:
 def _removed(topology: Topology, change: Change, like: Sequence[str]) -> tuple[str, ...]:
     """Removed nodes that belonged where `like` does: the topology after the change knows them by their role alone."""
     roles = {topology.node(name).role for name in like}
-    return tuple(name for name in change.removed if name.rpartition("-")[0] in roles)
+    return tuple(name for name in change.removed if role_of(name) in roles)
 
 
 def _cluster(cluster: Cluster, change: Change) -> Iterator[str]:
     members = [node.name for node in cluster.members]
-    gone = [name for name in change.removed if name.rpartition("-")[0] in {node.role for node in cluster.members}]
+    gone = [name for name in change.removed if role_of(name) in {node.role for node in cluster.members}]
     yield from _group(f"Pacemaker cluster {cluster.name}", members, len(members), gone, change)
     remotes = [node.name for node in cluster.remotes]
     roles = {node.role for node in cluster.remotes}
     for verb, names in (
         ("joins", [name for name in remotes if name in change.added]),
-        ("leaves", [name for name in change.removed if name.rpartition("-")[0] in roles]),
+        ("leaves", [name for name in change.removed if role_of(name) in roles]),
         ("leaves and joins again", [name for name in remotes if name in change.rebuilt]),
     ):
         if names:

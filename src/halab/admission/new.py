@@ -124,8 +124,8 @@ def _written_by_pulumi(path: Path) -> str | None:
 
 def _template(project: Path, variant: Variant, example: str | None) -> Path:
     if example is None:
-        load(project, variant)
-        return stack_file(project, variant)
+        load(project, variant.value)
+        return stack_file(project, variant.value)
     files = example_files(ROOT) | example_files(project)
     if example not in files:
         raise RefusedError(f"--example: {shown(example)}: {did_you_mean(example, files)}there are: {', '.join(files)}")

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import cycle, islice
 
-from halab.components.topology import Topology, digest
+from halab.components.topology import Topology, digest, role_of
 from halab.fault.catalog import Entry
 from halab.fault.result import Result
 
@@ -45,7 +45,7 @@ def runs(topology: Topology, entries: Iterable[Entry], campaign: Campaign) -> li
     for entry in entries:
         groups: dict[str, list[str]] = {}
         for victim in entry.victims(topology) or [""]:
-            groups.setdefault(victim.rpartition("-")[0] if campaign.per_role else "", []).append(victim)
+            groups.setdefault(role_of(victim) if campaign.per_role else "", []).append(victim)
         turns = (
             node for victims in groups.values() for node in islice(cycle(victims), max(campaign.runs, len(victims)))
         )

@@ -102,9 +102,9 @@ def run_pair(
     if report is None and compared.outages and os.access(folder, os.W_OK):
         report = folder / f"against-{first.stack}.html"
     if report:
-        first_mask, second_mask = masking.for_text(first), masking.for_text(second)
+        first_mask, second_mask = masking.Mask.of_stack(first), masking.Mask.of_stack(second)
         samples = list(pair.samples(*sides, campaign.faults))
-        write_report(report, pair_page(compared, samples, lambda line: first_mask(second_mask(line))))
+        write_report(report, pair_page(compared, samples, lambda line: first_mask.text(second_mask.text(line))))
     return _show(compared, problems, console, as_json, report)
 
 

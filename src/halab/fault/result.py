@@ -8,6 +8,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
+from halab.components.topology import role_of
 from halab.fault import pressure
 from halab.fault.explain.phases import SATURATED, phases
 from halab.fault.history import History, Kind
@@ -103,7 +104,7 @@ class Result:
     @property
     def role(self) -> str:
         """Of the victims, such as "controller" or "compute and controller"."""
-        return " and ".join(sorted({node.rpartition("-")[0] or node for node in self.victims}))
+        return " and ".join(sorted({role_of(node) for node in self.victims}))
 
     @property
     def missed(self) -> list[str]:

@@ -90,7 +90,7 @@ class Scenario:
             prepare(self.cloud)
             self._journal = undo.Journal(self.cloud.connection)
             cleanup.callback(self._journal.close)
-            self._mask = masking.for_text(self.cloud.connection.workspace)
+            self._mask = masking.Mask.of_stack(self.cloud.connection.workspace).text
             self._collector = Collector(self.cloud, self._mask)
             cleanup.callback(self._collector.close)
             with self.cloud.network():

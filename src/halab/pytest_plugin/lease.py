@@ -22,7 +22,6 @@ from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import HalabError, RefusedError
 from halab.fault import result
 from halab.pytest_plugin.marker import Wanted, digest, leases_folder
-from halab.stack.keys import Keys
 from halab.stack.masking import Mask
 from halab.stack.workspace import Workspace, write_json
 from halab.status.document import document
@@ -104,8 +103,7 @@ class Lease:
                 shutil.rmtree(folder, ignore_errors=True)
                 folder.mkdir(parents=True)
                 workspace = self.record.workspace
-                keys = Keys.load(workspace.stack, workspace.state)
-                mask = Mask.of(keys.secrets if keys else None, workspace.plan)
+                mask = Mask.of_stack(workspace)
                 for history in self._histories() - self._earlier:
                     (folder / history.name).write_bytes(mask(history.read_bytes()))
                 try:

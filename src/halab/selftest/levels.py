@@ -55,7 +55,7 @@ DEFAULT = Level(
 )
 ALL = Level(
     "test --all",
-    "all that CI runs: three architectures, an evacuation, the Pulumi CLI, a stock host; a skipped test fails the run",
+    "all that CI runs: two architectures, an evacuation, the Pulumi CLI, a stock host; a skipped test fails the run",
     "not long",
     (50, 75),
     builds=_BUILDS,

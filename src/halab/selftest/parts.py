@@ -135,6 +135,7 @@ PARTS = (
             Selection("own_changes", minutes=35),
             Selection("profiles", minutes=12),
             Selection("missing_golden", minutes=5),
+            Selection("options", minutes=1, long_only=True),
         ),
         builds=(_PULUMI_CLI,),
         quiet=True,
@@ -179,7 +180,7 @@ PARTS = (
         "architectures",
         "reboots and an instance on every architecture",
         (
-            Selection("architectures", minutes=4, long_only=True),
+            Selection("architectures", minutes=9, long_only=True),
             Selection("reboots", minutes=35),
             Selection("service_sets", minutes=31),
         ),

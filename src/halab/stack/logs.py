@@ -18,7 +18,6 @@ from halab.stack import masking
 from halab.stack.connection import Connection, connected
 from halab.stack.console import log_file, plain, remote_log
 from halab.stack.hosts import shell
-from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 
 #: Seconds for a node to send its logs.
@@ -52,8 +51,7 @@ def of_unit(workspace: Workspace, node: str, unit: str, lines: int) -> str:
 
 
 def _printable(workspace: Workspace, log: str) -> str:
-    mask = masking.Mask.of(Keys.of(workspace).secrets, workspace.plan)
-    return mask(plain(log).encode()).decode()
+    return masking.Mask.of_stack(workspace).text(plain(log))
 
 
 def _script(lines: int) -> str:
@@ -62,8 +60,7 @@ def _script(lines: int) -> str:
 
 def collect(workspace: Workspace, reporter: Reporter, lines: int = 2000) -> Logs:
     """All logs that can be had, also of a stack that is down or whose nodes do not answer."""
-    keys = Keys.load(workspace.stack, workspace.state)
-    mask = masking.Mask.of(keys.secrets if keys else None, workspace.plan)
+    mask = masking.Mask.of_stack(workspace)
     answers: Mapping[str, str | BaseException] = {}
     try:
         answers = connected(workspace, lambda connection: _every_node(connection, lines))

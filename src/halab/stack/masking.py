@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 
 from halab.components.secrets import FERNET, KEYS, NAMED, Secrets
 from halab.components.steps import StepGraph
@@ -48,15 +48,17 @@ class Mask:
         values.add(secrets.seed.hex().encode())
         return cls(values)
 
+    @classmethod
+    def of_stack(cls, workspace: Workspace) -> Mask:
+        """After `down` has removed the stack's keys, only the generic patterns are left."""
+        keys = Keys.load(workspace.stack, workspace.state)
+        return cls.of(keys.secrets if keys else None, workspace.plan)
+
     def __call__(self, content: bytes) -> bytes:
         for pattern in (*([self._values] if self._values else []), *_PATTERNS):
             content, found = pattern.subn(_REPLACEMENT, content)
             self.hits += found
         return content
 
-
-def for_text(workspace: Workspace) -> Callable[[str], str]:
-    """Masks a stack's secrets in a text; after `down` has removed its keys, only by the generic patterns."""
-    keys = Keys.load(workspace.stack, workspace.state)
-    mask = Mask.of(keys.secrets if keys else None, workspace.plan)
-    return lambda text: mask(text.encode(errors="replace")).decode(errors="replace")
+    def text(self, content: str) -> str:
+        return self(content.encode(errors="replace")).decode(errors="replace")

@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
-from halab.components.steps import StepGraph
 from halab.components.topology import Topology
 from halab.stack.connection import Connection
 from halab.stack.console import plain
@@ -49,6 +48,7 @@ async def diagnosed(connection: Connection, report: Report, timeout: float) -> R
     if not (failing := suspects(report)):
         return report
     topology, plan = connection.topology, connection.workspace.plan
+    mask = Mask.of(connection.keys.secrets, plan)
 
     async def output(node: str, script: str) -> str:
         try:
@@ -59,7 +59,7 @@ async def diagnosed(connection: Connection, report: Report, timeout: float) -> R
     async def diagnose(node: str, units: Sequence[str]) -> Diagnosis:
         drift_script = facts.script(topology, plan, topology.node(node), with_cib=False)
         logs, drift = await asyncio.gather(output(node, errors.script(units)), output(node, drift_script))
-        return diagnosis(topology, node, logs, drift, lambda line: _printable(connection, plan, line))
+        return diagnosis(topology, node, logs, drift, lambda line: _printable(mask, line))
 
     diagnoses = await asyncio.gather(*(diagnose(node, units) for node, units in failing.items()))
     return replace(report, diagnoses=tuple(diagnoses))
@@ -78,7 +78,6 @@ def diagnosis(topology: Topology, node: str, logs: str, drift: str, printable: C
     )
 
 
-def _printable(connection: Connection, plan: StepGraph, line: str) -> str:
+def _printable(mask: Mask, line: str) -> str:
     """Masked before it is cut, which could leave half a secret."""
-    masked = Mask.of(connection.keys.secrets, plan)(line.encode()).decode()
-    return " ".join(masked.split())[:_LONGEST_ERROR]
+    return " ".join(mask.text(line).split())[:_LONGEST_ERROR]

@@ -11,6 +11,7 @@ from halab.components.own.node.merge import merge
 from halab.components.own.programs import as_read
 from halab.components.own.steps import RECIPE, wanted_in
 from halab.components.steps import StepGraph
+from halab.components.topology import role_of
 from halab.labels import name_of
 from halab.up.diff import Steps
 
@@ -33,7 +34,7 @@ def differences(plan: StepGraph, planned: Steps) -> list[Difference]:
             placed = (file for other in plan.steps if other.node == step.node for file in other.files)
             files = {file.path: file.content for file in as_read(placed)}
             for subject, lines in _of_node(files, wanted_in(old), wanted_in(step.script())):
-                key = (subject, step.node.rpartition("-")[0])
+                key = (subject, role_of(step.node))
                 first = found.get(key, Difference(subject, (), lines))
                 found[key] = Difference(subject, (*first.nodes, step.node), first.lines)
     return list(found.values())

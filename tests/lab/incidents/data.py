@@ -64,7 +64,7 @@ class TestNoFalseSuccessAndNoLoss:
             follow(cloud, said)
             cloud.wait_healthy(300)
 
-    @pytest.mark.thorough
+    @pytest.mark.long
     def test_up_and_recover_fail_without_a_database_and_the_command_that_they_name_helps(self, cloud: Cloud) -> None:
         stop = "pcs resource disable galera-clone --wait"
         with undone(cloud, "controller-1", stop, "pcs resource enable galera-clone"):

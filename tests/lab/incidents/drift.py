@@ -111,7 +111,7 @@ class TestDrift:
             f"next: ./halab replace compute-1 --stack {cloud.name}",
         ]
 
-    @pytest.mark.thorough
+    @pytest.mark.long
     def test_a_push_spares_the_users_resource_names_what_it_resets_and_waits_for_maintenance(
         self, cloud: Cloud
     ) -> None:

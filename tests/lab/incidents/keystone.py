@@ -169,13 +169,8 @@ class TestKeystone:
             assert (client.listed("service"), client.listed("endpoint")) == before
             assert [client.log_in("admin", password, -1)[0] for password in (changed, first)] == [201, 401]
 
-    @pytest.mark.parametrize(
-        "hang",
-        [
-            pytest.param(memcached.LIFETIME + 1, marks=pytest.mark.thorough),
-            pytest.param(2 * memcached.DEAD_RETRY + 5, marks=pytest.mark.long),
-        ],
-    )
+    @pytest.mark.long
+    @pytest.mark.parametrize("hang", [memcached.LIFETIME + 1, 2 * memcached.DEAD_RETRY + 5])
     def test_logins_go_on_while_a_memcached_hangs_and_nothing_deleted_returns_with_it(
         self, cloud: Cloud, hang: int
     ) -> None:

@@ -30,7 +30,7 @@ def report(workspace: Workspace, file: Path | None, output: Path | None) -> int:
         history = store.load(history_file)
     except HalabError as error:
         raise RefusedError(f"FILE: {error}") from None
-    write(output, page.run_page(masked(history, masking.for_text(workspace)), run))
+    write(output, page.run_page(masked(history, masking.Mask.of_stack(workspace).text), run))
     print(output)
     return DONE
 
