@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import os
 import random
 import time
 from collections.abc import Callable
 from dataclasses import replace
 from itertools import pairwise
+from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from halab.fault import FailedError, History, Operation, Outcome, Track, pressure, result
+from halab.fault import FailedError, History, Operation, Outcome, Track, observers, pressure, result
 from halab.fault.harm import harm
 from halab.fault.history import Event, Kind
 from halab.fault.runner import Pace, Runner, Workload, stopwatch
@@ -151,3 +154,22 @@ def test_one_calm_second_does_not_bring_the_full_rate_back_but_a_calm_host_does(
         count = pressure.saturated_seconds(count, sample, 1.0)
         factors.append(pressure.stretch(count))
     assert (factors[2], factors[3], factors[60], factors[-1]) == (1, 2, 4, 1)
+
+
+@pytest.mark.parametrize(("stolen", "expected"), [(0, 0.4), (0.3, 0.7), (0.8, 1.0)])
+def test_the_time_that_a_hypervisor_steals_from_the_host_adds_to_its_pressure(
+    stolen: float, expected: float, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def after(seconds: int) -> None:
+        ticks = round(stolen * seconds * os.sysconf("SC_CLK_TCK") * (os.cpu_count() or 1))
+        (tmp_path / "stat").write_text(f"cpu  1 2 3 4 5 6 7 {ticks} 9 10\n")
+        (tmp_path / "cpu").write_text(f"some avg10=0.00 total={400_000 * seconds}\n")
+        monkeypatch.setattr(observers, "time", SimpleNamespace(monotonic=lambda: seconds))
+
+    monkeypatch.setattr(observers, "_STATISTICS", tmp_path / "stat")
+    monkeypatch.setattr(observers, "_STALLED", tmp_path / "cpu")
+    sampler = observers.CpuPressure()
+    after(10)
+    sampler.setup(None)
+    after(12)
+    assert sampler.invoke(1) == expected

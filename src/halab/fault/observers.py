@@ -21,6 +21,7 @@ from halab.stack.power import PowerState
 
 POWER, VIPS = "power", "vips"
 _STALLED, _STATISTICS = Path("/proc/pressure/cpu"), Path("/proc/stat")
+_STEAL_COLUMN = 8
 _ETH_P_ARP = 0x0806
 #: Replies go to this made-up address. If they went to the bridge's own, they would refresh this host's ARP cache, and
 #: the probes would never notice a new owner that fails to announce itself.
@@ -57,7 +58,8 @@ class PowerStates(Workload):
 class CpuPressure(Workload):
     """Each value is the share of the time since the last sample in which a task of this host waited for a CPU.
 
-    A kernel that does not account for that tells only whether more tasks want to run than there are CPUs.
+    A kernel that does not account for that tells only whether more tasks want to run than there are CPUs. A host
+    that is itself a VM also waits while its hypervisor runs others, so that share of its CPUs' time is added.
     """
 
     interval, fast_interval, timeout, concurrency, probe = 1.0, None, 60.0, 1, False
@@ -66,17 +68,18 @@ class CpuPressure(Workload):
         return Pace(self.interval, self.interval, self.timeout)
 
     def setup(self, cloud: Cloud) -> None:
-        self._sampled, self._stalled = time.monotonic(), _stalled_seconds()
+        self._sampled, self._stalled, self._stolen = time.monotonic(), _stalled_seconds(), _stolen_seconds()
         self._saturated_for = 0.0
 
     def invoke(self, n: int) -> float:
-        now, stalled = time.monotonic(), _stalled_seconds()
-        seconds = now - self._sampled
+        now, stalled, stolen = time.monotonic(), _stalled_seconds(), _stolen_seconds()
+        seconds = max(now - self._sampled, 0.001)
         if stalled is None or self._stalled is None:
             share = float(_runnable_tasks() - 1 > (os.cpu_count() or 1))
         else:
-            share = min(1.0, (stalled - self._stalled) / max(seconds, 0.001))
-        self._sampled, self._stalled = now, stalled
+            share = (stalled - self._stalled) / seconds
+        share = min(1.0, share + (stolen - self._stolen) / seconds)
+        self._sampled, self._stalled, self._stolen = now, stalled, stolen
         self._saturated_for = pressure.saturated_seconds(self._saturated_for, share, seconds)
         return round(share, 2)
 
@@ -91,6 +94,12 @@ def _stalled_seconds() -> float | None:
         return int(_STALLED.read_text().split("total=")[1].split()[0]) / 1e6
     except OSError:
         return None
+
+
+def _stolen_seconds() -> float:
+    """For each CPU. The first line has the ticks of all CPUs together (proc_stat(5))."""
+    ticks = int(_STATISTICS.read_text().split()[_STEAL_COLUMN])
+    return ticks / os.sysconf("SC_CLK_TCK") / (os.cpu_count() or 1)
 
 
 def _runnable_tasks() -> int:
