@@ -22,6 +22,7 @@ from halab.verify.report import Finding
 
 MEMBERS = ("controller-1", "controller-2", "controller-3")
 UNKNOWN, FAILED = Outcome.UNKNOWN, Outcome.FAILED
+CACHE = {"projects": 2, "cached_for": 3}
 
 
 def track(*values: Any, final: Any = None, step: float = 1.0, probe: bool = True) -> Track:
@@ -64,7 +65,7 @@ SOUND = {
     "disk": track([1, "a"], UNKNOWN, [3, "c"], final={"1": "a", "3": "c"}),
     "hosts": track(["compute-1"], ["compute-1"], probe=False),
     # A copy that is three seconds old, and a change that took effect long after its timeout.
-    "project": track([0, 0, 0], [0, 0, 0], UNKNOWN, [0, 1, 3], *[[1, 0, 0]] * 3, [0, 2, 7], final=3, probe=False),
+    "project": track([0, 0, 0], [0, 0, 0], UNKNOWN, [0, 1, 3], *[[1, 0, 0]] * 3, [0, 2, 7], final=CACHE, probe=False),
 }
 RECOVERY = events(Kind.INJECT, Kind.HEALTHY, Kind.RECOVERED)
 RESTART = (Kind.RESTART, "compute-1")
@@ -121,7 +122,7 @@ VIOLATIONS: list[tuple[str, History, str]] = [
     ("no_crashes", history(logs=logged(("a", "monitor-failed", "for galera on a: Not running"))), "galera"),
     (
         "no_stale_resources",
-        history(project=track([0, 0, 0], [0, 0, 1], *[[1, 0, 0]] * 4, [0, 0, 6], final=3)),
+        history(project=track([0, 0, 0], [0, 0, 1], *[[1, 0, 0]] * 4, [0, 0, 6], final=CACHE)),
         "project 0 read 0, 4 s after change 1 was acknowledged",
     ),
     ("no_lost_writes", history(database=track(1, 2, final=everywhere([1, 2], controller_3=[1]))), "3 lacks 1 of 2"),
@@ -156,7 +157,7 @@ UNOBSERVED: list[tuple[str, History]] = [
     ("max_span", history(database=track(1))),
     ("no_crashes", history(logs=None)),
     ("no_crashes", history(logs=Logs(unread={"a": "a is shut off"}))),
-    ("no_stale_resources", history(project=track(UNKNOWN, final=3))),
+    ("no_stale_resources", history(project=track(UNKNOWN, final=CACHE))),
     ("no_lost_writes", history(database=track(1, final=everywhere([1], controller_2=None)))),
     ("no_lost_blocks", history(disk=unread(SOUND["disk"]))),
     ("no_lost_blocks", history(disk=track(UNKNOWN, final={}))),
@@ -173,6 +174,21 @@ UNOBSERVED: list[tuple[str, History]] = [
 
 def verdict(name: str, planted: History) -> Verdict:
     return judge(planted, [CHECKERS[name]]).verdicts[0]
+
+
+@pytest.mark.parametrize(
+    ("unanswered", "stale", "state"),
+    [((0,), (8,), "pass"), ((1,), (8,), "fail"), ((4,), (8,), "fail"), ((0,), (8, 10), "fail")],
+    ids=["of that project", "of another project", "after the change", "one for two reads"],
+)
+def test_an_unanswered_request_explains_one_old_value_that_it_can_have_read(
+    unanswered: tuple[int, ...], stale: tuple[int, ...], state: str
+) -> None:
+    """A keystone that is stopped between its query and its cache stores the old value when it goes on."""
+    requests = [UNKNOWN if n in unanswered else [n % 2, 0 if n in stale else n, n] for n in range(11)]
+    judged = verdict("no_stale_resources", history(project=track(*requests, final=CACHE)))
+    assert judged.state == state
+    assert f"project 0 read 0, {stale[-1] - 2.5:.0f} s after change 2" in judged.evidence
 
 
 def test_the_tables_have_every_checker() -> None:

@@ -170,12 +170,17 @@ def no_crashes(history: History, *victims: str, fatal_only: bool = False) -> Ver
 
 @_factory
 def no_stale_resources(history: History, updates: str) -> Verdict:
-    """`ProjectUpdates` read no project that had been changed for longer than halab lets keystone cache it."""
+    """`ProjectUpdates` read no project that had been changed for longer than halab lets keystone cache it.
+
+    An old value that an unanswered request can have cached late passes, and the evidence names it.
+    """
     track = history[updates]
     changes = _successes(track)
-    if stale := list(stale_reads(track, track.final)):
-        return Verdict(False, _some(stale))
-    return Verdict(True, f"{len(changes)} changes were read back")
+    stale = list(stale_reads(track, track.final["projects"], track.final["cached_for"]))
+    if unexplained := [read.description for read in stale if not read.cached_late]:
+        return Verdict(False, _some(unexplained))
+    late = [f"{read.description}, which an unanswered request can have cached late" for read in stale]
+    return Verdict(True, "; ".join([f"{len(changes)} changes were read back", *late]))
 
 
 def lost_writes(track: Track) -> dict[str, list[int]]:

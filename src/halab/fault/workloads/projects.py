@@ -20,8 +20,8 @@ _PATIENCE = 120.0
 class ProjectUpdates(KeystoneClient):
     """Each request reads one of its own projects, writes its number into the description, and reads the project again.
 
-    A value is `[project, number before, number after]`; a new project has 0. The final read is the number of seconds
-    for which halab lets keystone cache a project. See `checkers.no_stale_resources`.
+    A value is `[project, number before, number after]`; a new project has 0. The final read has the number of
+    `projects`, and the seconds for which halab lets keystone cache one. See `checkers.no_stale_resources`.
     """
 
     interval, fast_interval, backoff, concurrency = 2.0, 1.0, 1.0, 4
@@ -57,8 +57,8 @@ class ProjectUpdates(KeystoneClient):
             raise RuntimeError(str(error)) from None
         return project, int(before["description"]), int(after["description"])
 
-    def final_read(self) -> int:
-        return self._cached_for
+    def final_read(self) -> dict[str, int]:
+        return {"projects": len(self._paths), "cached_for": self._cached_for}
 
     def teardown(self) -> None:
         for path in self._paths:
