@@ -49,8 +49,10 @@ def assert_database_is_explained(run: result.Result) -> None:
 
 
 def test_a_cloud_without_keystone_s_health_check_is_worse(halab: Cli) -> None:
-    outages, verdicts = compared(halab, "unchecked", "api-deaf")
-    assert (outages["overall"], verdicts["api"], verdicts["api.span"]) == ("worse", "longer", "longer")
+    outages, _ = compared(halab, "unchecked", "api-deaf")
+    changes = {row["measure"]: row["change"] for row in outages["measures"]}
+    assert outages["overall"] == "worse"
+    assert min(changes["api"], changes["token"], changes["login"], changes["project"]) > 0
 
 
 def test_two_identical_stacks_show_no_difference(halab: Cli) -> None:

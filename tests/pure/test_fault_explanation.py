@@ -73,6 +73,13 @@ def test_the_dependency_that_recovered_last_gets_the_seconds() -> None:
     }
 
 
+@pytest.mark.parametrize(("excluded", "phase"), [(20, "HAProxy's checks fail"), (45, UNEXPLAINED)])
+def test_a_single_failure_long_before_a_hung_backend_is_excluded_is_put_on_the_checks(
+    excluded: float, phase: str
+) -> None:
+    assert seconds(outage(6, [NodeEvent(excluded, "b", "backend-down", "", services=GALERA)])) == {phase: 1.0}
+
+
 def test_events_of_other_services_and_a_timer_that_is_far_too_short_explain_nothing() -> None:
     other = NodeEvent(8.9, "b", "backend-down", "", services=("glance",))
     assert seconds(outage(9, [other])) == {UNEXPLAINED: 4.0}

@@ -141,7 +141,8 @@ class _Walk:
         latest = episode.end + (_LONGEST_PAUSE if partial else _LATE)
         undone = (NodeEvent(event.at, "", UNDONE, event.text) for event in history.of(Kind.UNDO))
         logged = history.logs.events if history.logs else ()
-        nearby = (event for event in (*logged, *undone) if earliest <= event.at <= latest)
+        since = (event for event in (*logged, *undone) if earliest <= event.at)
+        nearby = (event for event in since if event.at <= latest or self._ends_sporadic_harm(event))
         self._events = sorted(nearby, key=lambda event: event.at)
 
     def steps(self) -> Iterator[_Step]:
@@ -182,12 +183,18 @@ class _Walk:
         at_most = self._timers[rule.timer].at_most if rule.timer in self._timers else None
         return math.inf if at_most is None else _SLACK * at_most
 
+    def _ends_sporadic_harm(self, event: NodeEvent) -> bool:
+        """Only a known timer ties such an event to the fault, since the harm does not."""
+        return any(rule.sporadic and self._longest(rule) < math.inf for rule in RULES.get(event.kind, ()))
+
     def _waited_since(self, injected: float, rule: Rule, event: NodeEvent) -> bool:
         """Whether its timer can run so long, its node has run all that time, and the harm has gone on meanwhile."""
         if event.at - injected > self._longest(rule) + _INJECTION:
             return False
         if any(restart.node == event.node and injected < restart.at < event.at for restart in self._restarts):
             return False
+        if self._ends_sporadic_harm(event):
+            return True
         harm = (interval for interval in self._lost if interval.end > injected and interval.start < event.at)
         edges = [injected, *(edge for interval in harm for edge in (interval.start, interval.end)), event.at]
         return all(end - start <= _LONGEST_PAUSE for start, end in zip(edges[::2], edges[1::2], strict=True))

@@ -18,7 +18,8 @@ class Rule:
     `timer`: the name of the timer that governs it; a wait that is too long for it falls to the next rule.
     `restores`: whether service can return with the event, which
     otherwise counts only as a cause. `same_node`, `same_service`: what both events must have in common.
-    `within`: the most seconds between them.
+    `within`: the most seconds between them. `sporadic`: during the wait only those requests fail that happen to reach
+    the faulty member, so the harm may pause or end at any time.
     """
 
     phase: str
@@ -28,6 +29,7 @@ class Rule:
     same_node: bool = False
     same_service: bool = False
     within: float = float("inf")
+    sporadic: bool = False
 
     def links(self, cause: NodeEvent, event: NodeEvent) -> bool:
         if cause.kind not in self.after or event.at - cause.at > self.within:
@@ -72,7 +74,7 @@ RULES: Mapping[str, tuple[Rule, ...]] = {
     "galera-synced": (
         Rule("Galera transfers state", ("galera-joiner", "galera-donor"), restores=False, same_node=True),
     ),
-    "backend-down": (_TOLD, Rule("HAProxy's checks fail", (), "haproxy")),
+    "backend-down": (_TOLD, Rule("HAProxy's checks fail", (), "haproxy", sporadic=True)),
     "proxy-restored": (
         Rule("HAProxy's checks pass again", ("galera-synced", "unit-started"), "haproxy", same_service=True, within=30),
         Rule("HAProxy's checks pass again", (UNDONE,), "haproxy", within=10),
