@@ -54,9 +54,22 @@ def test_a_difference_needs_enough_passed_runs_under_the_same_conditions(
     assert bool(outages.notes) == bool(more)
 
 
-def test_a_difference_below_the_probes_resolution_does_not_count() -> None:
-    (outages,) = pair.compare(side("a", [3.0] * 5), side("b", [2.9] * 5)).outages
-    assert outages.measures[0].verdict is Verdict.NO_CLEAR_DIFFERENCE
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        ([3.0] * 5, [2.9] * 5),
+        ([40.0] * 5, [46.0] * 5),
+        ([4.7, 2.4, 4.4, 3.3, 2.13], [1.5, 1.8, 2.08, 1.6, 1.8]),
+    ],
+    ids=["under half a second", "under a fifth", "equal stacks on a host that became quieter"],
+)
+def test_runs_that_are_apart_by_less_than_the_measurement_s_error_show_no_difference(
+    first: list[float], second: list[float]
+) -> None:
+    for sides in ((first, second), (second, first)):
+        (outages,) = pair.compare(side("a", sides[0]), side("b", sides[1])).outages
+        assert outages.measures[0].p <= pair.LEVEL
+        assert outages.overall is pair.Overall.NO_CLEAR_DIFFERENCE
 
 
 def test_p_values_count_the_assignments_that_are_as_extreme() -> None:

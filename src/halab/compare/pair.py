@@ -16,8 +16,8 @@ from halab.fault.watch import UNNAMED
 
 #: Stricter than the usual 0.05, because each fault has about twenty measures. RUNS of each stack can reach it.
 LEVEL, RUNS = 0.01, 5
-#: Seconds between two requests of most probes. A smaller difference of the medians does not count.
-RESOLUTION = 0.5
+#: How exactly a figure is measured: the seconds between two requests of most probes, or this share of it.
+RESOLUTION, PRECISION = 0.5, 0.2
 
 
 class Verdict(StrEnum):
@@ -225,9 +225,22 @@ def _measure(name: str, first: Sequence[float], second: Sequence[float], barred:
     change = _finite(statistics.median(second) - statistics.median(first)) if first and second else None
     if barred or change is None or ranks.least_p_value(len(first), len(second)) > LEVEL:
         return Measure(name, spreads, change, None, barred or Verdict.TOO_FEW_RUNS)
-    if (p := ranks.p_value(first, second)) > LEVEL or abs(change) < RESOLUTION:
-        return Measure(name, spreads, change, p, Verdict.NO_CLEAR_DIFFERENCE)
-    return Measure(name, spreads, change, p, Verdict.SHORTER if change < 0 else Verdict.LONGER)
+    p = ranks.p_value(first, second)
+    if _exceeds(second, first):
+        return Measure(name, spreads, change, p, Verdict.LONGER)
+    if _exceeds(first, second):
+        return Measure(name, spreads, change, p, Verdict.SHORTER)
+    return Measure(name, spreads, change, p, Verdict.NO_CLEAR_DIFFERENCE)
+
+
+def _exceeds(longer: Sequence[float], shorter: Sequence[float]) -> bool:
+    """Whether the runs still rank higher after the error of the measurement is taken off them.
+
+    The stacks run in turn, so a host whose speed drifts separates the runs of equal stacks by a little.
+    """
+    error = max(RESOLUTION, PRECISION * statistics.median(shorter))
+    reduced = [seconds - error for seconds in longer]
+    return statistics.median(reduced) > statistics.median(shorter) and ranks.p_value(reduced, shorter) <= LEVEL
 
 
 def _spread(seconds: Sequence[float]) -> Spread | None:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from rich.console import Group, RenderableType
 from rich.text import Text
 
-from halab.compare.pair import LEVEL, RESOLUTION, RUNS, Measure, Outages, Overall, Pair, Spread, Verdict
+from halab.compare.pair import LEVEL, PRECISION, RESOLUTION, RUNS, Measure, Outages, Overall, Pair, Spread, Verdict
 from halab.fault.result import SPAN, label
 from halab.screen.model import table
 from halab.screen.text import counted
@@ -88,7 +88,7 @@ def notes(pair: Pair) -> Iterator[str]:
     verdicts = {row.verdict for outages in pair.outages for row in outages.measures}
     if verdicts:
         yield "A cell has the median and the range of the lost service, of its span, or of the time until healthy."
-        yield f"A clear difference is at least {RESOLUTION} s, with p ≤ {LEVEL} in a Mann-Whitney test."
+        yield f"A clear difference exceeds {RESOLUTION} s and {PRECISION:.0%}, with p ≤ {LEVEL} in a Mann-Whitney test."
     for stack, left_out, starved in zip(pair.stacks, pair.left_out, pair.starved, strict=True):
         if starved:
             yield f"Left out: {counted(starved, 'run')} of {stack} during which this host was starved."
