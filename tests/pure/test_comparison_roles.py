@@ -12,9 +12,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from rich.console import Console
 
 from halab.cli.app import run as halab
-from halab.compare import baseline, campaign, pair
+from halab.compare import baseline, campaign, pair, pair_display
 from halab.compare.campaign import Campaign
 from halab.compare.pair import Overall, Side, Verdict
 from halab.components.topology import derive
@@ -100,6 +101,18 @@ def test_the_added_seconds_are_put_on_the_setting_of_their_phases() -> None:
     for setting in ("timers.token", "settings.corosync.totem.token"):
         outages = pair.compare(side(explained(0.8, "timers.token")), side(explained(3, setting))).outages[0]
         assert [(cause.governed_by, cause.change) for cause in outages.causes] == [(setting, 4.84)]
+
+
+@pytest.mark.parametrize(("runs", "broker_lost", "shown"), [(20, 90, True), (20, 3, False), (4, 3, True)])
+def test_the_terminal_names_no_cause_for_a_probe_without_a_clear_difference(
+    runs: int, broker_lost: float, shown: bool, capsys: pytest.CaptureFixture[str]
+) -> None:
+    def brokers(lost_seconds: float, phase_seconds: float) -> Side:
+        phases = {"rpc": [{"name": "fencing", "seconds": phase_seconds, "setting": ""}]}
+        return side([replace(run, phases=phases) for run in losses(lost_seconds)[:runs] if run.role == "messaging"])
+
+    Console().print(pair_display.screen(pair.compare(brokers(3, 1), brokers(broker_lost, 3))))
+    assert ("rpc: +2.0 s on fencing" in capsys.readouterr().out) == shown
 
 
 def test_two_stacks_get_their_runs_for_the_victims_of_each_role() -> None:

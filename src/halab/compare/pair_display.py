@@ -43,9 +43,10 @@ def _table(pair: Pair, outages: Outages) -> RenderableType:
 
 
 def _causes(outages: Outages) -> Iterator[str]:
-    if outages.overall is Overall.NO_CLEAR_DIFFERENCE:
-        return
-    for cause in sorted(outages.causes, key=lambda cause: -abs(cause.change))[:_CAUSES]:
+    """Not those of a probe without a clear difference, whose seconds move between phases by chance."""
+    unchanged = {row.measure for row in outages.measures if row.verdict is Verdict.NO_CLEAR_DIFFERENCE}
+    causes = [cause for cause in outages.causes if cause.probe not in unchanged]
+    for cause in sorted(causes, key=lambda cause: -abs(cause.change))[:_CAUSES]:
         yield f"{cause.probe}: {change(cause.change)} on {cause.governed_by}"
 
 
