@@ -22,6 +22,7 @@ from halab.stack.power import PowerState
 POWER, VIPS = "power", "vips"
 _STALLED, _STATISTICS = Path("/proc/pressure/cpu"), Path("/proc/stat")
 _STEAL_COLUMN = 8
+_TICKS_PER_SECOND, _CPUS = os.sysconf("SC_CLK_TCK"), os.cpu_count() or 1
 _ETH_P_ARP = 0x0806
 #: Replies go to this made-up address. If they went to the bridge's own, they would refresh this host's ARP cache, and
 #: the probes would never notice a new owner that fails to announce itself.
@@ -75,7 +76,7 @@ class CpuPressure(Workload):
         now, stalled, stolen = time.monotonic(), _stalled_seconds(), _stolen_seconds()
         seconds = max(now - self._sampled, 0.001)
         if stalled is None or self._stalled is None:
-            share = float(_runnable_tasks() - 1 > (os.cpu_count() or 1))
+            share = float(_runnable_tasks() - 1 > _CPUS)
         else:
             share = (stalled - self._stalled) / seconds
         share = min(1.0, share + (stolen - self._stolen) / seconds)
@@ -99,7 +100,7 @@ def _stalled_seconds() -> float | None:
 def _stolen_seconds() -> float:
     """For each CPU. The first line has the ticks of all CPUs together (proc_stat(5))."""
     ticks = int(_STATISTICS.read_text().split()[_STEAL_COLUMN])
-    return ticks / os.sysconf("SC_CLK_TCK") / (os.cpu_count() or 1)
+    return ticks / _TICKS_PER_SECOND / _CPUS
 
 
 def _runnable_tasks() -> int:
