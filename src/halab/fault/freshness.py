@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from halab.fault.history import Operation, Outcome, Track
+from halab.fault.history import Operation, Track
 
 #: Seconds by which a cache's entry may outlive its lifetime: memcached's clock ticks once a second.
 _TICK = 1.0
@@ -26,7 +26,7 @@ def stale_reads(track: Track, projects: int, cached_for: float) -> Iterator[Stal
     """A change whose outcome is unknown may take effect at any later time, so its value is never stale."""
     changes = track.ok
     acknowledged = {0: -math.inf} | {change.n: change.end for change in changes}
-    unanswered = [request for request in track.operations if request.outcome is not Outcome.OK]
+    unanswered = [request for request in track.operations if not request.ok]
 
     def take_unanswered(project: int, replacement: Operation) -> bool:
         """Each explains one stale read, since the change that follows that read removes the entry."""
