@@ -23,6 +23,7 @@ class Operation:
     interval: int = 0
     timeout: int = 60
     role: str | None = None
+    on_fail: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from halab.components.cluster import corosync, hosts, machine, pacemaker, remote, shutdown, survivors
+from halab.components.cluster import corosync, hosts, links, machine, pacemaker, remote, shutdown, survivors
 from halab.components.own import steps as own
 from halab.components.parts import Resource, ServicePart
 from halab.components.services import PARTS
@@ -30,6 +30,7 @@ def plan(topology: Topology) -> StepGraph:
             corosync.steps(topology, managed(topology)),
             pacemaker.steps(topology, managed(topology)),
             hosts.steps(topology),
+            links.steps(topology),
             remote.steps(topology),
             shutdown.steps(topology),
             survivors.steps(topology),

@@ -24,6 +24,8 @@ _CLOUD_NIC = "eth0"
 _POWER_ON_TURN = 5
 #: The node attribute of a member that is shutting down (files/shutdown.sh). It goes when the member has left.
 DRAINING = "halab-draining"
+#: The alert agent that fences a remote node which stays silent.
+UNANSWERED = "/usr/local/lib/halab/unanswered.sh"
 
 
 def properties(topology: Topology, cluster: Cluster) -> dict[str, str]:
@@ -67,6 +69,8 @@ def _operations(parent: ET.Element, id_: str, operations: Iterable[Operation]) -
         }
         if op.role:
             values["role"] = op.role
+        if op.on_fail:
+            values["on-fail"] = op.on_fail
         ET.SubElement(group, "op", values)
 
 
@@ -121,14 +125,18 @@ def _bmc_device(parent: ET.Element, topology: Topology, device: fencing.Device) 
     _primitive(parent, device.id, "stonith:fence_ipmilan", parameters, operations)
 
 
-def _remote(parent: ET.Element, topology: Topology, node: Node) -> None:
+def _remote(parent: ET.Element, topology: Topology, cluster: Cluster, node: Node) -> None:
+    """By default a failed monitor fences the node, even if it failed while its member had no network and no quorum."""
     timing = topology.timing
-    monitor = Operation("monitor", timing.remote_monitor, timing.remote_timeout)
+    on_fail = "restart" if timing.remote_confirm else None
+    monitor = Operation("monitor", timing.remote_monitor, timing.remote_timeout, on_fail=on_fail)
     operations = [Operation("start", timeout=120), Operation("stop", timeout=60), monitor]
     parameters = {"server": str(node.ip), "reconnect_interval": f"{timing.remote_reconnect}s"}
     # The survivors' route to a fenced node fails each start at once. Without a threshold Pacemaker would retry without
-    # a pause; with it, each member tries once per `reconnect_interval`.
-    meta = {"migration-threshold": "1"} if timing.tells_survivors else {}
+    # a pause; with it, each member tries once per `reconnect_interval`. A member that is alone needs a second try,
+    # because a node whose connection may run nowhere is fenced.
+    threshold = 1 if len(cluster.members) > 1 else 2
+    meta = {"migration-threshold": str(threshold)} if timing.tells_survivors else {}
     _primitive(parent, node.name, "ocf:pacemaker:remote", parameters, operations, meta)
 
 
@@ -200,7 +208,7 @@ def _not_on_draining(parent: ET.Element, vips: list[Vip]) -> None:
     ET.SubElement(rule, "expression", {"id": "vips-not-on-draining-set", "attribute": DRAINING, "operation": "defined"})
 
 
-def _alert(parent: ET.Element, topology: Topology, cluster: Cluster) -> None:
+def _fenced_alert(parent: ET.Element, topology: Topology, cluster: Cluster) -> None:
     alert = ET.SubElement(parent, "alert", id="fenced", path=survivors.ALERT)
     ET.SubElement(ET.SubElement(alert, "select"), "select_fencing")
     parameters, timeout = dict[str, str](), topology.timing.stonith
@@ -214,6 +222,26 @@ def _alert(parent: ET.Element, topology: Topology, cluster: Cluster) -> None:
             timeout += prompt.evacuation
     _set(alert, "meta_attributes", "fenced-meta", {"timeout": f"{timeout}s"})
     _set(alert, "instance_attributes", "fenced-params", parameters)
+
+
+def _unanswered_alert(parent: ET.Element, topology: Topology, cluster: Cluster, seconds: int) -> None:
+    """Its timeout outlasts a long loss of quorum, after which a node that has died meanwhile is still fenced soon."""
+    alert = ET.SubElement(parent, "alert", id="unanswered", path=UNANSWERED)
+    ET.SubElement(ET.SubElement(alert, "select"), "select_resources")
+    alone = len(cluster.members) == 1
+    parameters = {
+        "remotes": " ".join(node.name for node in cluster.remotes),
+        "witnesses": " ".join(node.name for node in topology.nodes if node.cluster is None and alone),
+        "seconds": str(seconds),
+    }
+    _set(alert, "meta_attributes", "unanswered-meta", {"timeout": "600s"})
+    _set(alert, "instance_attributes", "unanswered-params", parameters)
+
+
+def _alerts(parent: ET.Element, topology: Topology, cluster: Cluster) -> None:
+    _fenced_alert(parent, topology, cluster)
+    if cluster.remotes and topology.timing.remote_confirm:
+        _unanswered_alert(parent, topology, cluster, topology.timing.remote_confirm)
 
 
 def _properties(parent: ET.Element, values: Mapping[str, str]) -> None:
@@ -235,7 +263,7 @@ def configuration(topology: Topology, cluster: Cluster, managed: Iterable[Resour
         else:
             _bmc_device(section, topology, device)
     for node in cluster.remotes:
-        _remote(section, topology, node)
+        _remote(section, topology, cluster, node)
     for vip in vips:
         _vip(section, topology, vip)
     for resource in resources:
@@ -256,7 +284,7 @@ def configuration(topology: Topology, cluster: Cluster, managed: Iterable[Resour
     _set(ET.SubElement(root, "rsc_defaults"), "meta_attributes", "rsc-defaults", defaults)
     _set(ET.SubElement(root, "op_defaults"), "meta_attributes", "op-defaults", {"timeout": "120s"})
     if topology.timing.tells_survivors:
-        _alert(ET.SubElement(root, "alerts"), topology, cluster)
+        _alerts(ET.SubElement(root, "alerts"), topology, cluster)
     return root
 
 

@@ -105,6 +105,7 @@ def _files(topology: Topology, cluster: Cluster, units: Iterable[str]) -> tuple[
         File("/etc/corosync/corosync.conf", config(topology, cluster)),
         File(INITIAL_CIB, cib.initial(topology, cluster), "root", "haclient", 0o640),
         File("/usr/lib/ocf/resource.d/halab/unit", (_HERE / "unit.ocf").read_text(), mode=0o755),
+        File(cib.UNANSWERED, (_HERE / "unanswered.sh").read_text(), mode=0o755),
         # Only an emulated member puts these three to use (corosync.sh).
         File("/usr/local/lib/halab/vip.ocf", (_HERE / "vip.ocf").read_text(), mode=0o755),
         File(_PATIENT, (_HERE / "patient.sh").read_text(), mode=0o755),

@@ -21,6 +21,18 @@ _ADMIN, _MONITORS = "CEPH_ADMIN_KEY", "CEPH_MON_KEY"
 _ACCOUNTS = "/etc/ceph/halab-accounts.keyring"
 _CLEAN = Path(__file__).parent / "files" / "ceph_clean.py"
 _EVERYTHING = dict.fromkeys(("mon", "mgr", "osd"), "allow *")
+_PURGE, _TRASHED = "halab-ceph-purge", (rbd.VOLUMES, rbd.IMAGES)
+_PURGE_TIMER = """[Unit]
+Description=Purge Ceph's trash every two minutes
+
+[Timer]
+OnActiveSec=120
+OnUnitInactiveSec=120
+AccuracySec=10
+
+[Install]
+WantedBy=timers.target
+"""
 
 
 def osd_id(node: Node) -> int:
@@ -104,6 +116,19 @@ WantedBy=multi-user.target
     return File(f"/etc/systemd/system/{name}.service", text)
 
 
+def _purge() -> tuple[File, ...]:
+    """Glance and cinder move a deleted image that has clones to the trash, and leave its removal to Ceph's schedule.
+
+    That schedule is a manager module, and those do not load (ceph.sh). A purge fails while a clone is left.
+    """
+    purges = "".join(f"ExecStart=-/usr/bin/timeout 600 rbd trash purge --no-progress {pool}\n" for pool in _TRASHED)
+    service = f"[Unit]\nDescription=Purge Ceph's trash\n\n[Service]\nType=oneshot\nCPUWeight=20\n{purges}"
+    return (
+        File(f"/etc/systemd/system/{_PURGE}.service", service),
+        File(f"/etc/systemd/system/{_PURGE}.timer", _PURGE_TIMER),
+    )
+
+
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     admin = rbd.keyring("client.admin", _ADMIN, _EVERYTHING)
     accounts = (rbd.keyring(f"client.{one.user}", one.secret, one.capabilities) for one in rbd.ACCOUNTS.values())
@@ -116,6 +141,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
         _unit(MONITOR, "monitor", node.name),
         _unit(MANAGER, "manager", node.name),
         _unit(OSD, "OSD", osd_id(node)),
+        *_purge(),
     )
 
 

@@ -83,7 +83,8 @@ ready() {
     local pool
     # Clones of this format let their parent be deleted.
     ask osd set-require-min-compat-client mimic
-    # The manager's Python modules do not load on Debian 13, whose PyO3 refuses subinterpreters. No client needs them.
+    # The manager's Python modules do not load on Debian 13, whose PyO3 refuses subinterpreters. A timer purges the
+    # trash in the place of rbd_support.
     ask health mute MGR_MODULE_DEPENDENCY --sticky
     ask auth import -i "$ACCOUNTS"
     for pool in $POOLS; do make_pool "$pool"; done
@@ -97,6 +98,7 @@ refresh() {
     local unit before
     before=$(running_since)
     for unit in ceph-mon ceph-mgr ceph-osd; do converge $unit; done
+    converge_unit halab-ceph-purge.timer /etc/systemd/system/halab-ceph-purge.timer
     # The managers report placement groups as clean until the OSDs' next report.
     [ "$before" = "$(running_since)" ] || sleep 15
     retry_until 7000 "three copies of every object" clean

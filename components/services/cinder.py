@@ -7,7 +7,7 @@ from pathlib import Path
 
 from halab.components.parts import Resource, ServicePart
 from halab.components.recipe import File, Recipe
-from halab.components.services import cinder_backup, messaging, nfs, openstack, rbd, redis
+from halab.components.services import cinder_backup, lost_work, messaging, nfs, openstack, rbd, redis
 from halab.components.services.openstack import CINDER, Api
 from halab.components.steps import Step
 from halab.components.topology import Node, Topology
@@ -35,7 +35,7 @@ def common(topology: Topology, node: Node) -> dict[str, dict[str, str]]:
             "transport_url": messaging.url(topology, messaging.CINDER),
             # By default what it tells goes to an exchange of everybody's, to which `messaging.NOTIFIER` has no right.
             "control_exchange": "cinder",
-            "rpc_response_timeout": "180",
+            "rpc_response_timeout": str(topology.timing.work.call),
             "report_interval": "20",
             "service_down_time": "120",
             "glance_api_servers": openstack.endpoint(topology, openstack.GLANCE),
@@ -69,7 +69,7 @@ def config(topology: Topology, node: Node) -> str:
 def _api(topology: Topology) -> Api:
     """Cinder's API with all that works beside it here."""
     backups = (Service.BACKUP,) if topology.running(Service.BACKUP) else ()
-    return replace(CINDER, workers=(*CINDER.workers, *backups))
+    return replace(CINDER, workers=(*CINDER.workers, *backups, lost_work.VOLUMES))
 
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
@@ -84,7 +84,8 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
         File(openstack.uwsgi_path(CINDER), uwsgi, "root", group, 0o640),
         *wait.files,
         openstack.unit(api, before=wait.command, environment=(messaging.process(CINDER.unit),)),
-        *(openstack.worker(CINDER, name) for name in api.workers),
+        *(openstack.worker(CINDER, name) for name in api.workers if name != lost_work.VOLUMES),
+        *lost_work.volumes(topology, CONFIG),
     )
 
 

@@ -33,8 +33,10 @@ _CHECK = Path(__file__).parent / "files" / "haproxy_check.sh"
 CHECK_PATH = "/usr/local/lib/halab/haproxy_check"
 #: The command that fails when this node's HAProxy does not answer.
 CHECK = f"{CHECK_PATH} {HEALTH_ADDRESS} {HEALTH_PORT}"
-#: A worker that hangs would keep its VIPs dead for systemd's default of 90 s more.
-_PROMPT_STOP = "[Service]\nTimeoutStopSec=3\n"
+#: Holds the seconds for which that command waits. As its argument, a change would make Pacemaker restart every HAProxy.
+_HUNG_AFTER = "/etc/halab/haproxy-hung-after"
+#: A worker that hangs would keep its VIPs dead for systemd's default of 90 s more. A busy node must not look hung.
+_DROP_IN = "[Service]\nTimeoutStopSec=1\nCPUWeight=1000\n"
 #: Bytes of a request's body that fit into HAProxy's buffer beside its headers.
 _BUFFERED = 8192
 #: Paths whose answers can be of any size, as regular expressions.
@@ -229,7 +231,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         File("/etc/haproxy/haproxy.cfg", config(topology), "root", "haproxy", 0o640),
         File("/etc/sysctl.d/60-halab-haproxy.conf", "net.ipv4.ip_nonlocal_bind = 1\n"),
         File(CHECK_PATH, _CHECK.read_text(), mode=0o755),
-        File("/etc/systemd/system/haproxy.service.d/halab.conf", _PROMPT_STOP),
+        File("/etc/systemd/system/haproxy.service.d/halab.conf", _DROP_IN),
+        File(_HUNG_AFTER, str(topology.timing.haproxy_hung)),
     )
     env = {"CERTIFICATE": CERTIFICATE, "ENTERED": ENTERED}
     dynamic = _self_registering(topology)

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 from halab.components.parts import Resource, ServicePart
 from halab.components.recipe import File, Recipe
 from halab.components.secrets import OVN_PEM
-from halab.components.services import messaging, openstack, ovn
+from halab.components.services import lost_work, messaging, openstack, ovn
 from halab.components.services.openstack import NEUTRON
 from halab.components.steps import Step
 from halab.components.topology import Node, Topology
@@ -19,6 +20,7 @@ CONFIG, PLUGIN = "/etc/neutron/neutron.conf", "/etc/neutron/plugins/ml2/ml2_conf
 POLICY = "/etc/neutron/policy.d/halab.yaml"
 #: nova gives a port its device as a service; neutron has no rule for that, and its default knows admins only.
 _RULES = '"default": "rule:admin_or_owner or rule:service_api"\n'
+_API = replace(NEUTRON, workers=(*NEUTRON.workers, lost_work.RING))
 
 
 def config(topology: Topology, node: Node) -> str:
@@ -29,6 +31,9 @@ def config(topology: Topology, node: Node) -> str:
             "DEFAULT": {
                 "use_stderr": "true",
                 "host": node.name,
+                # With more than the one process that it has, neutron reads its hash ring anew for each event. Otherwise
+                # it would leave events to a lost member for a minute after that has left the ring.
+                "api_workers": "2",
                 "core_plugin": "ml2",
                 **({"global_physnet_mtu": str(topology.mtu)} if topology.stack.hosts else {}),
                 "service_plugins": "ovn-router,qos,trunk,port_forwarding",
@@ -88,8 +93,9 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
         openstack.program(NEUTRON),
         File(openstack.uwsgi_path(NEUTRON), uwsgi, "root", group, 0o640),
         *wait.files,
-        openstack.unit(NEUTRON, before=wait.command, environment=(messaging.process(NEUTRON.unit),)),
+        openstack.unit(_API, before=wait.command, environment=(messaging.process(NEUTRON.unit),)),
         *(openstack.worker(NEUTRON, name) for name in NEUTRON.workers),
+        *lost_work.ring(topology, CONFIG),
     )
 
 
@@ -99,7 +105,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     schema = openstack.schema(topology, NEUTRON, RECIPE, chosen)
     common = openstack.steps(
         topology,
-        NEUTRON,
+        _API,
         RECIPE,
         {node.name: _files(topology, node) for node in nodes},
         configure_after=(),

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from halab.components.parts import Listener, Resource, ServicePart
 from halab.components.recipe import File, Recipe
-from halab.components.services import messaging, nova_novncproxy, openstack
+from halab.components.services import lost_work, messaging, nova_novncproxy, openstack
 from halab.components.services.openstack import CINDER, NOVA, Api
 from halab.components.steps import Step
 from halab.components.topology import Node, Topology, digest
@@ -42,7 +42,7 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> dict[s
             "host": node.name,
             "my_ip": str(node.ip),
             "transport_url": messaging.url(topology, account),
-            "rpc_response_timeout": "180",
+            "rpc_response_timeout": str(topology.timing.work.call),
             "report_interval": "20",
             "service_down_time": "120",
         },
@@ -67,7 +67,7 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> dict[s
 def _api(topology: Topology) -> Api:
     """Nova's API with all that works beside it here."""
     consoles = (Service.CONSOLE,) if topology.running(Service.CONSOLE) else ()
-    return replace(NOVA, workers=(*NOVA.workers, *consoles))
+    return replace(NOVA, workers=(*NOVA.workers, *consoles, lost_work.SERVERS))
 
 
 def config(topology: Topology, node: Node) -> str:
@@ -130,6 +130,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
         ),
         *(openstack.worker(NOVA, name) for name in _REPORTING),
         *consoles,
+        *lost_work.servers(topology, CONFIG),
     )
 
 

@@ -86,8 +86,8 @@ def config(topology: Topology, node: Node) -> str:
             "DEFAULT": {
                 **sections["DEFAULT"],
                 "compute_driver": "libvirt.LibvirtDriver",
-                # A busy emulated guest takes its time to make a port, or a file system.
-                "vif_plugging_timeout": "900",
+                "vif_plugging_timeout": str(topology.timing.work.port),
+                # A busy emulated guest takes its time to make a file system.
                 "block_device_allocate_retries": "300",
                 # Seconds. An instance is counted when it comes; to count all anew takes a dozen requests.
                 "update_resources_interval": "600",

@@ -24,7 +24,7 @@ CHASSIS = Recipe(Path(__file__).with_name("chassis.sh"), (SHARED,))
 PEM, CA = "/etc/halab/ovn.pem", "/etc/halab/ovn-ca.pem"
 NORTHBOUND_PORT, SOUTHBOUND_PORT = 6641, 6642
 #: Where the members of each database's cluster speak with each other.
-_RAFT_PORTS = {"OVN_Northbound": 6643, "OVN_Southbound": 6644}
+RAFT_PORTS = {"OVN_Northbound": 6643, "OVN_Southbound": 6644}
 _FOLDER = "/var/lib/ovn"
 _CONFIG = "/etc/halab/ovn-databases.json"
 #: Milliseconds after which a database probes a silent client.
@@ -68,7 +68,7 @@ def databases(node: Node) -> str:
     probe = {"inactivity-probe": _PROBE}
     return json.dumps(
         {
-            "databases": {f"{_FOLDER}/{name}.db": {} for name in _RAFT_PORTS},
+            "databases": {f"{_FOLDER}/{name}.db": {} for name in RAFT_PORTS},
             "remotes": {
                 "punix:/run/ovn/ovnnb_db.sock": {},
                 "punix:/run/ovn/ovnsb_db.sock": {},
@@ -125,7 +125,7 @@ def central(topology: Topology) -> tuple[Step, ...]:
         "FOLDER": _FOLDER,
         "ELECTION": str(1000 * topology.timing.ovn_election),
         "PORT": str(NORTHBOUND_PORT),
-        "RAFT": " ".join(f"{name}/{port}" for name, port in _RAFT_PORTS.items()),
+        "RAFT": " ".join(f"{name}/{port}" for name, port in RAFT_PORTS.items()),
         "MEMBERS": " ".join(str(node.ip) for node in nodes),
     }
     steps: list[Step] = []

@@ -15,12 +15,46 @@ from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 PORT = messaging.PORT
+#: Where the members talk to each other.
+CLUSTER_PORT = 25672
 #: The operator's own user; services that use the queue bring theirs (messaging.py).
 USER = "halab"
 PASSWORD = "RABBITMQ_HALAB"
 COOKIE = "RABBITMQ_COOKIE"
 AGENT = Path(__file__).parent / "files" / "rabbitmq.ocf"
 AGENT_PATH = "/usr/lib/ocf/resource.d/halab/rabbitmq"
+#: Holds the seconds after which the agent ends a member that hangs, or 0. As a parameter of the resource, a change
+#: would make Pacemaker restart all members at once.
+_HUNG_AFTER = "/etc/halab/rabbitmq-hung-after"
+#: The level and the name of TCP_USER_TIMEOUT (tcp(7)).
+_USER_TIMEOUT = "6,18"
+
+
+def _partition_handling(topology: Topology, node: Node) -> str:
+    """A member that reaches no other member pauses, and a split that is left afterwards is healed.
+
+    `pause_minority` heals nothing, and a member that was frozen never learns that it was a minority. After a cut
+    between two members it also pauses both of them until the whole cluster is back.
+    """
+    others = [peer for peer in topology.voters(Service.RABBITMQ) if peer is not node]
+    if not others:
+        return "cluster_partition_handling = pause_minority\n"
+    key = "cluster_partition_handling.pause_if_all_down"
+    listed = "".join(f"{key}.nodes.{index} = rabbit@{peer.name}\n" for index, peer in enumerate(others, start=1))
+    return f"cluster_partition_handling = pause_if_all_down\n{key}.recover = autoheal\n{listed}"
+
+
+def _link_timeout(topology: Topology) -> str:
+    """Erlang's arguments by which a connection between members ends when its packets stay unacknowledged.
+
+    The peer's kernel acknowledges them even while its RabbitMQ is busy, which a short `net_ticktime` would not forgive.
+    """
+    seconds = topology.timing.broker_link
+    if seconds is None:
+        return ""
+    octets = ",".join(map(str, (1000 * seconds).to_bytes(4, "little")))
+    options = f"[{{raw,{_USER_TIMEOUT},<<{octets}>>}}]"
+    return f" inet_dist_listen_options {options} inet_dist_connect_options {options}"
 
 
 def config(topology: Topology, node: Node) -> str:
@@ -37,8 +71,7 @@ def config(topology: Topology, node: Node) -> str:
 {peers}cluster_formation.discovery_retry_limit = 600
 cluster_formation.discovery_retry_interval = 1000
 cluster_name = {topology.stack.cloud}
-cluster_partition_handling = pause_minority
-default_queue_type = quorum
+{_partition_handling(topology, node)}default_queue_type = quorum
 default_user = {USER}
 default_pass = @{{{PASSWORD}}}
 listeners.tcp.1 = {node.ip}:{PORT}
@@ -69,7 +102,7 @@ def environment(topology: Topology, node: Node) -> str:
     seldom += " -rabbit quorum_tick_interval 60000 stream_tick_interval 60000"
     return f"""NODENAME=rabbit@{node.name}
 ERL_EPMD_ADDRESS={node.ip}
-SERVER_ADDITIONAL_ERL_ARGS="{schedulers} -kernel inet_dist_use_interface {address} {seldom}"
+SERVER_ADDITIONAL_ERL_ARGS="{schedulers} -kernel inet_dist_use_interface {address}{_link_timeout(topology)} {seldom}"
 . /usr/share/halab/rabbitmq/env.conf
 """
 
@@ -106,6 +139,7 @@ def _managed(topology: Topology, node: Node) -> bool:
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     managed = _managed(topology, node)
+    agent = (File(AGENT_PATH, AGENT.read_text(), mode=0o755), File(_HUNG_AFTER, str(topology.timing.broker_hung or 0)))
     return (
         File("/etc/rabbitmq/rabbitmq.conf", config(topology, node), "root", "rabbitmq", 0o640),
         File("/etc/rabbitmq/rabbitmq-env.conf", environment(topology, node), "root", "rabbitmq", 0o640),
@@ -113,7 +147,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
         File("/etc/rabbitmq/enabled_plugins", "[].\n", "root", "rabbitmq", 0o640),
         File("/etc/systemd/system/rabbitmq-server.service.d/halab.conf", drop_in(managed)),
         File("/etc/systemd/system/epmd.socket.d/halab.conf", epmd(node)),
-        *((File(AGENT_PATH, AGENT.read_text(), mode=0o755),) if managed else ()),
+        *(agent if managed else ()),
     )
 
 

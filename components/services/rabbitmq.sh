@@ -65,7 +65,8 @@ configure_down() {
 
 # Only a member's very first start asks for peers: who joins or leaves later is no reason to restart all others at once.
 lasting() {
-    generated /etc/rabbitmq/rabbitmq.conf | grep -Ev '^(cluster_formation\.classic_config\.nodes|quorum_queue\..*target_group_size)'
+    generated /etc/rabbitmq/rabbitmq.conf |
+        grep -Ev '^(cluster_formation\.classic_config\.nodes|cluster_partition_handling\..*\.nodes|quorum_queue\..*target_group_size)'
 }
 
 # All members take this step at once, so a member that runs is left to `refresh`.

@@ -114,6 +114,19 @@ class Ceph:
 
 
 @dataclass(frozen=True, slots=True)
+class Work:
+    """Seconds after which OpenStack gives up work whose other end may be lost.
+
+    `call`: an RPC call of nova or cinder. `port`: nova's wait for a new port to come up. `unplaced`: a new server or
+    volume that has no host yet. It must outlast a call, within which a living scheduler has answered.
+    """
+
+    call: int
+    port: int
+    unplaced: int
+
+
+@dataclass(frozen=True, slots=True)
 class PromptFencing:
     """A fencing is confirmed as soon as the victim is off, and the victim is powered on `pause` seconds later.
 
@@ -133,6 +146,10 @@ class Timing:
     `transition_delay`: Pacemaker's controller sleeps for a second each time it wants a decision while its CIB updates
     are pending, as they are for 0.2 s after a member is lost.
     `port_events`: for how long neutron collects changes of ports before it tells nova, which waits for them.
+    `remote_confirm`: for how long a quorate cluster tries a remote node whose monitor has failed, before it fences it.
+    `guards_links`: whether a node with a bad link leaves its clusters (cluster/links.py).
+    `haproxy_hung`, `broker_hung`: the silence after which a daemon is restarted. Without the latter, it is a minute.
+    `broker_link`: for how long RabbitMQ's members wait for a TCP acknowledgement from each other.
     """
 
     profile: Profile
@@ -146,18 +163,24 @@ class Timing:
     tells_survivors: bool
     remote_monitor: int
     remote_timeout: int
+    remote_confirm: int | None
     remote_reconnect: int
+    guards_links: bool
+    work: Work
     evacuator_poll: int
     port_events: int | None
     vip_monitor: int
     monitors: Monitors
     vrrp: Vrrp
     haproxy_check: int
+    haproxy_hung: int
     proxy: Proxy
     galera_suspect: int
     evs: Evs | None
     raft_heartbeat: int
     raft_poll: int | None
+    broker_hung: int | None
+    broker_link: int | None
     reconnect_delay: float | None
     cache_timeout: float
     token_cache_timeout: int
@@ -193,18 +216,24 @@ _PATIENT = Timing(
     tells_survivors=True,
     remote_monitor=20,
     remote_timeout=45,
+    remote_confirm=30,
     remote_reconnect=60,
+    guards_links=False,
+    work=Work(call=180, port=900, unplaced=1800),
     evacuator_poll=10,
     port_events=None,
     vip_monitor=10,
     monitors=Monitors(haproxy=10, galera=60, rabbitmq=20, others=60),
     vrrp=Vrrp(advert=1, missed=3, check=3),
     haproxy_check=3,
+    haproxy_hung=5,
     proxy=Proxy(connect=10_000, answer=10_000, retry=1000, fall=3),
     galera_suspect=20,
     evs=Evs(check=1),
     raft_heartbeat=1000,
     raft_poll=None,
+    broker_hung=None,
+    broker_link=None,
     reconnect_delay=None,
     cache_timeout=0.5,
     token_cache_timeout=1,
@@ -224,6 +253,7 @@ _UPSTREAM = replace(
     tells_survivors=False,
     remote_monitor=60,
     remote_timeout=30,
+    remote_confirm=None,
     monitors=Monitors(haproxy=60, galera=10, rabbitmq=10, others=60),
     vrrp=Vrrp(advert=1, missed=3, check=1),
     haproxy_check=2,
@@ -246,22 +276,29 @@ _FAST = replace(
     transition_delay=250,
     prompt_fencing=PromptFencing(pause=3, evacuation=25),
     remote_monitor=1,
-    remote_timeout=4,
+    remote_timeout=3,
+    remote_confirm=3,
     remote_reconnect=15,
+    guards_links=True,
+    work=Work(call=60, port=60, unplaced=120),
     evacuator_poll=1,
     port_events=0,
-    monitors=Monitors(haproxy=2, galera=10, rabbitmq=10, others=10),
+    monitors=Monitors(haproxy=2, galera=10, rabbitmq=2, others=10),
     vrrp=Vrrp(advert=0.2, missed=10, check=1),
     haproxy_check=1,
-    proxy=Proxy(connect=250, answer=2000, retry=100, fall=7, relay_retries=3, database_checks=2, repeats=True),
+    haproxy_hung=2,
+    proxy=Proxy(connect=250, answer=1000, retry=100, fall=7, relay_retries=3, database_checks=2, repeats=True),
     galera_suspect=2,
     evs=Evs(check=0.25, resend=0.25, install=0.5, inactive=15, wait_primary=120),
     raft_heartbeat=750,
     raft_poll=500,
+    broker_hung=3,
+    broker_link=4,
     reconnect_delay=0.1,
     cache_timeout=0.25,
     ovn_election=2,
     ceph=Ceph(interval=1, osd=4, lease=2, watch=12),
+    silence=Silence(ovn=5),
     unfenced=Silence(tick=5, heartbeat=4, ovn=5, neighbour=0.3),
 )
 PROFILES: Mapping[Profile, Timing] = {timing.profile: timing for timing in (_FAST, _UPSTREAM, _PATIENT)}

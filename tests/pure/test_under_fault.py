@@ -21,7 +21,7 @@ from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.lock import Lock
 from halab.errors import DONE, HalabError
 from halab.fault import experiment, result
-from halab.fault.catalog import Entry
+from halab.fault.entry import Entry
 from halab.stack import hypervisors
 from halab.stack.claims import EMBEDDED
 from halab.stack.workspace import Workspace

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import cycle, islice
 
 from halab.components.topology import Topology, digest, role_of
-from halab.fault.catalog import Entry
+from halab.fault.entry import Entry
 from halab.fault.result import Result
 
 

@@ -27,7 +27,8 @@ from halab.components.variant.problems import shown
 from halab.errors import DONE, FAILED, HalabError, RefusedError
 from halab.fault import display as fault_display
 from halab.fault import experiment, result
-from halab.fault.catalog import FAULTS, Entry, find
+from halab.fault.catalog import FAULTS, find
+from halab.fault.entry import Entry
 from halab.fault.report.command import require_report_file
 from halab.fault.report.command import write as write_report
 from halab.fault.result import Result

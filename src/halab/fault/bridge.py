@@ -14,6 +14,7 @@ import time
 from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 
 from halab import children
 from halab.api.cloud import Cloud
@@ -28,6 +29,8 @@ from halab.stack.undo import Action, Undo
 _TUNSETIFF, _TAP_WITH_HEADER = 0x400454CA, 0x0002 | 0x1000 | 0x4000
 _SOL_PACKET, _PACKET_VNET_HDR, _PACKET_IGNORE_OUTGOING, _ETH_P_ALL = 263, 15, 23, 3
 _FRAME = 1 << 17
+#: Seconds between two looks at whether an impaired node has restarted.
+_FOLLOW = 0.2
 _REMOVE_CHAIN = """ebtables-nft -L {0} >/dev/null 2>&1 || exit 0
 for hook in FORWARD INPUT; do ebtables-nft -D $hook -j {0}; done
 ebtables-nft -F {0} && ebtables-nft -X {0}"""
@@ -90,7 +93,7 @@ def _on_host(injection: Injection, *command: str, given: str = "") -> None:
 def impair(injection: Injection, node: Node, loss: float, delay: float) -> None:
     """Pass the node's frames through this process, which drops the fraction `loss` and delays the rest."""
     cloud, name = injection.cloud, f"halab-{secrets.token_hex(4)}"
-    port, bridge = cloud.connection.power.port(node.name), cloud.topology.cloud.bridge
+    bridge = cloud.topology.cloud.bridge
     with cloud.network():
         tap = os.open("/dev/net/tun", os.O_RDWR)
         injection.defer(lambda: os.close(tap))
@@ -99,18 +102,31 @@ def impair(injection: Injection, node: Node, loss: float, delay: float) -> None:
     injection.defer(wire.close)
     for option in (_PACKET_VNET_HDR, _PACKET_IGNORE_OUTGOING):
         wire.setsockopt(_SOL_PACKET, option, 1)
-    wire.bind((port, _ETH_P_ALL))
+
+    def divert(port: str) -> None:
+        wire.bind((port, _ETH_P_ALL))
+        back = f"! ip link show {port} || ip link set dev {port} master {bridge} arp on"
+        injection.journal(Undo(Action.HOST, script=f"ip link set dev {name} nomaster; {back}"))
+        # Off its bridge the port is an interface of the host, and would answer for the host's address.
+        _on_host(injection, "ip", "link", "set", "dev", port, "nomaster", "arp", "off")
+        _on_host(injection, "ip", "link", "set", "dev", name, "master", bridge, "up")
+
+    def follow(run: str) -> None:
+        """A node that was fenced comes back with another port, but a bad cable stays bad."""
+        while not ended.wait(_FOLLOW):
+            with suppress(HalabError, OSError):  # it is off again
+                if (state := node.power_state()).runs and state.id != run:
+                    divert(cloud.connection.power.port(node.name))
+                    run = state.id
+
     ended, chance = threading.Event(), random.Random(injection.random.random())
-    relay = threading.Thread(target=_relay, args=(wire.fileno(), tap, loss, delay, chance, ended), daemon=True)
-    relay.start()
-    injection.defer(relay.join)
+    relay = partial(_relay, wire.fileno(), tap, loss, delay, chance, ended)
+    for work in (relay, partial(follow, node.power_state().id)):
+        thread = threading.Thread(target=work, daemon=True)
+        thread.start()
+        injection.defer(thread.join)
     injection.defer(ended.set)
-    # A node that was fenced meanwhile has another port.
-    restore = f"ip link set dev {name} nomaster; ! ip link show {port} || ip link set dev {port} master {bridge} arp on"
-    injection.journal(Undo(Action.HOST, script=restore))
-    # Off its bridge the port is an interface of the host, and would answer for the host's address.
-    _on_host(injection, "ip", "link", "set", "dev", port, "nomaster", "arp", "off")
-    _on_host(injection, "ip", "link", "set", "dev", name, "master", bridge, "up")
+    divert(cloud.connection.power.port(node.name))
 
 
 def _relay(node: int, tap: int, loss: float, delay: float, chance: random.Random, ended: threading.Event) -> None:

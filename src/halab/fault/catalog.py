@@ -1,73 +1,24 @@
-"""The named faults of `halab fault run`: whom each hits, how long it lasts, and what is expected of the cloud.
-
-Goals are seconds: of a probe's lost service, and under the released key "well", until the cloud is healthy again.
-"""
+"""The named faults of `halab fault run`. Those of half-dead members come from a table of their own."""
 
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
-from typing import TypeAlias
+from collections.abc import Callable
 
 from halab.api.node import Node
 from halab.components.services import ceph, messaging, openstack, rbd
 from halab.components.topology import Topology
 from halab.components.variant import PROXIED, Membership, Role, Service
 from halab.errors import RefusedError
-from halab.fault import faults, hosts
+from halab.fault import faults, half_dead, hosts
+from halab.fault.entry import BRIEF, Entry, Goals
 from halab.fault.injection import Fault, Together
 from halab.fault.targets import Targets, running
-from halab.stack.nodes import CONTAINERS
 
-Goals: TypeAlias = Mapping[str, float]
 #: Seconds that timed faults last. A lost node stays off for longer than oslo.messaging needs to give up on it.
-BRIEF, _STORAGE_AWAY, _LONG = 45.0, 60.0, 180.0
+_BLIP, _STORAGE_AWAY, _LONG = 10.0, 60.0, 180.0
 #: Longer than memcached's clients avoid a silent member, so that their next attempt is measured too.
 _LOST = 30.0
-
-
-@dataclass(frozen=True, slots=True)
-class Entry:
-    """`plan` chooses the victims and changes nothing. `lacking` says why a topology cannot have the fault, or "".
-
-    `lasts`: seconds until the fault is undone. With None it lasts until a cluster has fenced the victims, or where no
-    cluster does that, until the clients have found their way around them.
-    `needs_vms`: why containers cannot have the fault. `in_containers`: what they cannot show of it.
-    `may_fence`: if not, a fencing fails the run. `cold_start`: a cloud without Pacemaker needs `recover` afterwards.
-    `without_fencing`: seconds for which the victim's fence devices are stopped.
-    `until_steady`: after `lasts`, the fault stays for as long as a probe fails, up to that many seconds in all.
-    `victims`: the nodes among which the user may choose. `goal_source`: where the goal for its outages comes from.
-    `lifecycles`: whether ports, volumes and servers are created meanwhile, which on a small host delays an evacuation.
-    `logins`: whether the probes `token`, `login` and `project` run, which on a small host starve a recovery of Ceph.
-    """
-
-    name: str
-    does: str
-    expects: str
-    plan: Callable[[Targets, random.Random], Fault]
-    goals: Callable[[Topology], Goals]
-    lasts: float | None = 0.0
-    lacking: Callable[[Topology], str] = lambda topology: ""
-    needs_vms: str = ""
-    in_containers: str = ""
-    may_fence: bool = True
-    cold_start: bool = False
-    without_fencing: float = 0.0
-    until_steady: float = 0.0
-    victims: Callable[[Topology], Sequence[str]] = lambda topology: ()
-    goal_source: str = "halab's own"
-    lifecycles: bool = True
-    logins: bool = True
-
-    def limitation(self, domain_type: str) -> str:
-        """What a run on this kind of node cannot show, or "". A run with a limitation enters no comparison."""
-        return self.in_containers if domain_type == CONTAINERS else ""
-
-    def why_not(self, topology: Topology, domain_type: str) -> str:
-        """Why such a cloud cannot have the fault, or ""."""
-        unfit = self.needs_vms and domain_type == CONTAINERS
-        return self.lacking(topology) or (f"needs VMs (hypervisor.domain_type): {self.needs_vms}" if unfit else "")
 
 
 def core(topology: Topology) -> list[str]:
@@ -113,6 +64,16 @@ def _all_off(targets: Targets, chance: random.Random, *, synced: bool = False) -
     return Together([*(faults.Script(node, "sync --file-system /") for node in off.nodes if synced), off], str(off))
 
 
+def _blip(targets: Targets, chance: random.Random) -> Fault:
+    return faults.LinkDown(map(targets.cloud.node, core(targets.cloud.topology)))
+
+
+def _kill_databases(targets: Targets, chance: random.Random) -> Fault:
+    members = running(targets.cloud, Service.GALERA)
+    killed = (faults.Kill(node, "mariadbd") for node in members)
+    return Together(killed, f"mariadbd killed on {', '.join(map(str, members))}")
+
+
 def _brokers(targets: Targets) -> list[Node]:
     return [targets.cloud.node(node.name) for node in targets.cloud.topology.voters(Service.RABBITMQ)]
 
@@ -123,14 +84,6 @@ def _restart_brokers(targets: Targets, chance: random.Random) -> Fault:
         faults.Restart(node, "rabbitmq-server", messaging.PORT) for node in chance.sample(members, len(members))
     )
     return Together(restarts, f"RabbitMQ restarted on {', '.join(map(str, members))}")
-
-
-def _kill_corosync(targets: Targets, chance: random.Random) -> Fault:
-    """In a cluster that has a database, if there is such a cluster."""
-    clusters = [cluster for cluster in targets.cloud.topology.clusters if len(cluster.members) > 1]
-    members = [targets.cloud.node(node.name) for cluster in clusters for node in cluster.members]
-    databases = [node for node in members if Service.GALERA in node.services]
-    return faults.Kill(targets.least_busy(databases or members), "corosync")
 
 
 def _goals(**seconds: float) -> Callable[[Topology], Goals]:
@@ -261,7 +214,7 @@ FAULTS = (
         "corosync-kill",
         "kill -9 of corosync on a cluster member that takes no writes and, if possible, holds no VIP",
         "the cluster fences the node, and the node rejoins",
-        _kill_corosync,
+        lambda targets, _: faults.Kill(half_dead.ring_bystander(targets), "corosync"),
         _goals(api=5, token=5, well=300),
         lacking=_needs_cluster,
     ),
@@ -308,6 +261,24 @@ FAULTS = (
         cold_start=True,
     ),
     Entry(
+        "blip",
+        f"all links of every node of the cloud's clusters go down for {_BLIP:.0f} s, as when their switch restarts",
+        "the clusters form again; no compute is fenced, and no instance restarts",
+        _blip,
+        _goals(well=300),
+        lasts=_BLIP,
+        lifecycles=False,
+    ),
+    Entry(
+        "all-databases-kill",
+        "kill -9 of every MariaDB",
+        "Pacemaker restarts them from the newest member, or else systemd and ./halab recover do; no write is lost",
+        _kill_databases,
+        _goals(database=60, well=300),
+        may_fence=False,
+        cold_start=True,
+    ),
+    Entry(
         "reboot",
         "systemctl reboot on the database VIP's owner",
         "the node hands over its VIPs, leaves its clusters and rejoins them; no node is fenced",
@@ -336,14 +307,6 @@ FAULTS = (
         needs_vms=faults.SHARED_DISK,
     ),
     Entry(
-        "network-lossy",
-        f"for {BRIEF:.0f} s the database VIP's owner loses 10% of its packets and delays the rest 100 ms",
-        "requests are slow and some time out; the clusters hold together; nothing acknowledged is lost",
-        lambda targets, _: faults.Netem(targets.vip_owner(), loss=0.1, delay=0.1),
-        _goals(well=120),
-        lasts=BRIEF,
-    ),
-    Entry(
         "clock-jump",
         f"the clock of a keystone's node jumps 2 hours ahead, and back after {BRIEF:.0f} s",
         "that keystone rejects all tokens as expired, which no health check notices; the clusters hold together",
@@ -361,31 +324,7 @@ FAULTS = (
         lacking=lambda topology: "" if len(topology.voters(Service.RABBITMQ)) > 1 else "RabbitMQ has one member",
         may_fence=False,
     ),
-    Entry(
-        "api-deaf",
-        f"SIGSTOP to one keystone for {BRIEF:.0f} s: it stays active and accepts connections",
-        "neither systemd nor Pacemaker notices; HAProxy's checks time out, and it uses the other keystones",
-        lambda targets, _: faults.Hang(targets.bystander(Service.KEYSTONE), openstack.KEYSTONE.unit),
-        _goals(api=30, token=30, well=120),
-        lasts=BRIEF,
-    ),
-    Entry(
-        "proxy-hang",
-        f"SIGSTOP to HAProxy on the database VIP's owner, for {BRIEF:.0f} s",
-        "its health check times out: Pacemaker restarts it, or keepalived moves the VIPs",
-        lambda targets, _: faults.Hang(targets.vip_owner(), "haproxy"),
-        _goals(api=30, token=30, login=30, database=30, well=120),
-        lasts=BRIEF,
-    ),
-    Entry(
-        "cache-hang",
-        f"SIGSTOP to one memcached for {BRIEF:.0f} s",
-        "the APIs time out on that cache and continue without it",
-        lambda targets, _: faults.Hang(targets.bystander(Service.MEMCACHED), "memcached"),
-        _goals(api=5, token=5, login=5, well=120),
-        lasts=BRIEF,
-        lacking=lambda topology: "" if topology.running(Service.MEMCACHED) else "no node runs memcached",
-    ),
+    *half_dead.FAULTS,
     Entry(
         "compute-off",
         "hard power-off of the compute that runs the most instances",

@@ -12,7 +12,7 @@ from rich.text import Text
 from halab.api.cloud import Cloud
 from halab.errors import DONE, FAILED, HalabError
 from halab.fault import catalog, display, experiment, result
-from halab.fault.catalog import Entry
+from halab.fault.entry import Entry
 from halab.fault.experiment import Options
 from halab.screen import text
 from halab.screen.progress import Reporter

@@ -10,7 +10,8 @@ from rich.segment import Segment, Segments
 from rich.text import Text
 
 from halab.components.topology import Topology
-from halab.fault.catalog import FAULTS, Entry
+from halab.fault.catalog import FAULTS
+from halab.fault.entry import Entry
 from halab.fault.explain.phases import Phase, totals
 from halab.fault.history import Event, Kind
 from halab.fault.result import SPAN, Result, label

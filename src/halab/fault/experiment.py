@@ -16,8 +16,8 @@ from halab.components.variant import Service
 from halab.components.variant.problems import shown
 from halab.errors import HalabError, RefusedError
 from halab.fault import catalog, checkers, display, faults, hosts, result, workloads
-from halab.fault.catalog import Entry
 from halab.fault.checkers import named
+from halab.fault.entry import Entry
 from halab.fault.history import History, Kind
 from halab.fault.injection import Fault
 from halab.fault.result import Result
@@ -236,9 +236,7 @@ def standard_checkers(entry: Entry, load: Mapping[str, object], victims: Sequenc
     }
     if not entry.may_fence:
         found["no node is fenced"] = checkers.nobody_fenced
-    elif victims and not entry.cold_start:
-        # A watched command names no victims, and a cluster that starts cold may fence the remote nodes whose state it
-        # does not know.
+    elif victims:
         found["no healthy node is fenced"] = checkers.only_fenced(*victims)
     if "project" in load:
         found["keystone: a change is read back"] = checkers.no_stale_resources("project")

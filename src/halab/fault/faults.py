@@ -188,26 +188,35 @@ class Kill(_OnNode):
     def __init__(self, node: Node, process: str = "", *, unit: str = "") -> None:
         if bool(process) == bool(unit):
             raise RefusedError(f"process, unit: {process!r}, {unit!r}: exactly one of them is needed")
-        do = ["signal_unit", "KILL", unit] if unit else ["kill_process", process]
+        do = ["signal_unit", "KILL", unit] if unit else ["signal_process", "KILL", process]
         super().__init__(node, f"{unit or process} killed on {node}", do)
 
 
 class Hang(_OnNode):
-    """SIGSTOP to a systemd unit: it stays active and accepts connections, but does not answer."""
+    """SIGSTOP to a systemd unit, or to all processes of a name: they accept connections, but do not answer."""
 
-    def __init__(self, node: Node, unit: str) -> None:
-        super().__init__(node, f"{unit} on {node} stopped by SIGSTOP", ["signal_unit", "STOP", unit])
-        self._undo = ["continue_unit", unit]
+    def __init__(self, node: Node, unit: str = "", *, process: str = "") -> None:
+        if bool(process) == bool(unit):
+            raise RefusedError(f"unit, process: {unit!r}, {process!r}: exactly one of them is needed")
+        kind, name = ("unit", unit) if unit else ("process", process)
+        description = f"{name} on {node} stopped by SIGSTOP"
+        super().__init__(node, description, [f"signal_{kind}", "STOP", name], [f"continue_{kind}", name])
 
 
 class BlockPorts(_OnNode):
-    """Drop the TCP packets that the node sends from these ports, or to them."""
+    """Drop the TCP packets that the node sends from these ports, or to them; with `udp`, the UDP packets.
 
-    def __init__(self, node: Node, *ports: int) -> None:
+    With `server_only`, only those from these ports at its own address: its clients and its VIPs keep working.
+    """
+
+    def __init__(self, node: Node, *ports: int, udp: bool = False, server_only: bool = False) -> None:
         if not ports or not all(isinstance(port, int) and 0 < port < 65535 for port in ports):
             raise RefusedError(f"ports: {ports!r}: one or more numbers from 1 to 65534 are needed")
-        description = f"TCP ports {', '.join(map(str, ports))} blocked on {node}"
-        super().__init__(node, description, ["block_ports", *ports], ["unblock_ports", *ports])
+        protocol = "udp" if udp else "tcp"
+        ends = [f"from {_several(node)[0].address} sport"] if server_only else ["sport", "dport"]
+        packets = [f"ipproto {protocol} {end} {port}" for port in ports for end in ends]
+        description = f"{protocol.upper()} ports {', '.join(map(str, ports))} blocked on {node}"
+        super().__init__(node, description, ["block", *packets], ["unblock", *packets])
 
 
 class Restart(_OnNode):

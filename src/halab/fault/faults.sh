@@ -12,8 +12,11 @@ free_disk() { rm -f "/var/lib/$ID"; }
 add_netem() { tc qdisc add dev eth0 root netem loss "$1%" delay "$2ms"; }
 remove_netem() { if [[ $(tc qdisc show dev eth0 root) == *netem* ]]; then tc qdisc delete dev eth0 root; fi; }
 
-block_ports() { for port; do for end in sport dport; do ip rule add ipproto tcp $end "$port" blackhole; done; done; }
-unblock_ports() { for port; do for end in sport dport; do ip rule delete ipproto tcp $end "$port" blackhole || :; done; done; }
+# Each argument selects packets, in the words of ip-rule(8).
+# shellcheck disable=SC2086
+block() { for packets; do ip rule add $packets blackhole; done; }
+# shellcheck disable=SC2086
+unblock() { for packets; do ip rule delete $packets blackhole || :; done; }
 
 # The mark in /run goes with a restart, after which the clock is the hypervisor's again.
 skew_clock() {
@@ -27,7 +30,8 @@ restore_clock() {
     rm -f "/run/$ID" "/run/halab-time-held.$ID"
 }
 
-kill_process() { pkill -KILL -x "$1" || { echo "no process is named $1" >&2 && false; }; }
+signal_process() { pkill "-$1" -x "$2" || { echo "no process is named $2" >&2 && false; }; }
+continue_process() { pkill -CONT -x "$1" || :; }
 signal_unit() { systemctl kill --kill-whom=all --signal="$1" "$2"; }
 continue_unit() { signal_unit CONT "$1" || ! systemctl is-active --quiet "$1"; }
 stop_unit() { systemctl stop "$1"; }

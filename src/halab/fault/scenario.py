@@ -355,7 +355,7 @@ def _slowest_detector(topology: Topology) -> float:
     """Seconds after which corosync and every resource monitor have had the time to notice a fault."""
     timing = effective.timing(topology.stack)
     members = max((len(cluster.members) for cluster in topology.clusters), default=0)
-    remote = timing.remote_monitor + timing.remote_timeout
+    remote = timing.remote_monitor + timing.remote_timeout + (timing.remote_confirm or 0)
     monitors: tuple[int, ...] = astuple(timing.monitors)
     return max(timing.detection(members), remote, timing.vip_monitor, *monitors) + 2
 

@@ -16,7 +16,8 @@ from halab.components.variant import Service
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.components.variant.problems import did_you_mean, shown
 from halab.errors import HalabError, RefusedError
-from halab.fault.catalog import FAULTS, Entry
+from halab.fault.catalog import FAULTS
+from halab.fault.entry import Entry
 from halab.fault.injection import Fault, Injection
 from halab.fault.result import SPAN, label
 from halab.fault.verbs import Verbs

@@ -59,6 +59,8 @@ def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, st
             return "up", "resumes the nodes that are paused"
         case Reason.NODE_UNREACHABLE:
             return f"console {node} --log", "shows the console of the node, which needs no network"
+        case Reason.LINK_BAD:
+            return f"logs {node} --unit halab-link-guard", "shows since when; it returns when its link is good"
         case Reason.PROCESS_FROZEN:
             return f"{on_node} systemctl kill --signal=CONT {subject}", "continues the stopped process"
         case Reason.MAINTENANCE:

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from halab.components.topology import Topology
 from halab.components.variant import Service
-from halab.status import clusters, instances, proxies, services
+from halab.status import clusters, instances, proxies, services, stuck
 from halab.status.answers import CloudAnswer, NodeAnswer
 from halab.status.limits import limits
 from halab.status.members import frozen_units
@@ -43,11 +43,24 @@ def report(
         ),
         fencing=tuple(line for one, state in known for line in clusters.fence_lines(topology, one, state, proofs)),
         clusters=tuple(f"{name}: quorum, coordinator {state.dc}" for name, state in states.items() if state.quorum),
-        problems=(*settings, *_frozen(topology, answers), *cloud.stranded, *instances.lost_kvm(topology, answers)),
+        problems=(
+            *settings,
+            *_bad_links(answers),
+            *_frozen(topology, answers),
+            *cloud.stranded,
+            *instances.lost_kvm(topology, answers),
+        ),
         limits=limits(topology, containers=containers),
         history=tuple(line for state in states.values() for line in clusters.history(state)),
         virtualization=tuple(instances.virtualization(topology, answers)),
+        stuck=stuck.resources(answers.values()),
     )
+
+
+def _bad_links(answers: Mapping[str, NodeAnswer]) -> Iterator[Trouble]:
+    for node, answer in answers.items():
+        if why := answer.said.get("link", "").strip():
+            yield Trouble(f"{node} keeps out of its clusters: {why}", Reason.LINK_BAD, node)
 
 
 def _frozen(topology: Topology, answers: Mapping[str, NodeAnswer]) -> Iterator[Trouble]:

@@ -7,6 +7,7 @@ from rich.text import Text
 
 from halab.screen.model import table
 from halab.screen.text import duration
+from halab.status import stuck
 from halab.status.model import Health, Member, Report
 
 _STYLES = {Health.HEALTHY: "green", Health.DEGRADED: "yellow", Health.FAILED: "bold red", Health.UNKNOWN: "magenta"}
@@ -49,6 +50,7 @@ def screen(report: Report) -> RenderableType:
     parts += [Text(f"history: {line}", style="dim") for line in report.history]
     parts += [Text(f"known limitation, {one.name}: {one.text}", style="dim") for one in report.limits]
     parts += [Text(f"warning: {line}", style="yellow") for line in report.warnings]
+    parts += [Text(line, style="yellow") for line in stuck.lines(report.stuck)]
     parts.append(_word(verdict(report), report.health))
     troubles = report.troubles
     listed = [*troubles[:_LISTED], *(text for text in troubles[_LISTED:] if text in {p.text for p in report.problems})]

@@ -1,6 +1,7 @@
 # shellcheck shell=bash disable=SC2329
-# What `halab status` reads on a node: sections that begin with "== name". MEMBER, SERVICES, UNITS, MOUNTS and TIMEOUT
-# (seconds) come as exports. Every program here is cheap: no rabbitmqctl, no pcs, and no Python but Ceph's client.
+# What `halab status` reads on a node: sections that begin with "== name". MEMBER, SERVICES, UNITS, MOUNTS, TIMEOUT
+# (seconds) and STUCK (SQL) come as exports.
+# Every program here is cheap: no rabbitmqctl, no pcs, and no Python but Ceph's client.
 set -u
 section() { printf '== %s\n' "$1"; }
 
@@ -72,6 +73,7 @@ for service in $SERVICES; do
         galera)
             aside limited galera "${OWN_MYSQL[@]}" -N -B -e "SHOW GLOBAL STATUS WHERE Variable_name IN \
                 ('wsrep_local_state_comment', 'wsrep_cluster_size', 'wsrep_cluster_status')"
+            [ -z "$STUCK" ] || aside limited stuck "${OWN_MYSQL[@]}" -N -B -e "$STUCK" 2>/dev/null
             ;;
         haproxy) aside haproxy_statistics ;;
         rabbitmq | rabbitmq-tiebreaker)
@@ -97,6 +99,8 @@ for service in $SERVICES; do
             ;;
     esac
 done
+section link
+cat /run/halab-link-guard/out 2>/dev/null && echo
 section up
 # A container's /proc/uptime is the host's.
 ps -o etimes= -p 1

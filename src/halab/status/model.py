@@ -29,6 +29,7 @@ class Reason(StrEnum):
     NODE_OFF = auto()
     NODE_PAUSED = auto()
     NODE_UNREACHABLE = auto()
+    LINK_BAD = auto()
     PROCESS_FROZEN = auto()
     MAINTENANCE = auto()
     STANDBY = auto()
@@ -186,6 +187,16 @@ class Virtualization:
 
 
 @dataclass(frozen=True, slots=True)
+class Stuck:
+    """A server or a volume that has been in the transition `state` for `seconds` without any change."""
+
+    kind: str
+    id: str
+    state: str
+    seconds: int
+
+
+@dataclass(frozen=True, slots=True)
 class UnitError:
     """The last error that a unit has logged, with secrets masked."""
 
@@ -205,8 +216,8 @@ class Diagnosis:
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """`problems` belong to no single line. `history` holds past failures and `warnings` dangers; neither counts
-    against health."""
+    """`problems` belong to no single line. `history` holds past failures, `warnings` dangers, and `stuck` users'
+    resources; none of these three counts against health."""
 
     stack: str
     nodes: tuple[NodeLine, ...]
@@ -220,6 +231,7 @@ class Report:
     warnings: tuple[str, ...] = ()
     virtualization: tuple[Virtualization, ...] = ()
     diagnoses: tuple[Diagnosis, ...] = ()
+    stuck: tuple[Stuck, ...] = ()
 
     @property
     def health(self) -> Health:

@@ -9,6 +9,7 @@ from pathlib import Path
 from halab.components.services import APIS, ceph, glance, nova_compute, ovn
 from halab.components.topology import Node, Topology
 from halab.components.variant import Membership, Service
+from halab.status import stuck
 
 _SCRIPT = Path(__file__).with_name("gather.sh")
 #: The systemd units of each service.
@@ -58,6 +59,7 @@ def script(topology: Topology, node: Node, timeout: float) -> str:
         "UNITS": " ".join(unit for service in node.services for unit in UNITS.get(service, ())),
         "MOUNTS": " ".join(folder for service, folder in mounts(topology).items() if service in node.services),
         "TIMEOUT": f"{timeout:.0f}",
+        "STUCK": stuck.query(topology),
     }
     exports = "".join(f"export {name}={shlex.quote(value)}\n" for name, value in values.items())
     return exports + _SCRIPT.read_text()

@@ -51,6 +51,8 @@ PATTERNS = (
     Pattern("fencing-requested", Topic.FENCING, _CONTROLLER, r"Requesting fencing \S+ targeting node (\S+)"),
     Pattern("fenced", Topic.FENCING, _CONTROLLER, r"Peer (\S+) was terminated"),
     Pattern("fencing-failed", Topic.FENCING, _CONTROLLER, r"Peer (\S+) was not terminated"),
+    Pattern("node-mute", Topic.SUSPICION, _ANY, r"^(\S+) goes mute: "),
+    Pattern("remote-silent", Topic.SUSPICION, "halab-unanswered", r"^(\S+) has not answered for "),
     Pattern("survivor-told", Topic.MEMBERSHIP, _ANY, r"^(\S+) is fenced, says "),
     Pattern("vip-started", Topic.VIP, _CONTROLLER, r"Result of start operation for vip-(\S+) on \S+ (?:OK|ok)"),
     Pattern("vip-stopped", Topic.VIP, _CONTROLLER, r"Result of stop operation for vip-(\S+) on \S+ (?:OK|ok)"),

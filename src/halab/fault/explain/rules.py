@@ -47,7 +47,12 @@ _RECONNECTS = (
 )
 
 RULES: Mapping[str, tuple[Rule, ...]] = {
-    "token-lost": (Rule("corosync waits for the token", (), "token", restores=False),),
+    "node-mute": (Rule("the link guard judges the link", restores=False),),
+    "remote-silent": (Rule("the cluster tries the silent node again", ("monitor-failed",), restores=False),),
+    "token-lost": (
+        Rule("corosync waits for the token", (), "token", restores=False),
+        Rule("corosync waits for the token", ("node-mute",), "token", restores=False),
+    ),
     "ring-formed": (Rule("corosync agrees on the members", ("token-lost",), "consensus", restores=False),),
     "controller-elected": (Rule("Pacemaker elects a controller", ("ring-formed",), restores=False),),
     "monitor-failed": (Rule("Pacemaker's monitor notices", (), "monitor", restores=False),),
@@ -56,7 +61,7 @@ RULES: Mapping[str, tuple[Rule, ...]] = {
         Rule("fencing fails", ("fencing-failed",), restores=False),
     ),
     "fencing-failed": (Rule("fencing fails", ("fencing-requested",), restores=False),),
-    "fenced": (Rule("fencing", ("fencing-requested",), restores=False),),
+    "fenced": (Rule("fencing", ("fencing-requested", "remote-silent"), restores=False),),
     "survivor-told": (Rule("the survivors drop their connections", ("fenced",)),),
     "vip-stopped": (Rule("Pacemaker stops the VIP", ("monitor-failed",), restores=False),),
     "vip-started": (
@@ -64,7 +69,10 @@ RULES: Mapping[str, tuple[Rule, ...]] = {
         Rule("the VIP starts elsewhere", ("fenced", "controller-elected")),
     ),
     "vrrp-master": (Rule("VRRP waits for adverts", (), "vrrp"),),
-    "galera-suspected": (Rule("Galera waits for the silent member", (), "galera", restores=False),),
+    "galera-suspected": (
+        Rule("Galera waits for the silent member", (), "galera", restores=False),
+        Rule("Galera waits for the silent member", ("node-mute",), "galera", restores=False),
+    ),
     "galera-primary": (
         Rule("Galera agrees on the members", ("galera-suspected",)),
         Rule("Galera admits a member", ("galera-contact",), same_node=True, within=10),

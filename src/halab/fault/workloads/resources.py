@@ -55,6 +55,11 @@ class _Lifecycle(Workload):
                 with suppress(Exception):
                     self._remove(resource)
 
+    def _own_network(self) -> Any:
+        network = self._api.network.create_network(name=self._name)
+        self._api.network.create_subnet(network_id=network.id, ip_version=4, cidr="10.0.0.0/22")
+        return network
+
     def _stuck(self) -> Iterable[tuple[str, bool]]:
         """A line for each resource that is not at rest, and whether its state may still change."""
         for resource in self._all():
@@ -79,8 +84,7 @@ class Ports(_Lifecycle):
 
     def setup(self, cloud: Cloud) -> None:
         super().setup(cloud)
-        self._network = self._api.network.create_network(name=self._name)
-        self._api.network.create_subnet(network_id=self._network.id, ip_version=4, cidr="10.0.0.0/22")
+        self._network = self._own_network()
 
     def invoke(self, n: int) -> str:
         port = self._api.network.create_port(name=self._name, network_id=self._network.id)
@@ -120,23 +124,35 @@ class Volumes(_Lifecycle):
 
 
 class Servers(_Lifecycle):
-    """Servers of the tiny image and flavor, without a network."""
+    """Servers of the tiny image and flavor, on a network of their own: a server waits for its port's event.
 
-    kind, interval, fast_interval, timeout, usual = "server", 45.0, 15.0, 90.0, 45.0
+    Their requests overlap, so that one which hangs hides no other.
+    """
+
+    kind, interval, fast_interval, timeout, usual = "server", 20.0, 15.0, 90.0, 45.0
+    concurrency = 6
     at_rest = ("ACTIVE", "SHUTOFF", "PAUSED", "SUSPENDED", "SHELVED", "SHELVED_OFFLOADED", "RESCUE", "VERIFY_RESIZE")
 
     def setup(self, cloud: Cloud) -> None:
         super().setup(cloud)
         self._image = self._api.image.find_image(GUEST, ignore_missing=False).id
         self._flavor = self._api.compute.find_flavor(GUEST, ignore_missing=False).id
+        self._network = self._own_network()
 
     def invoke(self, n: int) -> str:
         compute = self._api.compute
-        server = compute.create_server(name=self._name, image_id=self._image, flavor_id=self._flavor, networks="none")
+        ports = [{"uuid": self._network.id}]
+        server = compute.create_server(name=self._name, image_id=self._image, flavor_id=self._flavor, networks=ports)
         compute.wait_for_server(server, interval=_POLL, wait=self._timeout)
         self._remove(server)
         compute.wait_for_delete(server, _POLL, self._timeout)
         return str(server.id)
+
+    def teardown(self) -> None:
+        super().teardown()
+        # A network with a server's port cannot be deleted.
+        wait_for(lambda: all(server.name != self._name for server in self._all()), _GRACE, _POLL)
+        self._api.network.delete_network(self._network)
 
     def _all(self) -> Iterable[Any]:
         return list(self._api.compute.servers(all_projects=True))

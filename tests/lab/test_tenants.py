@@ -1,0 +1,112 @@
+"""What the tenants of `instances` notice of trouble among the controllers."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from halab import Cloud
+from halab.fault import Fault, Scenario, checkers, faults, workloads
+from halab.fault.catalog import core
+from halab.fault.injection import Together
+from halab.host.waiting import wait_for
+from tests.lab.cli import LIMIT, cli
+from tests.lab.cloud import own_cloud, sh, undone
+from tests.lab.tenant import Ending, Tenant, tenant
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT), own_cloud("instances", fence_proof=False, golden=False)]
+#: Seconds before the loss at which requests are made, and after it.
+UNDER_WAY = (("server", 8), ("server", 2), ("volume", 1.5), ("volume", 0.5))
+LATER = (("server", 10), ("volume", 20), ("server", 30), ("server", 40), ("volume", 50), ("server", 60))
+LEAD = max(seconds for _, seconds in UNDER_WAY)
+
+
+def assert_instances_outlive(cloud: Cloud, fault: Fault, seconds: float, instance: workloads.Canary) -> None:
+    load = {"instance": workloads.CanaryRequests(instance), "hosts": workloads.CanaryHosts(instance)}
+    with Scenario(cloud, load) as run:
+        with run.inject(fault):
+            run.sleep(seconds)
+        run.wait_recovered(900)
+    report = run.check(
+        checkers.recovered,
+        checkers.only_fenced(*core(cloud.topology)),
+        checkers.instance_survived("instance", "hosts"),
+    )
+    print(f"[lab] {fault} for {seconds} s; ended after {run.clock():.0f} s\n{report}")
+    assert report.ok
+
+
+@pytest.mark.parametrize("run", [1, 2])
+def test_no_compute_is_fenced_after_a_blip_or_a_reset_of_all_controllers(cloud: Cloud, run: int) -> None:
+    controllers = [cloud.node(name) for name in core(cloud.topology)]
+    synced = (faults.Script(node, "sync --file-system /") for node in controllers)
+    cloud.wait_healthy(600)
+    with workloads.canary(cloud) as instance:
+        for seconds in (3, 10, 60):
+            assert_instances_outlive(cloud, faults.LinkDown(controllers), seconds, instance)
+        assert_instances_outlive(cloud, Together([*synced, faults.PowerOff(controllers)], "all reset"), 0, instance)
+
+
+def batch(cloud: Cloud, user: Tenant, fault: Fault) -> tuple[list[Ending], list[Ending]]:
+    """How the requests under way at the fault ended, and the later ones. The fault lasts until all are deleted."""
+    with Scenario(cloud) as run:
+        under_way = [user.request(kind, LEAD - seconds) for kind, seconds in UNDER_WAY]
+        time.sleep(LEAD)
+        with run.inject(fault):
+            later = [user.request(kind, seconds) for kind, seconds in LATER]
+            endings = [request.result() for request in under_way], [request.result() for request in later]
+            print(f"[lab] {fault}:", *("; ".join(map(str, part)) for part in endings), sep="\n  ")
+            user.delete_all()
+            assert not any(node.power_state().runs for node in fault.nodes)
+        assert run.wait_recovered(900)
+    return endings
+
+
+def total(endings: list[Ending]) -> float:
+    return sum(ending.seconds for ending in endings)
+
+
+def test_servers_and_volumes_are_created_while_each_controller_in_turn_stays_off(cloud: Cloud) -> None:
+    cloud.wait_healthy(600)
+    with tenant(cloud) as user:
+        _, undisturbed = batch(cloud, user, Together([], "undisturbed"))
+        losses = [faults.PowerOff(cloud.node(victim), stay_off=True) for victim in core(cloud.topology)]
+        batches = [batch(cloud, user, loss) for loss in losses]
+    for under_way, later in batches:
+        assert all(ending.succeeded for ending in later)
+        assert total(later) <= 2 * total(undisturbed)
+        assert all(ending.ended and ending.seconds <= 180 for ending in under_way)
+
+
+def test_what_no_scheduler_ever_places_ends_in_an_error_and_can_be_deleted(cloud: Cloud) -> None:
+    """The casts are dropped from their queues, as if a lost controller had taken them."""
+    cloud.wait_healthy(600)
+    controllers, workers = core(cloud.topology), "nova-conductor cinder-scheduler"
+    with tenant(cloud) as user:
+        try:
+            for node in controllers:
+                sh(cloud, node, f"systemctl stop {workers}")
+            requests = [user.request("server"), user.request("volume")]
+            purge = "rabbitmqctl purge_queue -p nova conductor; rabbitmqctl purge_queue -p cinder cinder-scheduler"
+            time.sleep(10)
+            sh(cloud, controllers[0], purge)
+        finally:
+            for node in controllers:
+                sh(cloud, node, f"systemctl start --no-block {workers}")
+        endings = [request.result() for request in requests]
+    print("[lab]", *endings)
+    assert [ending.status for ending in endings] == ["ERROR", "error"]
+    assert all(ending.seconds <= 180 for ending in endings)
+
+
+def test_status_lists_a_volume_that_is_stuck_and_stays_healthy(cloud: Cloud) -> None:
+    cloud.wait_healthy(600)
+    storage = cloud.openstack().block_storage
+    volume = storage.wait_for_status(storage.create_volume(size=1), "available").id
+    an_hour_ago = "updated_at = UTC_TIMESTAMP() - INTERVAL 1 HOUR"
+    change = f"mysql -e \"UPDATE cinder.volumes SET status = '{{}}', {an_hour_ago} WHERE id = '{volume}'\""
+    with undone(cloud, "controller-1", change.format("extending"), change.format("available")):
+        assert wait_for(lambda: cloud.status().stuck, 30)
+        assert f"stuck: volume {volume} has been extending for 1 h" in cli(cloud).run("status")
+    storage.delete_volume(volume)
