@@ -26,6 +26,17 @@ AGENT_PATH = "/usr/lib/ocf/resource.d/halab/rabbitmq"
 #: Holds the seconds after which the agent ends a member that hangs, or 0. As a parameter of the resource, a change
 #: would make Pacemaker restart all members at once.
 _HUNG_AFTER = "/etc/halab/rabbitmq-hung-after"
+_WATCH = "halab-rabbitmq-watch.service"
+_WATCH_UNIT = """[Unit]
+Description=End a RabbitMQ that hangs, so that systemd restarts it
+
+[Service]
+ExecStart={agent} watch {seconds}
+Restart=always
+
+[Install]
+WantedBy=multi-user.target
+"""
 #: The level and the name of TCP_USER_TIMEOUT (tcp(7)).
 _USER_TIMEOUT = "6,18"
 
@@ -139,7 +150,7 @@ def _managed(topology: Topology, node: Node) -> bool:
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     managed = _managed(topology, node)
-    agent = (File(AGENT_PATH, AGENT.read_text(), mode=0o755), File(_HUNG_AFTER, str(topology.timing.broker_hung or 0)))
+    watch = _WATCH_UNIT.format(agent=AGENT_PATH, seconds=topology.timing.monitors.rabbitmq)
     return (
         File("/etc/rabbitmq/rabbitmq.conf", config(topology, node), "root", "rabbitmq", 0o640),
         File("/etc/rabbitmq/rabbitmq-env.conf", environment(topology, node), "root", "rabbitmq", 0o640),
@@ -147,7 +158,9 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
         File("/etc/rabbitmq/enabled_plugins", "[].\n", "root", "rabbitmq", 0o640),
         File("/etc/systemd/system/rabbitmq-server.service.d/halab.conf", drop_in(managed)),
         File("/etc/systemd/system/epmd.socket.d/halab.conf", epmd(node)),
-        *(agent if managed else ()),
+        File(AGENT_PATH, AGENT.read_text(), mode=0o755),
+        File(_HUNG_AFTER, str(topology.timing.broker_hung or 0)),
+        *(() if managed else (File(f"/etc/systemd/system/{_WATCH}", watch),)),
     )
 
 
@@ -165,6 +178,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
                 "MEMBER": before.get(node.name, ""),
                 "PEERS": " ".join(f"{one.name}/{one.ip}" for one in nodes if one is not node),
                 "PORT": str(PORT),
+                "WATCH": _WATCH,
+                "WATCHED": "yes" if topology.timing.broker_hung and not _managed(topology, node) else "",
             },
             files=_files(topology, node),
             secrets=frozenset({PASSWORD, COOKIE}),

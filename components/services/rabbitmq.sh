@@ -1,7 +1,8 @@
 # shellcheck shell=bash
-# RabbitMQ on one node. configure: MEMBER (the one whose rebuild undoes it), PEERS (name/address ...), PORT; ready:
-# MEMBERS (name/address ...), PORT, ACCOUNT (the operator's user; its password is the secret RABBITMQ_HALAB), CLONE
-# (the resource, if Pacemaker runs it); refresh: MEMBERS (this one), PORT, CLONE.
+# RabbitMQ on one node. configure: MEMBER (the one whose rebuild undoes it), PEERS (name/address ...), PORT, WATCH (the
+# unit that ends a hung member), WATCHED ("" without it); ready: MEMBERS (name/address ...), PORT, ACCOUNT (the
+# operator's user; its password is the secret RABBITMQ_HALAB), CLONE (the resource, if Pacemaker runs it); refresh:
+# MEMBERS (this one), PORT, CLONE.
 
 COOKIE=/var/lib/rabbitmq/.erlang.cookie
 RECORD=/var/lib/rabbitmq/mnesia/rabbit@$HOSTNAME/cluster_nodes.config
@@ -12,6 +13,11 @@ configure() {
     secret RABBITMQ_COOKIE | put_file "$COOKIE" rabbitmq rabbitmq 0400
     reload_units
     converge_unit epmd.socket /etc/systemd/system/epmd.socket.d/halab.conf
+    if [ -n "${WATCHED:-}" ]; then
+        converge_unit "$WATCH" "/etc/systemd/system/$WATCH"
+    elif [ -n "${WATCH:-}" ] && has_started "$WATCH"; then
+        systemctl --no-reload disable --quiet --now "$WATCH"
+    fi
     if [ ! -e "$RECORD" ]; then
         be_forgotten
     elif ! systemctl is-active --quiet rabbitmq-server.service; then
