@@ -13,9 +13,9 @@ configure() {
     secret RABBITMQ_COOKIE | put_file "$COOKIE" rabbitmq rabbitmq 0400
     reload_units
     converge_unit epmd.socket /etc/systemd/system/epmd.socket.d/halab.conf
-    if [ -n "${WATCHED:-}" ]; then
+    if [ -n "$WATCHED" ]; then
         converge_unit "$WATCH" "/etc/systemd/system/$WATCH"
-    elif [ -n "${WATCH:-}" ] && has_started "$WATCH"; then
+    elif has_started "$WATCH"; then
         systemctl --no-reload disable --quiet --now "$WATCH"
     fi
     if [ ! -e "$RECORD" ]; then

@@ -47,7 +47,10 @@ def test_a_full_stop_is_reported_within_a_fifth_or_half_a_second(cloud: Cloud, s
     if service == Service.KEYSTONE:
         load = {"api": workloads.ApiRequests(), "token": workloads.Tokens()}
     stop = f"pids=$(pidof haproxy); kill -STOP $pids; sleep {seconds}; kill -CONT $pids"
-    history = measure(cloud, load, faults.Script(targets.vip_owner(cloud, service), stop))
+    owner, patience = targets.vip_owner(cloud, service), "/etc/halab/haproxy-hung-after"
+    # Pacemaker would restart HAProxy before the stop has ended.
+    with undone(cloud, owner.name, f"sed --in-place=.saved 's/.*/30/' {patience}", f"mv {patience}.saved {patience}"):
+        history = measure(cloud, load, faults.Script(owner, stop))
     for probe in load:
         harm = harm_of(history, probe)
         assert_near(harm.lost, seconds, f"{probe}'s lost service")

@@ -6,6 +6,7 @@ import pytest
 
 from halab import Cloud
 from halab.components.variant import Service
+from halab.fault import Scenario, checkers, workloads
 from halab.host.waiting import wait_for
 from halab.verify import volumes
 from halab.verify.command import context
@@ -14,6 +15,7 @@ from tests.lab.catalog import WITH_CEPH, survives
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh, undone
 from tests.lab.incidents.health import status
+from tests.lab.instances import assert_evacuated
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT), own_cloud("ceph", fence_proof=False, golden=False)]
 
@@ -23,6 +25,32 @@ def test_the_catalog_s_fault_loses_no_synced_block(cloud: Cloud, name: str) -> N
     result = survives(cloud, name)
     assert [check["ok"] for check in result["checks"] if check["check"].startswith("ceph: ")] == [True]
     assert result["probes"]["disk"]["outage"] > 0 or name != "ceph-node-off"
+
+
+def test_an_instance_is_evacuated_with_its_volume(cloud: Cloud) -> None:
+    cloud.wait_healthy(300)
+    with workloads.canary(cloud) as instance:
+        assert_evacuated(cloud, instance)
+        # The lost compute had a lock on the volume, which the new one has to break.
+        writes = workloads.CanaryWrites(instance)
+        with Scenario(cloud, {"disk": writes}) as run:
+            run.sleep(5)
+    assert run.check(checkers.no_lost_blocks("disk")).ok
+
+
+def test_a_deleted_image_is_freed_when_its_last_clone_has_gone(cloud: Cloud) -> None:
+    def trash() -> str:
+        return sh(cloud, "storage-1", "rbd trash ls images")
+
+    api = cloud.openstack()
+    image = api.image.create_image("parent", data=b"x" * (1 << 20), disk_format="raw", container_format="bare")
+    volume = api.block_storage.create_volume(size=1, image_id=image.id)
+    api.block_storage.wait_for_status(volume, "available")
+    api.image.delete_image(image)
+    sh(cloud, "storage-1", "systemctl start halab-ceph-purge")
+    assert image.id in trash()
+    api.block_storage.delete_volume(volume)
+    assert wait_for(lambda: image.id not in trash(), 300, 5)
 
 
 def test_a_stopped_osd_degrades_the_cloud_and_no_other_node_is_replaced_meanwhile(cloud: Cloud) -> None:

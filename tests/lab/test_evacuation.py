@@ -1,11 +1,15 @@
 """The reference architectures' main feature on the smallest cloud that has it: an instance outlives its compute."""
 
+from functools import partial
+
 import pytest
 
 from halab import Cloud
-from halab.fault import Scenario, faults, workloads
+from halab.fault import faults, workloads
+from halab.host.waiting import wait_for
 from tests.lab.cli import LIMIT, cli
-from tests.lab.cloud import own_cloud
+from tests.lab.cloud import own_cloud, sh
+from tests.lab.instances import assert_evacuated, assert_outlives
 
 STACK = """
 config:
@@ -38,16 +42,26 @@ def test_status_says_that_instances_are_emulated_and_why(cloud: Cloud) -> None:
     assert "instances: emulated (containers have no /dev/kvm)" in cli(cloud).run("status")
 
 
-def test_an_instance_answers_from_the_other_compute_after_its_own_has_lost_power(cloud: Cloud) -> None:
-    nova = cloud.openstack().compute
+def test_neutron_reads_its_hash_ring_for_each_event_and_a_silent_member_leaves_it(cloud: Cloud) -> None:
+    """The gateway, which has no neutron, stands for a lost controller."""
+    sql = partial(cloud.sql, node="controller-1")
+    sql("INSERT INTO neutron.ovn_hash_ring VALUES ('lost', 'mechanism_driver', 'gateway-1', NOW(), UTC_TIMESTAMP())")
+    members = "SELECT hostname FROM neutron.ovn_hash_ring WHERE updated_at > UTC_TIMESTAMP() - INTERVAL 120 SECOND"
+    assert wait_for(lambda: sql(members) == [("controller-1",)], 60)
+    # Only a neutron that does not cache the ring counts the members of its own host.
+    counts = "SELECT 1 FROM mysql.general_log WHERE argument LIKE 'SELECT ovn_hash_ring%ovn_hash_ring.hostname = %'"
+    network = cloud.openstack().network
+    sql("SET GLOBAL log_output = 'TABLE', GLOBAL general_log = ON")
+    try:
+        network.delete_network(network.create_network(name="events"))
+        assert wait_for(lambda: len(sql(counts)) > 2, 60)
+    finally:
+        sql("SET GLOBAL general_log = OFF")
+
+
+def test_an_instance_outlives_a_blip_of_the_controller_and_then_the_power_loss_of_its_compute(cloud: Cloud) -> None:
     with workloads.canary(cloud) as instance:
-        victim = cloud.node(nova.get_server(instance.server).compute_host)
-        with Scenario(cloud, {"instance": workloads.CanaryRequests(instance)}) as run:
-            with run.inject(faults.PowerOff(victim)):
-                run.wait_fenced(victim)
-            run.wait_recovered()
-        server = nova.get_server(instance.server)
-    assert server.status == "ACTIVE"
-    assert {victim.name, server.compute_host} == {"compute-1", "compute-2"}
-    boot_ids = {request.value for request in run.history["instance"].ok}
-    assert len(boot_ids) == 2
+        assert_outlives(cloud, instance, faults.LinkDown(cloud.node("controller-1")), 10)
+        spared = sh(cloud, "controller-1", "journalctl --identifier halab-unanswered --output cat")
+        assert_evacuated(cloud, instance)
+    assert sorted(spared.splitlines()) == [f"compute-{number} answers again, and is not fenced" for number in (1, 2)]

@@ -23,10 +23,11 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
 STACKS = [
     pytest.param(name, marks=own_cloud(name, fence_proof=False, golden=False)) for name in ("collapsed", "keepalived")
 ]
-#: A new ring, a new view of Galera, a VIP's move, an election, a lost broker, and an excluded backend.
+#: A new ring, a new view of Galera, a VIP's move, an election, a lost broker, an excluded backend, a mute node.
 ALARMS = """grep -hs 'A new membership' /var/log/corosync/corosync.log
 { cat /var/log/mysql/error.log; journalctl -o cat; } 2>/dev/null |
-    grep -E 'view[(]view_id|has moved to|candidate -> leader|rabbit@.* down|is DOWN|is fenced'; :"""
+    grep -E -e 'view[(]view_id|has moved to|candidate -> leader|rabbit@.* down' \\
+        -e 'is DOWN|is fenced|goes mute|was killed'; :"""
 
 
 def alarms(cloud: Cloud) -> dict[str, list[str]]:

@@ -106,7 +106,7 @@ def test_the_smoke_tests_of_the_apis_pass_while_a_controller_is_off(cloud: Cloud
     victim = targets.galera_writer(cloud)
     with Scenario(cloud, {"sql": workloads.SqlInserts()}) as run:
         with run.inject(faults.PowerOff(victim, stay_off=True)):
-            run.sleep(200)  # until neutron has dropped the victim from its hash ring (docs/services.md)
+            run.sleep(30)  # until the VIPs and cinder-volume have moved
             tempest.passes(cli(cloud), "smoke", r"^tempest\.api\.")
             assert not victim.power_state().runs
         run.wait_recovered()

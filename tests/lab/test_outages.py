@@ -52,7 +52,7 @@ def test_a_partition_gives_a_vip_two_owners_and_the_verdict_fail(cloud: Cloud) -
     assert (result["verdict"], result["lost"]) == ("fail", 0)
     assert "no VIP has two owners" in [check["check"] for check in result["checks"] if check["verdict"] == "fail"]
     assert result["victims"][0] in result["problem"]
-    cloud.restore()  # RabbitMQ may stay split after the partition.
+    assert [check["check"] for check in result["checks"] if not check["ok"]] == ["no VIP has two owners"]
 
 
 @pytest.mark.parametrize("name", ["all-reset", "freeze"])

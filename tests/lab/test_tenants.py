@@ -7,12 +7,13 @@ import time
 import pytest
 
 from halab import Cloud
-from halab.fault import Fault, Scenario, checkers, faults, workloads
+from halab.fault import Fault, Scenario, faults, workloads
 from halab.fault.catalog import core
 from halab.fault.injection import Together
 from halab.host.waiting import wait_for
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh, undone
+from tests.lab.instances import assert_outlives
 from tests.lab.tenant import Ending, Tenant, tenant
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT), own_cloud("instances", fence_proof=False, golden=False)]
@@ -22,30 +23,16 @@ LATER = (("server", 10), ("volume", 20), ("server", 30), ("server", 40), ("volum
 LEAD = max(seconds for _, seconds in UNDER_WAY)
 
 
-def assert_instances_outlive(cloud: Cloud, fault: Fault, seconds: float, instance: workloads.Canary) -> None:
-    load = {"instance": workloads.CanaryRequests(instance), "hosts": workloads.CanaryHosts(instance)}
-    with Scenario(cloud, load) as run:
-        with run.inject(fault):
-            run.sleep(seconds)
-        run.wait_recovered(900)
-    report = run.check(
-        checkers.recovered,
-        checkers.only_fenced(*core(cloud.topology)),
-        checkers.instance_survived("instance", "hosts"),
-    )
-    print(f"[lab] {fault} for {seconds} s; ended after {run.clock():.0f} s\n{report}")
-    assert report.ok
-
-
 @pytest.mark.parametrize("run", [1, 2])
 def test_no_compute_is_fenced_after_a_blip_or_a_reset_of_all_controllers(cloud: Cloud, run: int) -> None:
     controllers = [cloud.node(name) for name in core(cloud.topology)]
     synced = (faults.Script(node, "sync --file-system /") for node in controllers)
+    reset = Together([*synced, faults.PowerOff(controllers)], "all controllers reset")
     cloud.wait_healthy(600)
     with workloads.canary(cloud) as instance:
         for seconds in (3, 10, 60):
-            assert_instances_outlive(cloud, faults.LinkDown(controllers), seconds, instance)
-        assert_instances_outlive(cloud, Together([*synced, faults.PowerOff(controllers)], "all reset"), 0, instance)
+            assert_outlives(cloud, instance, faults.LinkDown(controllers), seconds)
+        assert_outlives(cloud, instance, reset, 0)
 
 
 def batch(cloud: Cloud, user: Tenant, fault: Fault) -> tuple[list[Ending], list[Ending]]:

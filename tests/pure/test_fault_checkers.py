@@ -253,7 +253,7 @@ def named_run(planted: History) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize(
-    ("fault", "victim", "ok"), [("freeze", "a", True), ("freeze", "b", False), ("all-reset", "b", True)]
+    ("fault", "victim", "ok"), [("freeze", "a", True), ("freeze", "b", False), ("all-reset", "b", False)]
 )
 def test_a_named_fault_fails_if_a_healthy_node_is_fenced(fault: str, victim: str, ok: bool) -> None:
     planted = history(events(Kind.INJECT, (Kind.RESTART, "a"), Kind.RECOVERED), Logs())

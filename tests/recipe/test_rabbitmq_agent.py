@@ -5,7 +5,10 @@ from __future__ import annotations
 import os
 import socket
 import subprocess
+import sys
+import time
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree as ET
@@ -48,6 +51,7 @@ class Agent:
         given = {"port": str(self.port), "address": "127.0.0.1", "pid": str(self.root / "rabbit.pid"), **parameters}
         env = {
             **{f"OCF_RESKEY_{name}": value for name, value in given.items()},
+            "HALAB_HUNG_AFTER": str(self.root / "hung-after"),
             "PATH": f"{self.root / 'bin'}:{os.environ['PATH']}",
         }
         done = subprocess.run(["bash", rabbitmq.AGENT, action], env=env, capture_output=True, text=True, timeout=60)
@@ -174,3 +178,22 @@ def test_its_metadata_has_what_the_resource_uses(agent: Agent) -> None:
     assert set(resource.parameters) <= {one.get("name") for one in tree.iter("parameter")}
     actions = {one.get("name") for one in tree.iter("action")}
     assert {operation.name for operation in resource.operations} | {"meta-data", "validate-all"} <= actions
+
+
+@pytest.mark.parametrize(("program", "killed"), [("import time; time.sleep(60)", True), ("while True: pass", False)])
+def test_a_silent_member_is_killed_only_if_it_does_no_work(agent: Agent, program: str, killed: bool) -> None:
+    def answer_late(client: socket.socket) -> None:
+        time.sleep(3.5)
+        with suppress(OSError):
+            client.sendall(b"\x01")
+
+    (agent.root / "hung-after").write_text("2\n")
+    (agent.root / "calls").touch()
+    with subprocess.Popen([sys.executable, "-c", program]) as member, answering(answer_late) as port:
+        (agent.root / "rabbit.pid").write_text(str(member.pid))
+        try:
+            agent("monitor", port=str(port))
+        finally:
+            member.kill()
+    assert ("kill --signal=KILL rabbitmq-server.service" in agent.calls) == killed
+    assert ("neither answered nor worked for 2 s" in agent.reason) == killed

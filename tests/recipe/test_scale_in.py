@@ -143,7 +143,7 @@ def queue(witness: Witness, action: str, record: str | None, port: str) -> subpr
     topology = derive(load(PROJECT, "keepalived"))
     values = {"MEMBERS": "controller-1/127.0.0.1 controller-2/127.0.0.1", "PEERS": "controller-2/127.0.0.1"}
     step = "rabbitmq.ready" if action == "ready" else "rabbitmq.configure@controller-1"
-    return witness.run(topology, step, action, **values, PORT=port)
+    return witness.run(topology, step, action, **values, PORT=port, WATCHED="")
 
 
 RECORD = "{[rabbit@controller-1,'rabbit@controller-2','rabbit@controller-12'],[rabbit@controller-1]}."
@@ -181,7 +181,7 @@ def test_a_queue_with_data_or_without_peers_asks_nobody(witness: Witness, silent
 
 
 def test_a_queues_members_do_not_restart_for_who_joins_or_leaves() -> None:
-    filtered = rabbitmq.RECIPE.path.read_text().partition("rabbitmq.conf | grep -Ev '")[2].partition("'")[0]
+    filtered = rabbitmq.RECIPE.path.read_text().partition("rabbitmq.conf |\n        grep -Ev '")[2].partition("'")[0]
     topology = derive(load(PROJECT, "keepalived"))
     texts = set()
     for count in (3, 5):

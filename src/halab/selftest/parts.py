@@ -144,10 +144,28 @@ PARTS = (
         "faults",
         "the catalog's faults, RabbitMQ's members, health on a user's way",
         (
-            Selection("faults", minutes=35),
+            Selection("faults", minutes=55),
             Selection("messages", minutes=12),
             Selection("health", minutes=8),
         ),
+    ),
+    Part(
+        "hung",
+        "hung members, against a lost node",
+        (Selection("half_dead", minutes=45, only=("a_hung_member",)),),
+        quiet=True,
+    ),
+    Part(
+        "cut",
+        "blocked ports and cut links, against a lost node; freezes",
+        (Selection("half_dead", minutes=65, without=("a_hung_member",)),),
+        quiet=True,
+    ),
+    Part(
+        "tenants",
+        "instances, new servers and volumes while controllers fail",
+        (Selection("tenants", minutes=50),),
+        quiet=True,
     ),
     Part(
         "measurement",

@@ -1,0 +1,36 @@
+"""What a running instance must survive."""
+
+from __future__ import annotations
+
+from halab import Cloud
+from halab.fault import Fault, Scenario, checkers, faults, workloads
+from halab.fault.catalog import core
+
+
+def assert_outlives(cloud: Cloud, instance: workloads.Canary, fault: Fault, seconds: float) -> None:
+    """A fault of the control plane: no compute is fenced, and the instance does not restart."""
+    load = {"instance": workloads.CanaryRequests(instance), "hosts": workloads.CanaryHosts(instance)}
+    with Scenario(cloud, load) as run:
+        with run.inject(fault):
+            run.sleep(seconds)
+        run.wait_recovered(900)
+    survived = checkers.instance_survived("instance", "hosts")
+    report = run.check(checkers.recovered, checkers.only_fenced(*core(cloud.topology)), survived)
+    print(f"[lab] {fault} for {seconds} s; ended after {run.clock():.0f} s\n{report}")
+    assert report.ok
+
+
+def assert_evacuated(cloud: Cloud, instance: workloads.Canary) -> None:
+    """Its compute loses power, and it answers again from the other compute."""
+    nova = cloud.openstack().compute
+    victim = cloud.node(nova.get_server(instance.server).compute_host)
+    with Scenario(cloud, {"instance": workloads.CanaryRequests(instance)}) as run:
+        with run.inject(faults.PowerOff(victim)):
+            run.wait_fenced(victim)
+        run.wait_recovered()
+    print(f"[lab] evacuation: {run.check(checkers.max_lost('instance', seconds=600))}")
+    server = nova.get_server(instance.server)
+    assert server.status == "ACTIVE"
+    assert {victim.name, server.compute_host} == {"compute-1", "compute-2"}
+    boot_ids = {request.value for request in run.history["instance"].ok}
+    assert len(boot_ids) == 2

@@ -1,0 +1,83 @@
+"""A half-dead member costs clients at most twice what a lost node costs them, on the same machine."""
+
+from __future__ import annotations
+
+import itertools
+from dataclasses import replace
+
+import pytest
+
+from halab import Cloud
+from halab.fault import experiment, half_dead, store
+from halab.fault.catalog import core, find
+from halab.fault.entry import Entry
+from halab.fault.result import Result
+from tests.lab.cli import LIMIT
+from tests.lab.cloud import own_cloud
+
+pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
+RUNS = 5
+#: A run during which the host was starved is tried so many times in all.
+_ATTEMPTS = 3
+COLLAPSED = own_cloud("collapsed", fence_proof=False, golden=False)
+_NODE_LOST: dict[str, float] = {}
+
+
+def measure(cloud: Cloud, entry: Entry, node: str = "") -> Result:
+    for _ in range(_ATTEMPTS):
+        cloud.wait_healthy(300)
+        options = experiment.Options(restore="", timeout=400, node=node)
+        (result,) = experiment.run(cloud, [entry], options, lambda line: None)
+        figures = " ".join(f"{name} {probe['lost']:.1f}" for name, probe in result.probes.items())
+        print(f"[lab] {entry.name} {result.victims}: {figures}{', starved' * bool(result.starved)} {result.problem}")
+        assert result.ok, result.problem
+        if not result.starved:
+            break
+    return result
+
+
+def worst(result: Result) -> float:
+    return max(float(probe["lost"]) for probe in result.probes.values())
+
+
+def node_lost(cloud: Cloud) -> float:
+    """The worst probe's seconds in the worst run; measured once."""
+    if cloud.name not in _NODE_LOST:
+        victims = itertools.islice(itertools.cycle(core(cloud.topology)), RUNS)
+        _NODE_LOST[cloud.name] = max(worst(measure(cloud, find("node-lost"), victim)) for victim in victims)
+    return _NODE_LOST[cloud.name]
+
+
+@COLLAPSED
+class TestWithPacemaker:
+    @pytest.mark.parametrize("name", ["queue-hang", "proxy-hang", "database-hang", "cache-hang", "api-deaf"])
+    def test_a_hung_member_is_routed_around(self, cloud: Cloud, name: str) -> None:
+        assert max(worst(measure(cloud, find(name))) for _ in range(RUNS)) <= 2 * node_lost(cloud)
+
+    @pytest.mark.parametrize("name", ["database-port-cut", "queue-port-cut", "corosync-port-cut"])
+    def test_a_member_whose_cluster_port_is_blocked_is_routed_around(self, cloud: Cloud, name: str) -> None:
+        assert max(worst(measure(cloud, find(name))) for _ in range(RUNS)) <= 2 * node_lost(cloud)
+
+    @pytest.mark.parametrize("pair", itertools.combinations((1, 2, 3), 2), ids=str)
+    def test_a_cut_link_costs_one_node_once_and_galera_keeps_its_primary_component(
+        self, cloud: Cloud, pair: tuple[int, int]
+    ) -> None:
+        senior, junior = (cloud.node(f"controller-{number}") for number in pair)
+        entry = replace(find("database-peer-cut"), plan=lambda targets, chance: half_dead.cut(senior, junior))
+        for _ in range(4):
+            result = measure(cloud, entry)
+            history = store.load(result.history)
+            assert history.logs is not None
+            events = history.logs.events
+            assert {event.node for event in events if event.kind == "galera-not-primary"} <= {junior.name}
+            assert [event.subject for event in events if event.kind == "fencing-requested"] == [junior.name]
+            assert worst(result) <= 2 * node_lost(cloud)
+
+
+@pytest.mark.parametrize(
+    "stack",
+    [pytest.param(name, marks=own_cloud(name, fence_proof=False, golden=False)) for name in ("keepalived", "endpoint")],
+)
+def test_without_pacemaker_rabbitmq_is_whole_after_every_freeze(cloud: Cloud, stack: str) -> None:
+    for _ in range(RUNS):
+        assert measure(cloud, find("freeze")).verdict == "pass"
