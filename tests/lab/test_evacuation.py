@@ -62,6 +62,7 @@ def test_neutron_reads_its_hash_ring_for_each_event_and_a_silent_member_leaves_i
 def test_an_instance_outlives_a_blip_of_the_controller_and_then_the_power_loss_of_its_compute(cloud: Cloud) -> None:
     with workloads.canary(cloud) as instance:
         assert_outlives(cloud, instance, faults.LinkDown(cloud.node("controller-1")), 10)
-        spared = sh(cloud, "controller-1", "journalctl --identifier halab-unanswered --output cat")
         assert_evacuated(cloud, instance)
-    assert sorted(spared.splitlines()) == [f"compute-{number} answers again, and is not fenced" for number in (1, 2)]
+    said = sh(cloud, "controller-1", "journalctl --identifier halab-unanswered --output cat")
+    assert set(said.splitlines()) > {f"compute-{number} answers again, and is not fenced" for number in (1, 2)}
+    assert said.count("has not answered for 3 s, and is fenced") == 1

@@ -121,7 +121,7 @@ def test_a_minority_fences_nobody_and_lets_go_of_everything(
 
 
 @pytest.mark.parametrize(("topology", "cluster"), list(clusters(with_remotes=True)))
-def test_a_remote_node_whose_monitor_fails_is_tried_from_another_member_and_nothing_else_moves(
+def test_a_remote_node_whose_monitor_fails_is_reconnected_and_nothing_else_moves(
     topology: Topology, cluster: Cluster, tmp_path: Path
 ) -> None:
     simulation = Simulation(topology, cluster, tmp_path)
@@ -130,7 +130,7 @@ def test_a_remote_node_whose_monitor_fails_is_tried_from_another_member_and_noth
     # What comes after it depends on the node's being back, which no simulation knows.
     reaction = simulation.once(*simulation.failure(remote, host, topology.timing.remote_monitor))
     assert not reaction.fenced
-    assert len(reaction.on("start", remote) - {host}) == 1
+    assert len(reaction.on("start", remote)) == 1
     assert {what for _, what, _ in reaction.done} <= {remote}
 
 

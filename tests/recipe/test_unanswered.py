@@ -32,7 +32,7 @@ def calls(folder: Path, port: int, alert: dict[str, str] | None = None, **tools:
     count = f'echo >>{folder}/asked; [ "$(wc -l <{folder}/asked)" -le {_QUESTIONS} ] || exit 1'
     record = f'echo "${{0##*/}} $1" >>{folder}/calls'
     bodies = {"crm_node": "echo 1", "cibadmin": "exit 105", "crm_attribute": "echo reboot", "logger": ":"}
-    bodies |= {"crm_mon": f"echo '{MANAGED}'", "stonith_admin": ":", "attrd_updater": ":", "ping": ":", **tools}
+    bodies |= {"crm_mon": f"echo '{MANAGED}'", "stonith_admin": ":", "attrd_updater": ":", **tools}
     before = {"crm_node": count, "stonith_admin": record, "attrd_updater": record}
     for tool, body in bodies.items():
         (folder / tool).write_text(f"#!/bin/sh\n{before.get(tool, '')}\n{body}\n")
@@ -77,9 +77,10 @@ def test_a_silent_node_is_left_to_pacemaker(tmp_path: Path, hung: int, tools: di
 
 
 def test_a_member_that_is_alone_fences_only_while_it_reaches_a_witness(tmp_path: Path, hung: int) -> None:
-    assert calls(tmp_path, hung, {"witnesses": "gateway-1"}, ping="exit 1") == []
+    witness = {"HALAB_WITNESS_PORT": str(hung)}
+    assert calls(tmp_path, hung, {**witness, "witnesses": "127.0.0.2"}) == []
     (tmp_path / "asked").unlink()
-    assert calls(tmp_path, hung, {"witnesses": "gateway-1"}) == ["stonith_admin --reboot"]
+    assert calls(tmp_path, hung, {**witness, "witnesses": f"127.0.0.2 {NODE}"}) == ["stonith_admin --reboot"]
 
 
 @pytest.mark.parametrize(

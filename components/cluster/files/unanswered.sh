@@ -29,11 +29,11 @@ answers() {
         "$node" "${HALAB_REMOTE_PORT:-3121}" >/dev/null 2>&1
 }
 
-# A member that is alone always has quorum, even without a network.
+# A member that is alone always has quorum, even without a network. hacluster may not ping, so it knocks at SSH.
 has_network() {
     local witness
     for witness in ${witnesses:-}; do
-        if ping -q -c 1 -W 1 "$witness" >/dev/null 2>&1; then return 0; fi
+        if timeout 1 bash -c "</dev/tcp/$witness/${HALAB_WITNESS_PORT:-22}" 2>/dev/null; then return 0; fi
     done
     [[ -z ${witnesses:-} ]]
 }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import configparser
 from typing import Any
-from urllib.parse import parse_qs, unquote, urlsplit
+from urllib.parse import parse_qsl, unquote, urlsplit
 
 import pymysql
 
@@ -42,12 +42,14 @@ class Database:
 
     def _connect(self) -> Any:
         url = self._url
+        authority = dict(parse_qsl(url.query)).get("ssl_ca")
         return pymysql.connect(
             host=url.hostname,
+            port=url.port or 3306,
             user=url.username,
             password=unquote(url.password or ""),
             database=url.path.lstrip("/"),
-            ssl={"ca": parse_qs(url.query)["ssl_ca"][0]},
+            ssl={"ca": authority} if authority else None,
             autocommit=True,
             connect_timeout=_TIMEOUT,
             read_timeout=_TIMEOUT,
