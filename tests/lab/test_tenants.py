@@ -85,6 +85,7 @@ def test_what_no_scheduler_ever_places_ends_in_an_error_and_can_be_deleted(cloud
     print("[lab]", *endings)
     assert [ending.status for ending in endings] == ["ERROR", "error"]
     assert all(ending.seconds <= 180 for ending in endings)
+    assert not any("Traceback" in sh(cloud, node, "journalctl --unit nova-unplaced") for node in controllers)
 
 
 def test_status_lists_a_volume_that_is_stuck_and_stays_healthy(cloud: Cloud) -> None:

@@ -62,6 +62,10 @@ def end(config: str, seconds: int, servers: list[str]) -> None:
         print(f"server {uuid} had no compute after {seconds} s, and is in ERROR", flush=True)
 
 
+def _fields(stored: Any) -> dict[str, Any]:
+    return {name: getattr(stored, name) for name in stored.fields if stored.obj_attr_is_set(name)}
+
+
 def _end(conductor: Any, admin: Any, uuid: str, reason: Exception) -> None:
     from nova import context, exception, objects
 
@@ -84,9 +88,9 @@ def _end(conductor: Any, admin: Any, uuid: str, reason: Exception) -> None:
                 request.destroy()
             return
     if request:
-        disks = request.block_device_mappings
-        for disk in disks:
-            disk._context = admin
+        # A stored mapping has no changed fields, and only those would be written.
+        copies = [objects.BlockDeviceMapping(admin, **_fields(disk)) for disk in request.block_device_mappings]
+        disks = objects.BlockDeviceMappingList(objects=copies)
         conductor._bury_in_cell0(admin, specification, reason, build_requests=[request], block_device_mapping=disks)
 
 
