@@ -14,13 +14,13 @@ RULES=(
     "priority 191 ipproto udp blackhole"
     "priority 191 ipproto 112 blackhole"
 )
-STOPPED=${HALAB_LINK_GUARD:-/run/halab-link-guard}/stopped
+STOPPED=/run/halab-link-guard/stopped
 
 stop_units() {
     local unit
     for unit in "${UNITS[@]}"; do
         # Those that Pacemaker runs are not enabled.
-        [ -e "${HALAB_WANTED:-/etc/systemd/system/multi-user.target.wants}/$unit.service" ] || continue
+        [ -e "/etc/systemd/system/multi-user.target.wants/$unit.service" ] || continue
         systemctl is-active --quiet "$unit" || continue
         echo "$unit" >>"$STOPPED"
         systemctl stop --no-block "$unit"

@@ -48,6 +48,7 @@ class Member:
     unit: str = ""
     process: str = ""
     ports: tuple[int, ...] = ()
+    udp: bool = False
     clustered: bool = True
 
 
@@ -56,8 +57,7 @@ def _hang(member: Member, targets: Targets) -> Fault:
 
 
 def _cut_port(member: Member, targets: Targets) -> Fault:
-    udp = member.ports == (_COROSYNC_PORT,)
-    return faults.BlockPorts(member.victim(targets), *member.ports, udp=udp, server_only=not member.clustered)
+    return faults.BlockPorts(member.victim(targets), *member.ports, udp=member.udp, server_only=not member.clustered)
 
 
 def cut(first: Node, second: Node) -> Fault:
@@ -159,6 +159,7 @@ MEMBERS = (
         (HANG, PORT_CUT),
         unit="corosync",
         ports=(_COROSYNC_PORT,),
+        udp=True,
     ),
     Member(
         "ovn",
