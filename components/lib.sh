@@ -169,6 +169,19 @@ converge_unit() {
     fi
 }
 
+# converge_if WANTED UNIT FILE...: as converge_unit, but with an empty WANTED the unit is stopped and disabled.
+converge_if() {
+    local wanted=$1 unit=$2
+    shift 2
+    # systemd reads a new unit by itself.
+    if has_started "$unit"; then reload_units; fi
+    if [ -n "$wanted" ]; then
+        converge_unit "$unit" "$@"
+    elif has_started "$unit"; then
+        systemctl --no-reload disable --quiet --now "$unit"
+    fi
+}
+
 # refresh_unit UNIT HOW FILE...: a unit that others start and stop takes a change of any FILE, by systemctl HOW (reload,
 # restart). Nothing is done to one that does not run.
 refresh_unit() {

@@ -13,11 +13,7 @@ configure() {
     secret RABBITMQ_COOKIE | put_file "$COOKIE" rabbitmq rabbitmq 0400
     reload_units
     converge_unit epmd.socket /etc/systemd/system/epmd.socket.d/halab.conf
-    if [ -n "$WATCHED" ]; then
-        converge_unit "$WATCH" "/etc/systemd/system/$WATCH"
-    elif has_started "$WATCH"; then
-        systemctl --no-reload disable --quiet --now "$WATCH"
-    fi
+    converge_if "$WATCHED" "$WATCH" "/etc/systemd/system/$WATCH"
     if [ ! -e "$RECORD" ]; then
         be_forgotten
     elif ! systemctl is-active --quiet rabbitmq-server.service; then
@@ -221,13 +217,17 @@ forget() {
     rabbitmqctl forget_cluster_node "$1" || fail "$1 is not forgotten; see $HALAB_LOG/$HALAB_STEP.log"
 }
 
-# Members that ran before the cluster grew have read a smaller number in advanced.config.
-size_new_queues() {
+# Members that ran before the cluster grew have read a smaller number in advanced.config, and fewer peers to pause without.
+tell_of_growth() {
     local size
     size=$(wc -w <<<"$MEMBERS")
     ((size > 3)) || return 0
     rabbitmqctl eval "{_, []} = rpc:multicall(rabbit_nodes:list_members(), application, set_env,
         [rabbit, quorum_cluster_size, $size])." || fail "not every member gives a new queue $size replicas"
+    rabbitmqctl eval "Members = rabbit_nodes:list_members(), Key = cluster_partition_handling,
+        [ok = rpc:call(Node, application, set_env, [rabbit, Key, {pause_if_all_down, Members -- [Node], Recovery}])
+        || Node <- Members, {ok, {pause_if_all_down, _, Recovery}} <- [rpc:call(Node, application, get_env, [rabbit, Key])]]." ||
+        fail "not every member knows its $((size - 1)) peers; see $HALAB_LOG/$HALAB_STEP.log"
 }
 
 ready() {
@@ -238,7 +238,7 @@ ready() {
     for member in $(left); do
         forget "$member"
     done
-    size_new_queues
+    tell_of_growth
     (admitted) || make_account
     say "rabbitmq: $(wc -w <<<"$MEMBERS") members in one cluster"
 }
