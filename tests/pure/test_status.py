@@ -348,6 +348,27 @@ def test_a_queue_in_haproxy_is_shown(topology: Topology, answers: Answers, backe
     assert (report.health, report.troubles) == (Health.DEGRADED, ("glance: 4 requests wait in HAProxy's queue",))
 
 
+@pytest.mark.parametrize(("queues", "reported"), [("0 9", 0), ("1 0", 0), ("1 2", 2)])
+def test_only_a_queue_that_is_still_there_a_second_later_is_reported(
+    topology: Topology, tmp_path: Path, queues: str, reported: int
+) -> None:
+    programs = dict.fromkeys(("crm_mon", "mysql", "mountpoint", "systemctl", "sleep"), ":")
+    programs["socat"] = f"set -- {queues}; [ ! -e asked ] || shift; : >asked; echo glance,BACKEND,$1,9"
+    for name, body in programs.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{body}\n")
+        (tmp_path / name).chmod(0o755)
+    text = PLAIN_CLIENTS + script(topology, topology.node("controller-1"), 30)
+    environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    done = subprocess.run(["bash", "-s"], input=text, capture_output=True, text=True, env=environment, cwd=tmp_path)
+    assert sections(done.stdout)["haproxy"] == f"glance,BACKEND,{reported},9"
+
+
+def test_only_a_full_poll_asks_for_stuck_resources(instances: Topology) -> None:
+    controller = instances.node("controller-1")
+    assert "nova.instances" in script(instances, controller, 3)
+    assert "nova.instances" not in script(instances, controller, 3, gently=True)
+
+
 def test_glance_needs_its_shared_storage(topology: Topology, answers: Answers) -> None:
     change(answers, "controller-1", **{"mount /var/lib/glance/images": ""})
     change(answers, "controller-2", **{"mount /var/lib/glance/images timeout": ""})

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import ssl
+import time
 from dataclasses import replace
 from typing import Any
 
@@ -87,13 +88,13 @@ class Cloud:
         token = {"project": {"id": "p"}, "roles": [{"name": role}, {"name": "reader"}], "catalog": self.catalog}
         return clients.Response(201, {"x-subject-token": f"{role} {node}"}, json.dumps({"token": token}).encode())
 
-    def poll(self, account: Login = ACCOUNT, *, gently: bool = False) -> apis.Apis:
+    def poll(self, account: Login = ACCOUNT, *, gently: bool = False, spacing: float = 0.0) -> apis.Apis:
         async def no_obstacle(api: Api) -> str:
             return ""
 
         timeout = 0.6 if self.hung else 30
         client = None if gently else catalog.Client(self.topology, ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), timeout)
-        polled = apis.Apis(self.topology, self.topology.nodes, Session(), lambda: account, timeout, client)
+        polled = apis.Apis(self.topology, self.topology.nodes, Session(), lambda: account, timeout, client, spacing)
         asyncio.run(polled.poll(no_obstacle))
         return polled
 
@@ -227,6 +228,14 @@ def test_a_gentle_poll_logs_in_once_and_follows_no_endpoint(cloud: Cloud) -> Non
     cloud.poll(gently=True)
     assert [token for _, _, token in cloud.requests].count("") == 1
     assert {host for host, _, _ in cloud.requests} <= cloud.nodes.keys()
+
+
+def test_a_gentle_poll_asks_one_backend_after_another(cloud: Cloud) -> None:
+    began = time.monotonic()
+    polled = cloud.poll(gently=True, spacing=0.1)
+    listings = [service for service, _ in polled.replies if service != "keystone"]
+    assert len(listings) >= 6
+    assert time.monotonic() - began >= 0.1 * len(listings)
 
 
 def test_the_smaller_side_of_a_split_rabbitmq_has_failed_and_is_to_be_restarted(topology: Topology) -> None:

@@ -36,7 +36,8 @@ _REFUSED = Reply("refuses a valid token (HTTP 401)", Reason.REQUEST_FAILED)
 class Apis:
     """One poll of the APIs on `nodes`. With a `client` it goes an ordinary user's way; without, admin lists things.
 
-    The fields after `client` are its results: `replies` by service and node; `through_vip` and `endpoints`, the
+    `spacing`: seconds between the starts of two listings, which all need keystone's one process.
+    The fields after it are its results: `replies` by service and node; `through_vip` and `endpoints`, the
     failures of the stack's own URLs and of edited ones, by service.
     """
 
@@ -46,12 +47,14 @@ class Apis:
     login: Callable[[], Login]
     timeout: float
     client: catalog.Client | None = None
+    spacing: float = 0.0
     replies: dict[tuple[str, str], Reply] = field(default_factory=dict)
     through_vip: dict[str, Reply] = field(default_factory=dict)
     endpoints: dict[str, Reply] = field(default_factory=dict)
     reporting: dict[tuple[str, str], bool] = field(default_factory=dict)
     listed: set[str] = field(default_factory=set)
     stranded: list[Trouble] = field(default_factory=list)
+    _turns: asyncio.Lock = field(default_factory=asyncio.Lock, init=False)
 
     async def poll(self, obstacle: Callable[[Api], Awaitable[str]]) -> None:
         """`obstacle`: the broken dependency of an API, or "". A request would only hang, and hold a thread there."""
@@ -152,6 +155,8 @@ class Apis:
             return clients.listed(await self._get(api, node, token, listing), token.expand(listing), token.roles)
 
         async def record(node: Node) -> None:
+            async with self._turns:
+                await asyncio.sleep(self.spacing)
             self.replies[api.service, node.name] = await clients.within(self.timeout, request(node))
 
         await asyncio.gather(*map(record, nodes))

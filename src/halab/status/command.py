@@ -59,7 +59,7 @@ async def ask(
     keys, login = Keys.of(workspace), cache(lambda: account.login(workspace))
     tls = ssl.create_default_context(cafile=str(keys.ca))
     client = None if spacing else catalog.Client(topology, tls, timeout)
-    apis = Apis(topology, running, _SESSIONS[cloud], login, timeout, client)
+    apis = Apis(topology, running, _SESSIONS[cloud], login, timeout, client, spacing)
     answers, shared = await Poll(topology, remote, keys, tls, vms, timeout, spacing).collect(apis)
     _ANSWERS[cloud], record = answers, workspace.record()
     proofs = record.fenced if record else {}

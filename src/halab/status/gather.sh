@@ -39,8 +39,19 @@ units() {
     limited failed systemctl --failed --plain --no-legend
 }
 
-haproxy_statistics() {
+ask_haproxy() {
     limited haproxy socat -t "$((TIMEOUT + 5))" stdio /run/haproxy/admin.sock <<<'show stat' 2>/dev/null
+}
+
+# In a healthy cloud a request may wait for a moment, even behind this poll's own. The third column is the queue.
+haproxy_statistics() {
+    local statistics
+    statistics=$(ask_haproxy)
+    if grep -Eq '^[^,]*,[^,]*,[1-9]' <<<"$statistics"; then
+        sleep 1
+        statistics=$(ask_haproxy)
+    fi
+    printf '%s\n' "$statistics"
 }
 
 # ceph_daemon NAME COMMAND: its own answer, which needs no quorum. The first four bytes are the answer's length.

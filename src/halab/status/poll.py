@@ -127,8 +127,9 @@ class Poll:
         if vm != "running":
             return NodeAnswer(vm, problem=vm)
         limit = self.timeout + _SCRIPT + _EACH_NODE * len(self.vms)
+        questions = script(self.topology, node, self.timeout, gently=bool(self.spacing))
         try:
-            done = await self.remote.execute(node.name, script(self.topology, node, self.timeout), timeout=limit)
+            done = await self.remote.execute(node.name, questions, timeout=limit)
         except RemoteError as error:
             return NodeAnswer(vm, problem=str(error).removeprefix(f"{node.name}: "))
         said = sections(done.stdout)

@@ -51,15 +51,15 @@ def mounts(topology: Topology) -> Mapping[Service, str]:
     return folders if topology.running(Service.NFS) else {}
 
 
-def script(topology: Topology, node: Node, timeout: float) -> str:
-    """`timeout`: seconds for each program that can hang."""
+def script(topology: Topology, node: Node, timeout: float, *, gently: bool = False) -> str:
+    """`timeout`: seconds for each program that can hang. `gently`: users' resources are left out."""
     values = {
         "MEMBER": "yes" if node.membership is Membership.FULL else "no",
         "SERVICES": " ".join(node.services),
         "UNITS": " ".join(unit for service in node.services for unit in UNITS.get(service, ())),
         "MOUNTS": " ".join(folder for service, folder in mounts(topology).items() if service in node.services),
         "TIMEOUT": f"{timeout:.0f}",
-        "STUCK": stuck.query(topology),
+        "STUCK": "" if gently else stuck.query(topology),
     }
     exports = "".join(f"export {name}={shlex.quote(value)}\n" for name, value in values.items())
     return exports + _SCRIPT.read_text()
