@@ -12,6 +12,8 @@ from halab.fault import experiment, half_dead, store
 from halab.fault.catalog import core, find
 from halab.fault.entry import Entry
 from halab.fault.result import Result
+from halab.fault.targets import Targets
+from tests.lab.catalog import WITH_REDIS, survives
 from tests.lab.cli import LIMIT
 from tests.lab.cloud import own_cloud
 
@@ -58,12 +60,12 @@ class TestWithPacemaker:
     def test_a_member_whose_cluster_port_is_blocked_is_routed_around(self, cloud: Cloud, name: str) -> None:
         assert max(worst(measure(cloud, find(name))) for _ in range(RUNS)) <= 2 * node_lost(cloud)
 
-    @pytest.mark.parametrize("pair", itertools.combinations((1, 2, 3), 2), ids=str)
+    @pytest.mark.parametrize("pair", [(1, 2), (1, 3), (2, 3)], ids=str)
     def test_a_cut_link_costs_one_node_once_and_galera_keeps_its_primary_component(
         self, cloud: Cloud, pair: tuple[int, int]
     ) -> None:
         senior, junior = (cloud.node(f"controller-{number}") for number in pair)
-        entry = replace(find("database-peer-cut"), plan=lambda targets, chance: half_dead.cut(senior, junior))
+        entry = replace(find("database-peer-cut"), plan=lambda targets, chance: half_dead.LinkCut(senior, junior))
         for _ in range(4):
             result = measure(cloud, entry)
             history = store.load(result.history)
@@ -81,3 +83,11 @@ class TestWithPacemaker:
 def test_without_pacemaker_rabbitmq_is_whole_after_every_freeze(cloud: Cloud, stack: str) -> None:
     for _ in range(RUNS):
         assert measure(cloud, find("freeze")).verdict == "pass"
+
+
+@own_cloud("keepalived", fence_proof=False, golden=False)
+class TestRedis:
+    @pytest.mark.parametrize("name", WITH_REDIS)
+    def test_the_sentinels_replace_a_half_dead_master(self, cloud: Cloud, name: str) -> None:
+        (victim,) = survives(cloud, name)["victims"]
+        assert Targets(cloud).redis_master.name != victim

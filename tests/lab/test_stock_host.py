@@ -64,6 +64,10 @@ def test_no_profile_of_the_host_attaches_to_a_program_in_a_container(embedded: d
     assert re.match(r":halab-\w+:(//)?unconfined", embedded["container"]["label"])
 
 
+def test_a_container_s_share_of_the_host_is_lowered_once_and_restored(embedded: dict[str, Seen]) -> None:
+    assert embedded["container"]["weights"] == ["25", "25", "100", "100"]
+
+
 def test_a_container_gets_no_swap(embedded: dict[str, Seen]) -> None:
     assert embedded["container"]["swap"] == "0"
 

@@ -6,7 +6,7 @@ import io
 import random
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -27,6 +27,7 @@ from halab.fault import (
     experiment,
     faults,
     observers,
+    shares,
     workloads,
 )
 from halab.fault import runner as runners
@@ -629,3 +630,46 @@ def test_a_compute_that_does_not_answer_runs_the_canary_until_it_was_off(state: 
     for change in (cloud.hypervisor.off, cloud.hypervisor.on):
         change("compute-1")
         assert hosts.invoke(3) == ["compute-2"]
+
+
+def restart(run: Scenario, cloud: StandIn, node: str) -> None:
+    cloud.hypervisor.fence(node)
+    assert run.wait(lambda: (node, False) in cloud.hypervisor.shares, 600)
+
+
+@pytest.fixture
+def containers(cloud: StandIn) -> StandIn:
+    cloud.hypervisor.domain_type = "lxc"
+    return cloud
+
+
+def test_a_booting_container_yields_the_processors_until_the_first_health_check(containers: StandIn) -> None:
+    with Scenario(containers) as run:
+        restart(run, containers, "controller-2")
+        assert undo.pending(containers.workspace), "or a killed scenario would leave the node slow"
+        assert run.wait_recovered()
+        assert containers.hypervisor.shares == [("controller-2", False), ("controller-2", True)]
+        assert not undo.pending(containers.workspace)
+
+
+def test_a_scenario_that_fails_gives_a_booting_container_its_share_back(containers: StandIn) -> None:
+    with suppress(ZeroDivisionError), Scenario(containers) as run:
+        restart(run, containers, "controller-2")
+        raise ZeroDivisionError
+    assert containers.hypervisor.shares[-1] == ("controller-2", True)
+
+
+def test_a_container_gets_its_share_back_in_a_scenario_that_never_checks_its_health(
+    containers: StandIn, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(shares, "_LONGEST", 0.05)
+    with Scenario(containers) as run:
+        restart(run, containers, "controller-2")
+        assert run.wait(lambda: containers.hypervisor.shares[-1] == ("controller-2", True), 600)
+
+
+def test_a_booting_vm_keeps_its_share(cloud: StandIn) -> None:
+    with Scenario(cloud) as run:
+        cloud.hypervisor.fence("controller-2")
+        assert run.wait(lambda: run.restarted("controller-2"), 600)
+    assert cloud.hypervisor.shares == []

@@ -157,6 +157,10 @@ def container() -> dict[str, Any]:
 
     seen["label"] = label(*pids("-f", f"^{PROFILED}"))
     seen["swap"] = next(Path("/sys/fs/cgroup/machine").glob("lxc-*/memory.swap.max")).read_text().strip()
+    weight, seen["weights"] = next(Path("/sys/fs/cgroup/machine").glob("lxc-*")) / "cpu.weight", []
+    for whole in (False, False, True, True):
+        cloud.power.set_share(node, whole=whole)
+        seen["weights"].append(weight.read_text().strip())
     cloud.power.pause(node)
     seen["frozen by a fault"] = [cloud.power.vms()[node].state, ticks()]
     cloud.power.resume(node)

@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from functools import partial
 
 from halab.api.node import Node
-from halab.components.services import galera, memcached, openstack, ovn, rabbitmq
+from halab.components.services import galera, memcached, openstack, ovn, rabbitmq, redis
 from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.fault import faults
 from halab.fault.entry import BRIEF, Entry
-from halab.fault.injection import Fault, Together
+from halab.fault.injection import Fault, Injection
 from halab.fault.targets import Targets
 
 _PROBES = ("ping", "api", "token", "login", "listing", "database", "message", "rpc")
@@ -60,18 +60,22 @@ def _cut_port(member: Member, targets: Targets) -> Fault:
     return faults.BlockPorts(member.victim(targets), *member.ports, udp=member.udp, server_only=not member.clustered)
 
 
-def cut(first: Node, second: Node) -> Fault:
+class LinkCut(Fault):
     """The link between two nodes. Both are its victims, since either may have to go."""
-    both = Together([faults.Partition(first, second)], f"the link between {first} and {second} cut")
-    both.nodes = (first, second)
-    return both
+
+    def __init__(self, first: Node, second: Node) -> None:
+        super().__init__((first, second), f"the link between {first} and {second} cut")
+        self._partition = faults.Partition(first, second)
+
+    def inject(self, injection: Injection) -> None:
+        self._partition.inject(injection)
 
 
 def _cut_peer(member: Member, targets: Targets) -> Fault:
     """The peer of a service without a cluster is a HAProxy."""
     victim, topology = member.victim(targets), targets.cloud.topology
     peers = member.nodes(topology) if member.clustered else _running(Service.HAPROXY)(topology)
-    return cut(victim, targets.cloud.node(next(peer for peer in peers if peer != victim.name)))
+    return LinkCut(victim, targets.cloud.node(next(peer for peer in peers if peer != victim.name)))
 
 
 def _impair(member: Member, targets: Targets) -> Fault:
@@ -149,6 +153,16 @@ MEMBERS = (
         (HANG, PORT_CUT),
         unit="memcached",
         ports=(memcached.PORT,),
+        clustered=False,
+    ),
+    Member(
+        "redis",
+        "Redis's master",
+        _running(Service.REDIS),
+        lambda targets: targets.redis_master,
+        (HANG, PORT_CUT),
+        unit="redis-server",
+        ports=(redis.PORT,),
         clustered=False,
     ),
     Member(

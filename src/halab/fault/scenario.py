@@ -29,11 +29,14 @@ from halab.fault.injection import Fault, Injection
 from halab.fault.outage import QUIET
 from halab.fault.result import folder
 from halab.fault.runner import Runner, Workload, reason, stopwatch
+from halab.fault.shares import BootShares
 from halab.fault.starting import starting
 from halab.fault.verdict import Checker, Report, judge
 from halab.stack import masking, undo
-from halab.stack.nodes import EMULATED
+from halab.stack.nodes import CONTAINERS, EMULATED
 from halab.status.advice import next_command
+from halab.status.model import Reason
+from halab.status.model import Report as StatusReport
 
 #: Seconds without a failed request before the first fault, and between two health checks. Emulation needs more.
 _BASELINE, _CHECKS, _EMULATED_BASELINE, _EMULATED_CHECKS = 5.0, 1.5, 20.0, 10.0
@@ -45,6 +48,8 @@ _BOOT, _SEEN = 7.0, 2 * observers.PowerStates.interval
 _START = 60.0
 #: Seconds without a failure after which an outage is reported as over. A partial outage has shorter pauses.
 _CALM = 3.0
+#: Seconds that HAProxy's queues get to empty before a scenario.
+_BACKLOG = 60.0
 _TICK = 0.1
 
 
@@ -90,6 +95,8 @@ class Scenario:
             prepare(self.cloud)
             self._journal = undo.Journal(self.cloud.connection)
             cleanup.callback(self._journal.close)
+            self._shares = BootShares(self.cloud.connection.power, self._journal)
+            cleanup.callback(self._shares.restore_all)
             self._mask = masking.Mask.of_stack(self.cloud.connection.workspace).text
             self._collector = Collector(self.cloud, self._mask)
             cleanup.callback(self._collector.close)
@@ -274,12 +281,15 @@ class Scenario:
     def _booting(self, node: str) -> None:
         self._pause_checks(_BOOT)
         self._note_restart(node)
+        if self.cloud.connection.domain_type == CONTAINERS:
+            self._shares.lower(node)
 
     def _starting(self) -> str:
         return next(filter(None, (starting(self.cloud.node(name)) for name in sorted(self._victims))), "")
 
     def _problem(self) -> str:
         """One health check; "" for a healthy cloud."""
+        self._shares.restore_all()
         try:
             report = self.cloud.status(gently=True)
         except HalabError as error:
@@ -344,11 +354,20 @@ def prepare(cloud: Cloud) -> None:
     """Undo what an interrupted scenario left. Raises HalabError unless the cloud is healthy."""
     if undo.replay_interrupted(cloud.connection):
         cloud.wait_healthy()
-    if not (report := cloud.status()).healthy:
+    report, deadline = cloud.status(), time.monotonic() + _BACKLOG
+    while not report.healthy and _only_busy(report) and time.monotonic() < deadline:
+        time.sleep(_CHECKS)
+        report = cloud.status()
+    if not report.healthy:
         raise HalabError(
             f"{cloud.name} is not healthy: {_line(report.troubles)}; no fault was injected; "
             f"run {next_command(cloud.topology, report)}"
         )
+
+
+def _only_busy(report: StatusReport) -> bool:
+    """A queue empties by itself, such as that of the services which log in again after the previous fault."""
+    return {trouble.reason for trouble in report.causes} == {Reason.QUEUE}
 
 
 def _slowest_detector(topology: Topology) -> float:

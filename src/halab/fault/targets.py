@@ -108,6 +108,15 @@ class Targets:
                 return node
         raise HalabError(f"Ceph's monitors have no leader; see ./halab status --stack {self.cloud.name}")
 
+    @cached_property
+    def redis_master(self) -> Node:
+        """The sentinels have each Redis write its role into its file."""
+        follows = _outputs(running(self.cloud, Service.REDIS), "grep ^replicaof /etc/redis/redis.conf || :")
+        masters = [node for node, line in follows.items() if not line.strip()]
+        if len(masters) != 1:
+            raise HalabError(f"Redis has {len(masters)} masters; see ./halab status --stack {self.cloud.name}")
+        return masters[0]
+
     def bystander(self, service: str) -> Node:
         return self.least_busy(running(self.cloud, service))
 

@@ -1,8 +1,9 @@
-"""The power and the network links of a stack's nodes, through libvirt."""
+"""The power, the network links and the processor shares of a stack's nodes, through libvirt."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, TypeVar
@@ -23,6 +24,9 @@ _T = TypeVar("_T")
 _TIMEOUT = 30.0
 #: virsh's words for the values of virDomainState.
 _STATES = ("no state", "running", "idle", "paused", "in shutdown", "shut off", "crashed", "pmsuspended")
+#: The default weight of a control group, in cgroup v1 and in cgroup2, and a quarter of it. With less, a busy host could
+#: keep a node's corosync waiting for longer than its token.
+_QUARTERS = {1024: 256, 100: 25}
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,6 +92,19 @@ class Power:
                     raise HalabError(f"the link {port} of {node}: {done.stderr.strip()}")
 
         self._change("setting the links of", node, set_links)
+
+    def set_share(self, node: str, *, whole: bool) -> None:
+        """Give a running node its whole share of a busy host, or a quarter. A weight that someone else set stays."""
+        changes = {quarter: default for default, quarter in _QUARTERS.items()} if whole else _QUARTERS
+
+        def set_weight(domain: Any) -> None:
+            # A node that is off has no weight, and neither has any on a host without the cpu controller.
+            with suppress(api().libvirtError):
+                live = api().VIR_DOMAIN_AFFECT_LIVE
+                if weight := changes.get(domain.schedulerParametersFlags(live)["cpu_shares"]):
+                    domain.setSchedulerParametersFlags({"cpu_shares": weight}, live)
+
+        self._change("setting the processor share of", node, set_weight)
 
     def port(self, node: str) -> str:
         """The node's port at the cloud's bridge."""

@@ -49,6 +49,7 @@ class Action(StrEnum):
     PERSISTENT = auto()
     HOST = auto()
     REVIVE = auto()
+    WHOLE_SHARE = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -215,6 +216,8 @@ def _take(connection: Connection, undo: Undo) -> str:
             elif undo.action is Action.LINK_UP and vm.id == undo.run:
                 power.set_link(undo.node, up=True)
                 return f"links of {undo.node} set up"
+            elif undo.action is Action.WHOLE_SHARE:
+                power.set_share(undo.node, whole=True)
             elif undo.action is Action.PERSISTENT and not vm.id:
                 raise HalabError("the node is off")
             elif undo.script and vm.id:

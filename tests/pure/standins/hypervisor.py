@@ -33,6 +33,7 @@ class Hypervisor:
         self.workspace, self.topology, self.power, self.remote = workspace, workspace.topology, self, self
         self._ids, self.done = map(str, count(1)), list[str]()
         self.nodes = {node.name: PowerState(next(self._ids), "running") for node in self.topology.nodes}
+        self.shares: list[tuple[str, bool]] = []
         self.answer: Callable[[str, str], str | None] = lambda node, script: None
 
     def vms(self) -> dict[str, PowerState]:
@@ -52,6 +53,9 @@ class Hypervisor:
 
     def set_link(self, node: str, *, up: bool) -> None:
         self._change("link up" if up else "link down", node, self.nodes[node])
+
+    def set_share(self, node: str, *, whole: bool) -> None:
+        self.shares.append((node, whole))
 
     def port(self, node: str) -> str:
         return f"port-{node}"
@@ -77,6 +81,8 @@ class Hypervisor:
             text = f"# pxname,svname,scur,status,act\ngalera,{topology.running(Service.GALERA)[1].name},3,UP,0\n"
         elif "pgrep -c" in script:
             text = str(int(node == topology.running(Service.COMPUTE)[-1].name))
+        elif "grep ^replicaof" in script:
+            text = "" if node == topology.running(Service.REDIS)[0].name else "replicaof 192.0.2.1 6379"
         elif "boot_id" in script:
             text = "boot a\nclock 1\n"
         elif "--state=activating" not in script:
