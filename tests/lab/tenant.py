@@ -10,6 +10,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any
 
+from keystoneauth1.exceptions import ClientException
 from openstack.exceptions import SDKException
 
 from halab import Cloud
@@ -17,6 +18,7 @@ from halab.components.services.cloud import GUEST
 from halab.host.waiting import wait_for
 
 _READY, _ENDED = ("ACTIVE", "available"), ("ACTIVE", "available", "ERROR", "error")
+_NO_ANSWER = (SDKException, ClientException, OSError)
 #: Seconds between two looks at a resource, and after which a request counts as hanging.
 _POLL, _LIMIT = 2.0, 300.0
 
@@ -60,12 +62,12 @@ class Tenant:
         time.sleep(after)
         began, name = time.monotonic(), f"{self._prefix}-{secrets.token_hex(3)}"
         # A request without an answer may have created its resource all the same.
-        with suppress(SDKException, OSError):
+        with suppress(*_NO_ANSWER):
             self._create(kind, name)
         status = "unknown"
         while status not in (*_ENDED, "refused") and time.monotonic() - began < _LIMIT:
             time.sleep(_POLL)
-            with suppress(SDKException, OSError):
+            with suppress(*_NO_ANSWER):
                 status = next((resource.status for resource in self._list(kind, name=name)), "refused")
         return Ending(kind, status, time.monotonic() - began)
 
