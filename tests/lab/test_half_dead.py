@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import math
 from dataclasses import replace
 
 import pytest
@@ -25,7 +26,8 @@ COLLAPSED = own_cloud("collapsed", fence_proof=False, golden=False)
 _NODE_LOST: dict[str, float] = {}
 
 
-def measure(cloud: Cloud, entry: Entry, node: str = "") -> Result:
+def measure(cloud: Cloud, entry: Entry, node: str = "", *, limit: float = 0.0) -> Result:
+    """A starved host only adds seconds, so a starved run counts if it stays within the `limit` all the same."""
     for _ in range(_ATTEMPTS):
         cloud.wait_healthy(300)
         options = experiment.Options(restore="", timeout=400, node=node)
@@ -33,9 +35,9 @@ def measure(cloud: Cloud, entry: Entry, node: str = "") -> Result:
         figures = " ".join(f"{name} {probe['lost']:.1f}" for name, probe in result.probes.items())
         print(f"[lab] {entry.name} {result.victims}: {figures}{', starved' * bool(result.starved)} {result.problem}")
         assert result.ok, result.problem
-        if not result.starved:
-            break
-    return result
+        if not result.starved or worst(result) <= limit:
+            return result
+    pytest.fail(f"{entry.name} was starved in {_ATTEMPTS} runs, last thus: {result.starved}")
 
 
 def worst(result: Result) -> float:
@@ -50,15 +52,20 @@ def node_lost(cloud: Cloud) -> float:
     return _NODE_LOST[cloud.name]
 
 
+def assert_routed_around(cloud: Cloud, name: str) -> None:
+    limit = 2 * node_lost(cloud)
+    assert max(worst(measure(cloud, find(name), limit=limit)) for _ in range(RUNS)) <= limit
+
+
 @COLLAPSED
 class TestWithPacemaker:
     @pytest.mark.parametrize("name", ["queue-hang", "proxy-hang", "database-hang", "cache-hang", "api-deaf"])
     def test_a_hung_member_is_routed_around(self, cloud: Cloud, name: str) -> None:
-        assert max(worst(measure(cloud, find(name))) for _ in range(RUNS)) <= 2 * node_lost(cloud)
+        assert_routed_around(cloud, name)
 
     @pytest.mark.parametrize("name", ["database-port-cut", "queue-port-cut", "corosync-port-cut"])
     def test_a_member_whose_cluster_port_is_blocked_is_routed_around(self, cloud: Cloud, name: str) -> None:
-        assert max(worst(measure(cloud, find(name))) for _ in range(RUNS)) <= 2 * node_lost(cloud)
+        assert_routed_around(cloud, name)
 
     @pytest.mark.parametrize("pair", [(1, 2), (1, 3), (2, 3)], ids=str)
     def test_a_cut_link_costs_one_node_once_and_galera_keeps_its_primary_component(
@@ -67,7 +74,7 @@ class TestWithPacemaker:
         senior, junior = (cloud.node(f"controller-{number}") for number in pair)
         entry = replace(find("database-peer-cut"), plan=lambda targets, chance: half_dead.LinkCut(senior, junior))
         for _ in range(4):
-            result = measure(cloud, entry)
+            result = measure(cloud, entry, limit=2 * node_lost(cloud))
             history = store.load(result.history)
             assert history.logs is not None
             events = history.logs.events
@@ -82,7 +89,7 @@ class TestWithPacemaker:
 )
 def test_without_pacemaker_rabbitmq_is_whole_after_every_freeze(cloud: Cloud, stack: str) -> None:
     for _ in range(RUNS):
-        assert measure(cloud, find("freeze")).verdict == "pass"
+        assert measure(cloud, find("freeze"), limit=math.inf).verdict == "pass"
 
 
 @own_cloud("keepalived", fence_proof=False, golden=False)
