@@ -63,9 +63,19 @@ class TestWithPacemaker:
     def test_a_hung_member_is_routed_around(self, cloud: Cloud, name: str) -> None:
         assert_routed_around(cloud, name)
 
-    @pytest.mark.parametrize("name", ["database-port-cut", "queue-port-cut", "corosync-port-cut"])
+    @pytest.mark.parametrize("name", ["database-port-cut", "corosync-port-cut"])
     def test_a_member_whose_cluster_port_is_blocked_is_routed_around(self, cloud: Cloud, name: str) -> None:
         assert_routed_around(cloud, name)
+
+    def test_a_broker_whose_cluster_port_is_blocked_pauses_and_no_other_restarts(self, cloud: Cloud) -> None:
+        limit = 2 * node_lost(cloud)
+        for _ in range(RUNS):
+            result = measure(cloud, find("queue-port-cut"), limit=limit)
+            history = store.load(result.history)
+            assert history.logs is not None
+            stops = {"rabbitmq-paused", "rabbitmq-started", "monitor-failed"}
+            assert {event.node for event in history.logs.events if event.kind in stops} == set(result.victims)
+            assert worst(result) <= limit
 
     @pytest.mark.parametrize("pair", [(1, 2), (1, 3), (2, 3)], ids=str)
     def test_a_cut_link_costs_one_node_once_and_galera_keeps_its_primary_component(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -46,12 +47,16 @@ esac
 class Agent:
     root: Path
     port: int
+    cluster_port: str = ""
 
     def __call__(self, action: str, **parameters: str) -> int:
         given = {"port": str(self.port), "address": "127.0.0.1", "pid": str(self.root / "rabbit.pid"), **parameters}
         env = {
             **{f"OCF_RESKEY_{name}": value for name, value in given.items()},
             "HALAB_HUNG_AFTER": str(self.root / "hung-after"),
+            "HALAB_RABBITMQ_CONF": str(self.root / "rabbitmq.conf"),
+            "HALAB_CLUSTER_PORT": self.cluster_port,
+            "HALAB_CLOSED_SINCE": str(self.root / "closed-since"),
             "PATH": f"{self.root / 'bin'}:{os.environ['PATH']}",
         }
         done = subprocess.run(["bash", rabbitmq.AGENT, action], env=env, capture_output=True, text=True, timeout=60)
@@ -60,6 +65,15 @@ class Agent:
 
     def unit(self, state: str) -> None:
         (self.root / "state").write_text(f"{state}\n")
+
+    def has_peers_on(self, cluster_port: str) -> None:
+        topology = derive(load(PROJECT, "collapsed"))
+        config = rabbitmq.config(topology, topology.node("controller-1"))
+        (self.root / "rabbitmq.conf").write_text(re.sub(r"controller-\d", "127.0.0.1", config))
+        self.cluster_port = cluster_port
+
+    def was_closed_for(self, seconds: int) -> None:
+        (self.root / "closed-since").write_text(f"{int(time.time()) - seconds}\n")
 
     @property
     def calls(self) -> list[str]:
@@ -118,6 +132,34 @@ def test_a_unit_that_is_active_but_does_not_speak_amqp_has_failed(agent: Agent, 
     agent.unit("active")
     assert agent("monitor", port=silent_port) == GENERIC
     assert silent_port in agent.reason
+
+
+def test_a_member_that_reaches_no_peer_is_left_paused_however_long_that_lasts(agent: Agent, silent_port: str) -> None:
+    agent.unit("active")
+    agent.has_peers_on(silent_port)
+    agent.was_closed_for(3600)
+    assert agent("monitor", port=silent_port) == SUCCESS
+    agent.has_peers_on(str(agent.port))
+    assert agent("monitor", port=silent_port) == SUCCESS, "it gets its time to return"
+
+
+def test_a_member_that_reaches_a_peer_has_half_a_minute_to_open_its_listener(agent: Agent, silent_port: str) -> None:
+    agent.unit("active")
+    agent.has_peers_on(str(agent.port))
+    assert [agent("monitor", port=silent_port) for _ in range(2)] == [SUCCESS] * 2
+    agent.was_closed_for(30)
+    assert agent("monitor", port=silent_port) == GENERIC
+
+
+@pytest.mark.parametrize("action", ["monitor", "start"])
+def test_a_member_that_has_answered_or_restarted_has_that_time_again(
+    agent: Agent, silent_port: str, action: str
+) -> None:
+    agent.unit("active")
+    agent.has_peers_on(str(agent.port))
+    agent.was_closed_for(3600)
+    assert agent(action) == SUCCESS
+    assert agent("monitor", port=silent_port) == SUCCESS
 
 
 def test_a_member_that_answers_but_has_closed_its_raft_log_has_failed(agent: Agent) -> None:
