@@ -158,7 +158,7 @@ PARTS = (
     Part(
         "cut",
         "blocked ports and cut links, against a lost node; freezes",
-        (Selection("half_dead", minutes=65, without=("a_hung_member",)),),
+        (Selection("half_dead", minutes=80, without=("a_hung_member",)),),
         quiet=True,
     ),
     Part(
