@@ -52,9 +52,11 @@ def node_lost(cloud: Cloud) -> float:
     return _NODE_LOST[cloud.name]
 
 
-def assert_routed_around(cloud: Cloud, name: str) -> None:
+def assert_routed_around(cloud: Cloud, name: str) -> list[Result]:
     limit = 2 * node_lost(cloud)
-    assert max(worst(measure(cloud, find(name), limit=limit)) for _ in range(RUNS)) <= limit
+    results = [measure(cloud, find(name), limit=limit) for _ in range(RUNS)]
+    assert max(map(worst, results)) <= limit
+    return results
 
 
 @COLLAPSED
@@ -68,14 +70,11 @@ class TestWithPacemaker:
         assert_routed_around(cloud, name)
 
     def test_a_broker_whose_cluster_port_is_blocked_pauses_and_no_other_restarts(self, cloud: Cloud) -> None:
-        limit = 2 * node_lost(cloud)
-        for _ in range(RUNS):
-            result = measure(cloud, find("queue-port-cut"), limit=limit)
+        for result in assert_routed_around(cloud, "queue-port-cut"):
             history = store.load(result.history)
             assert history.logs is not None
             stops = {"rabbitmq-paused", "rabbitmq-started", "monitor-failed"}
             assert {event.node for event in history.logs.events if event.kind in stops} == set(result.victims)
-            assert worst(result) <= limit
 
     @pytest.mark.parametrize("pair", [(1, 2), (1, 3), (2, 3)], ids=str)
     def test_a_cut_link_costs_one_node_once_and_galera_keeps_its_primary_component(
