@@ -26,12 +26,14 @@ AGENT_PATH = "/usr/lib/ocf/resource.d/halab/rabbitmq"
 #: Holds the seconds after which the agent ends a member that hangs, or 0. As a parameter of the resource, a change
 #: would make Pacemaker restart all members at once.
 _HUNG_AFTER = "/etc/halab/rabbitmq-hung-after"
+WATCH_SCRIPT = AGENT.with_name("rabbitmq_watch.sh")
+_WATCH_PATH = "/usr/local/lib/halab/rabbitmq_watch.sh"
 _WATCH = "halab-rabbitmq-watch.service"
 _WATCH_UNIT = """[Unit]
-Description=End a RabbitMQ that hangs, so that systemd restarts it
+Description=End a RabbitMQ that hangs or stays outside its cluster, so that systemd restarts it
 
 [Service]
-ExecStart={agent} watch {seconds}
+ExecStart={command}
 Restart=always
 
 [Install]
@@ -148,9 +150,18 @@ def _managed(topology: Topology, node: Node) -> bool:
     return topology.managed(Service.RABBITMQ) and Service.RABBITMQ in node.services
 
 
+def _watch_files(topology: Topology) -> tuple[File, ...]:
+    command = f"{_WATCH_PATH} {topology.timing.monitors.rabbitmq}"
+    if topology.timing.broker_hung:
+        command += f" {AGENT_PATH}"
+    return (
+        File(_WATCH_PATH, WATCH_SCRIPT.read_text(), mode=0o755),
+        File(f"/etc/systemd/system/{_WATCH}", _WATCH_UNIT.format(command=command)),
+    )
+
+
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     managed = _managed(topology, node)
-    watch = _WATCH_UNIT.format(agent=AGENT_PATH, seconds=topology.timing.monitors.rabbitmq)
     return (
         File("/etc/rabbitmq/rabbitmq.conf", config(topology, node), "root", "rabbitmq", 0o640),
         File("/etc/rabbitmq/rabbitmq-env.conf", environment(topology, node), "root", "rabbitmq", 0o640),
@@ -160,7 +171,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
         File("/etc/systemd/system/epmd.socket.d/halab.conf", epmd(node)),
         File(AGENT_PATH, AGENT.read_text(), mode=0o755),
         File(_HUNG_AFTER, str(topology.timing.broker_hung or 0)),
-        *(() if managed else (File(f"/etc/systemd/system/{_WATCH}", watch),)),
+        *(() if managed else _watch_files(topology)),
     )
 
 
@@ -179,7 +190,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
                 "PEERS": " ".join(f"{one.name}/{one.ip}" for one in nodes if one is not node),
                 "PORT": str(PORT),
                 "WATCH": _WATCH,
-                "WATCHED": "yes" if topology.timing.broker_hung and not _managed(topology, node) else "",
+                "WATCHED": "" if _managed(topology, node) else _WATCH_PATH,
             },
             files=_files(topology, node),
             secrets=frozenset({PASSWORD, COOKIE}),

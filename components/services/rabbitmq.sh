@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # RabbitMQ on one node. configure: MEMBER (the one whose rebuild undoes it), PEERS (name/address ...), PORT, WATCH (the
-# unit that ends a hung member), WATCHED ("" without it); ready: MEMBERS (name/address ...), PORT, ACCOUNT (the
+# unit that stands in for Pacemaker), WATCHED (its script, or ""); ready: MEMBERS (name/address ...), PORT, ACCOUNT (the
 # operator's user; its password is the secret RABBITMQ_HALAB), CLONE (the resource, if Pacemaker runs it); refresh:
 # MEMBERS (this one), PORT, CLONE.
 
@@ -13,7 +13,7 @@ configure() {
     secret RABBITMQ_COOKIE | put_file "$COOKIE" rabbitmq rabbitmq 0400
     reload_units
     converge_unit epmd.socket /etc/systemd/system/epmd.socket.d/halab.conf
-    converge_if "$WATCHED" "$WATCH" "/etc/systemd/system/$WATCH"
+    converge_if "$WATCHED" "$WATCH" "/etc/systemd/system/$WATCH" "$WATCHED"
     if [ ! -e "$RECORD" ]; then
         be_forgotten
     elif ! systemctl is-active --quiet rabbitmq-server.service; then
