@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.recipe.stand_in import answering, reserved
+
 WRAPPER = Path(__file__).resolve().parents[2] / "components" / "services" / "files" / "galera.ocf"
 
 
@@ -32,3 +34,33 @@ def test_a_promotion_waits_only_for_a_member_that_can_still_join(
     done = subprocess.run(["bash", WRAPPER, "promote"], env=env, capture_output=True, text=True, timeout=100)
     assert done.returncode == (1 if reason else 0)
     assert (f"ocf-exit-reason:{reason}" in done.stderr) == bool(reason)
+
+
+@pytest.mark.parametrize(
+    ("members", "peer_listens", "attribute_status", "promoted"),
+    [
+        pytest.param("own,127.0.0.1", False, 105, False, id="a joiner whose peers are dead"),
+        pytest.param("own,127.0.0.1", True, 105, True, id="a joiner whose peer runs"),
+        pytest.param("own,127.0.0.1", False, 0, True, id="the founder"),
+        pytest.param("own,127.0.0.1", False, 102, True, id="without an answer from Pacemaker"),
+        pytest.param("own", False, 105, True, id="the only member"),
+    ],
+)
+def test_a_member_is_not_promoted_into_a_cluster_of_which_nobody_runs(
+    tmp_path: Path, members: str, peer_listens: bool, attribute_status: int, promoted: bool
+) -> None:
+    for name, body in (("resource.d/heartbeat/galera", "exit 0"), ("crm_attribute", f"exit {attribute_status}")):
+        (program := tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        program.write_text(f"#!/bin/bash\n{body}\n")
+        program.chmod(0o755)
+    with answering(lambda client: None) if peer_listens else reserved() as port:
+        env = {
+            "OCF_ROOT": str(tmp_path),
+            "PATH": f"{tmp_path}:{os.environ['PATH']}",
+            "HOSTNAME": "own",
+            "HALAB_GALERA_PORT": str(port),
+            "OCF_RESKEY_wsrep_cluster_address": f"gcomm://{members}",
+        }
+        done = subprocess.run(["bash", WRAPPER, "promote"], env=env, capture_output=True, text=True, timeout=100)
+    assert (done.returncode == 0) == promoted
+    assert ("no cluster to join" in done.stderr) != promoted
