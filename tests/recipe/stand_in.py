@@ -35,3 +35,9 @@ def reserved() -> Iterator[int]:
         one.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         one.bind(("127.0.0.1", 0))
         yield int(one.getsockname()[1])
+
+
+def speak_amqp(client: socket.socket) -> None:
+    """Answers an AMQP 0-9-1 header with a method frame's first octet."""
+    if client.recv(8) == b"AMQP\x00\x00\x09\x01":
+        client.sendall(b"\x01\x00\x00")

@@ -11,6 +11,17 @@ import pytest
 from tests.recipe.stand_in import answering, reserved
 
 WRAPPER = Path(__file__).resolve().parents[2] / "components" / "services" / "files" / "galera.ocf"
+AGENT = "resource.d/heartbeat/galera"
+
+
+def promote(root: Path, programs: dict[str, str], **variables: str) -> subprocess.CompletedProcess[str]:
+    """`programs`: the shell code of each stand-in, by its path."""
+    for name, body in programs.items():
+        (program := root / name).parent.mkdir(parents=True, exist_ok=True)
+        program.write_text(f"#!/bin/bash\n{body}\n")
+        program.chmod(0o755)
+    env = {"OCF_ROOT": str(root), "PATH": f"{root}:{os.environ['PATH']}", **variables}
+    return subprocess.run(["bash", WRAPPER, "promote"], env=env, capture_output=True, text=True, timeout=100)
 
 
 @pytest.mark.parametrize(
@@ -26,12 +37,7 @@ def test_a_promotion_waits_only_for_a_member_that_can_still_join(
     tmp_path: Path, state: str, connected: str, reason: str
 ) -> None:
     rows = f"wsrep_local_state_comment\t{state}\nwsrep_connected\t{connected}\nwsrep_ready\tOFF"
-    for name, body in (("resource.d/heartbeat/galera", "sleep 1"), ("mysql", f"echo '{rows}'")):
-        (program := tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        program.write_text(f"#!/bin/bash\n{body}\n")
-        program.chmod(0o755)
-    env = {"OCF_ROOT": str(tmp_path), "PATH": f"{tmp_path}:{os.environ['PATH']}"}
-    done = subprocess.run(["bash", WRAPPER, "promote"], env=env, capture_output=True, text=True, timeout=100)
+    done = promote(tmp_path, {AGENT: "sleep 1", "mysql": f"echo '{rows}'"})
     assert done.returncode == (1 if reason else 0)
     assert (f"ocf-exit-reason:{reason}" in done.stderr) == bool(reason)
 
@@ -49,18 +55,13 @@ def test_a_promotion_waits_only_for_a_member_that_can_still_join(
 def test_a_member_is_not_promoted_into_a_cluster_of_which_nobody_runs(
     tmp_path: Path, members: str, peer_listens: bool, attribute_status: int, promoted: bool
 ) -> None:
-    for name, body in (("resource.d/heartbeat/galera", "exit 0"), ("crm_attribute", f"exit {attribute_status}")):
-        (program := tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        program.write_text(f"#!/bin/bash\n{body}\n")
-        program.chmod(0o755)
+    programs = {AGENT: "exit 0", "crm_attribute": f"exit {attribute_status}"}
     with answering(lambda client: None) if peer_listens else reserved() as port:
         env = {
-            "OCF_ROOT": str(tmp_path),
-            "PATH": f"{tmp_path}:{os.environ['PATH']}",
             "HOSTNAME": "own",
             "HALAB_GALERA_PORT": str(port),
             "OCF_RESKEY_wsrep_cluster_address": f"gcomm://{members}",
         }
-        done = subprocess.run(["bash", WRAPPER, "promote"], env=env, capture_output=True, text=True, timeout=100)
+        done = promote(tmp_path, programs, **env)
     assert (done.returncode == 0) == promoted
     assert ("no cluster to join" in done.stderr) != promoted

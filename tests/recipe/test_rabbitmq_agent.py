@@ -19,7 +19,7 @@ import pytest
 from halab.components.services import rabbitmq
 from halab.components.topology import derive
 from halab.components.variant import load
-from tests.recipe.stand_in import answering
+from tests.recipe.stand_in import answering, speak_amqp
 from tests.recipe.test_rebuild import silent_port
 
 __all__ = ["silent_port"]
@@ -82,13 +82,7 @@ class Agent:
 
 @pytest.fixture
 def broker() -> Iterator[int]:
-    """The port of a server that answers an AMQP 0-9-1 header with a method frame's first octet."""
-
-    def answer(client: socket.socket) -> None:
-        if client.recv(8) == b"AMQP\x00\x00\x09\x01":
-            client.sendall(b"\x01\x00\x00")
-
-    with answering(answer) as port:
+    with answering(speak_amqp) as port:
         yield port
 
 

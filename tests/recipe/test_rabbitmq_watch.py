@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from halab.components.services import rabbitmq
-from tests.recipe.stand_in import answering
+from tests.recipe.stand_in import answering, speak_amqp
 from tests.recipe.test_rebuild import silent_port
 
 __all__ = ["silent_port"]
@@ -28,11 +28,6 @@ mv "${records[0]}" nodes_running_at_shutdown 2>/dev/null
 """
 
 
-def serve(client: socket.socket) -> None:
-    if client.recv(8) == b"AMQP\x00\x00\x09\x01":
-        client.sendall(b"\x01\x00\x00")
-
-
 def stay_frozen(client: socket.socket) -> None:
     while client.recv(8):
         pass
@@ -47,7 +42,7 @@ def kills(
     looks: list[tuple[str, ...]],
     *,
     members: tuple[str, ...] = (*PEERS, OWN),
-    peer: Callable[[socket.socket], None] = serve,
+    peer: Callable[[socket.socket], None] = speak_amqp,
     state: str = "active",
     cluster_port: str = "",
 ) -> int:
