@@ -15,8 +15,7 @@ from rich.console import Console, RenderableType
 
 from halab import Cloud
 from halab.compare import command as action
-from halab.compare import comparison, figures, headline
-from halab.compare import pages as display
+from halab.compare import comparison, display, figures, headline, page
 from halab.compare.campaign import Campaign
 from halab.compare.comparison import Comparison, compare
 from halab.compare.figures import Figures
@@ -184,26 +183,8 @@ def test_what_was_not_run_and_what_cannot_be_are_told_apart(found: Comparison) -
 
 def test_faults_that_no_stack_has_gone_through_have_no_rows(topologies: dict[str, Topology]) -> None:
     found = compare(topologies, [run("keepalived", "vip-owner-off", 4.0)], dict.fromkeys(NAMES, 60), TIMES, Figures())
-    assert "api-kill" not in display.markdown(found)
-    assert "|vip-owner-off|worst|not run|ping 4.0 s (≤5)|" in display.markdown(found)
-
-
-@pytest.mark.parametrize(
-    ("outages", "shown"),
-    [
-        ({"ping": 2.0, "rpc": 9.0}, "rpc 9.0 s (≤10)"),
-        ({"ping": 6.0, "rpc": 9.0}, "ping 6.0 s ✗ (≤5)"),
-        ({"ping": 8.0, "rpc": 11.0}, "ping 8.0 s ✗ (≤5)"),
-    ],
-)
-def test_the_page_shows_a_fault_s_worst_miss_or_else_its_longest_outage(
-    topologies: dict[str, Topology], outages: dict[str, float], shown: str
-) -> None:
-    probes = {name: probe(seconds) for name, seconds in outages.items()}
-    results = [run("keepalived", fault, 0.0, probes=probes) for fault in ("freeze", "node-lost")]
-    page = display.markdown(compare(topologies, results, dict.fromkeys(NAMES, 60), {}, Figures()))
-    assert f"|freeze|worst|not run|{shown}|" in page
-    assert "\n||rpc|not run|" in page, "the headline's fault has all its probes"
+    assert "api-kill" not in printed(display.screen(found))
+    assert re.search(r"vip-owner-off +ping +not run +4.0 s \(≤5\)", printed(display.screen(found)))
 
 
 def test_a_user_s_own_fault_and_probe_are_compared_and_kept(topologies: dict[str, Topology]) -> None:
@@ -212,8 +193,8 @@ def test_a_user_s_own_fault_and_probe_are_compared_and_kept(topologies: dict[str
         run("keepalived", "flood", 0.0, probes={"projects": probe(7.0)}),
     ]
     found = compare(topologies, results, dict.fromkeys(NAMES, 60), {}, Figures())
-    assert "|flood|worst|not run|projects 7.0/7.0 s|" in display.markdown(found)
-    assert "A figure is from 2 runs" in display.markdown(found)
+    assert "| `flood` |  | not measured | 7.0 s |" in page.markdown(found)
+    assert "A figure is from 2 runs" in printed(display.screen(found))
     kept = figures.read(figures.write(comparison.to_keep(found, Figures())))
     assert compare(topologies, [], dict.fromkeys(NAMES, 60), {}, kept) == found
 
@@ -222,10 +203,10 @@ def test_the_main_source_of_many_faults_does_not_list_them(topologies: dict[str,
     results = [run("collapsed", fault, 4.0) for fault in ("freeze", "partition", "reboot", "vip-move")]
     later: dict[str, Any] = {"versions": {"halab": "def"}, "began": "2026-12-01T00:00:00Z"}
     results += [run("collapsed", fault, 2.0, **later) for fault in ("api-kill", "proxy-kill")]
-    page = display.markdown(compare(topologies, results, dict.fromkeys(NAMES, 60), {}, Figures()))
-    sources = [line.partition(":")[0] for line in page.splitlines() if ", timers " in line]
-    assert sources == ["- api-kill, proxy-kill (collapsed)", "- all other faults"]
-    assert page.count("commit def") == 1
+    screen = printed(display.screen(compare(topologies, results, dict.fromkeys(NAMES, 60), {}, Figures())))
+    sources = [line.partition(":")[0] for line in screen.splitlines() if ", timers " in line]
+    assert sources == ["api-kill, proxy-kill (collapsed)", "all other faults"]
+    assert screen.count("commit def") == 1
 
 
 def test_what_was_measured_on_several_days_is_said_to_be(topologies: dict[str, Topology]) -> None:
@@ -237,9 +218,10 @@ def test_what_was_measured_on_several_days_is_said_to_be(topologies: dict[str, T
     ]
     found = compare(topologies, results, dict.fromkeys(NAMES, 60), TIMES, Figures())
     machine = "Some CPU, 2 cores, 23.5 GiB, Linux 6.1, guests emulated (TCG)"
-    assert f"{machine}, commit def:" in display.markdown(found)
-    assert "- api-kill (collapsed): 2026-11-20, timers" in display.markdown(found)
-    assert "- vip-owner-off; api-kill (keepalived): 2026-11-21, timers" in display.markdown(found)
+    screen = printed(display.screen(found))
+    assert f"{machine}, commit def:" in screen
+    assert "api-kill (collapsed): 2026-11-20, timers" in screen
+    assert "vip-owner-off; api-kill (keepalived): 2026-11-21, timers" in screen
 
 
 def test_what_is_there_is_written_without_a_run(topologies: dict[str, Topology], tmp_path: Path, state: Path) -> None:
@@ -254,8 +236,8 @@ def test_what_is_there_is_written_without_a_run(topologies: dict[str, Topology],
     assert action.run(workspaces, Campaign(), carry_out=False, written=workspaces, as_json=False) == 0
     docs = tmp_path / "project" / "docs"
     text = (docs / "comparison.md").read_text()
-    assert "|build time|1 min 40 s|1 min 40 s|" in text, "a later up that did a part is none to compare"
-    assert "12 s ✗ (≤5)" in text
+    assert "| 1 min 40 s | 1 min 40 s |" in text, "a later up that did a part is none to compare"
+    assert "| 12 s | 12 s |" in text
     assert sorted(path.suffix for path in docs.glob("comparison.*")) == [".json", ".md"]
 
 
@@ -302,9 +284,9 @@ def test_an_up_that_did_only_a_part_is_no_makespan(topologies: dict[str, Topolog
     assert [cost.seconds for cost in found.costs] == [None, None]
 
 
-def test_the_screen_and_the_markdown_show_the_same_figures(found: Comparison) -> None:
-    for text in (display.markdown(found), printed(display.screen(found))):
-        for part in ("40 s", "4.0 s", "Linux 6.1, guests emulated (TCG)", "2026-11-21", "no quorum", "times slower"):
+def test_the_screen_and_the_page_show_the_same_figures(found: Comparison) -> None:
+    for text in (page.markdown(found), printed(display.screen(found))):
+        for part in ("40 s", "4.0 s", "Linux 6.1, guests emulated (TCG)", "no quorum", "times slower"):
             assert part in text
         assert "999" not in text, "that stack is not compared"
 
@@ -415,7 +397,7 @@ def test_a_machine_without_results_writes_the_same_documents_again(
 ) -> None:
     before = documents(project)
     assert sorted(before) == ["comparison.json", "comparison.md"]
-    assert "26/41 s" in before["comparison.md"]
+    assert "| 41 s | 41 s |" in before["comparison.md"]
     assert "2 min 13 s" in before["comparison.md"]
     workspaces = on(project, "second", topologies)
     assert action.run(workspaces, Campaign(), carry_out=False, written=workspaces, as_json=False) == 0
@@ -427,7 +409,7 @@ def test_the_table_and_the_chart_in_docs_are_those_of_the_figures_kept_there() -
     kept = figures.read((docs / "comparison.json").read_text())
     topologies = {str(name): derive(load(ROOT, name)) for name in Variant}
     found = compare(topologies, [], dict.fromkeys(topologies, 0), {}, kept)
-    assert (docs / "comparison.md").read_text() == display.markdown(found), "./halab compare --write"
+    assert (docs / "comparison.md").read_text() == page.markdown(found), "./halab compare --write"
     assert (docs / "headline.svg").read_text() == headline.chart(found, topologies)
     assert figures.write(comparison.to_keep(found, kept)) == (docs / "comparison.json").read_text()
 
@@ -478,14 +460,8 @@ def test_newer_runs_take_the_place_of_kept_ones_and_older_ones_do_not(
     result.write(workspaces[1], run("keepalived", "vip-owner-off", 1.0, began="2026-11-01T08:00:00Z"))
     assert action.run(workspaces, Campaign(), carry_out=False, written=workspaces, as_json=False) == 0
     text = documents(project)["comparison.md"]
-    assert "|vip-owner-off|worst|ping 3.0 s (≤5)|another table|" in text
-    assert "|vip-owner-off|worst|another table|ping 26/41 s ✗ (≤5), 2 runs|" in text
-    first = "Some CPU, 2 cores, 23.5 GiB, Linux 6.1, guests emulated (TCG)"
-    assert [line.removesuffix(", timers patient") for line in text.splitlines() if re.match("- .*: 2026", line)] == [
-        f"- up: 2026-11-20, {first}",
-        "- vip-owner-off (collapsed): 2026-12-17",
-        "- all-off; vip-owner-off (keepalived): 2026-11-21 to 2026-11-22",
-    ]
+    assert "| 3.0 s¹ | 41 s |" in text
+    assert "- ¹ Other CPU, 2 cores, 23.5 GiB, Linux 6.1, KVM, commit abc." in text
 
 
 def test_stacks_that_are_not_compared_keep_their_place_in_the_documents(

@@ -33,7 +33,7 @@ EPILOG = """Examples:
 
 ./halab compare --run --stack collapsed --fault node-lost --runs 12
 
-./halab compare --run --fault database-kill --baseline docs/comparison.json
+./halab compare --run --fault proxy-kill --baseline docs/comparison.json
 
 Exit code 1 when a stack did not come up or did not recover from a fault, and on a regression against --baseline. A
 missed goal is only reported."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from halab.compare.comparison import CHANGED, HEALTHY
-from halab.compare.figures import OUTAGE, Figures, Series
+from halab.compare.comparison import CHANGED
+from halab.compare.figures import HEALTHY, OUTAGE, Figures, Series
 from halab.fault.result import LONGEST, SPAN, label
 from halab.screen.text import duration
 

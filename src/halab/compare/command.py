@@ -16,9 +16,8 @@ from rich.text import Text
 
 from halab.api import inputs
 from halab.api.cloud import Cloud
-from halab.compare import baseline, comparison, figures, headline, pair, pair_display
+from halab.compare import baseline, comparison, display, figures, headline, page, pair, pair_display
 from halab.compare import campaign as campaigns
-from halab.compare import pages as display
 from halab.compare.campaign import Campaign, Run
 from halab.compare.comparison import Comparison
 from halab.compare.figures import Figures
@@ -165,7 +164,7 @@ def _found(workspaces: Sequence[Workspace], kept: Figures, *, plain: bool = Fals
     """`plain`: only the runs that may be published."""
     times = {workspace.stack: found for workspace in workspaces if (found := _whole_up(workspace))}
     if plain:
-        results = [run for workspace in workspaces for run in _current(workspace) if not (run.changes or run.starved)]
+        results = [run for workspace in workspaces for run in _current(workspace) if not run.changes]
     else:
         results = result.read_all(workspaces[0].state, [workspace.stack for workspace in workspaces])
     return _compare(workspaces, results, times, kept)
@@ -205,7 +204,7 @@ def _write(folder: Path, found: Comparison, kept: Figures, written: Sequence[Wor
     for name, content in (
         *([("headline.svg", picture)] if picture else []),
         ("comparison.json", figures.write(keep)),
-        ("comparison.md", display.markdown(published)),
+        ("comparison.md", page.markdown(published)),
     ):
         owner.write(folder / name, content)
         console.print(f"written: {folder / name}")

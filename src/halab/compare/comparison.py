@@ -9,16 +9,15 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
-from halab.compare.figures import LOST, OUTAGE, Cost, Figures, RoleFigures, Series
+from halab.compare.figures import HEALTHY, LOST, OUTAGE, Cost, Figures, RoleFigures, Series
 from halab.components.topology import Topology
 from halab.fault.catalog import FAULTS
 from halab.fault.result import LONGEST, SPAN, Result
 
-#: The measure that is not a probe: the time until the cloud is healthy.
-HEALTHY = "well"
 #: Ends the name of a series whose cloud had the user's own settings, code or files.
 CHANGED = " (changed)"
 EMULATED = "guests emulated (TCG)"
+NOT_RUN = "not run"
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +57,12 @@ class Comparison:
     @property
     def series(self) -> tuple[Series, ...]:
         return tuple(series for faults in self.faults.values() for series in faults.values())
+
+    def applies(self, fault: str, stack: str) -> bool:
+        """Whether the stack's topology can have the fault, which may be named as a series is."""
+        column = self.stacks.index(stack)
+        cells = (row.cells[column] for row in self.rows if row.fault == fault)
+        return any(cell.runs or cell.note == NOT_RUN for cell in cells)
 
 
 def compare(
@@ -138,6 +143,7 @@ def _series(runs: Sequence[Result]) -> Series:
         confirmed=sum(run.acknowledged for run in runs),
         lost=sum(run.lost for run in runs),
         problems={run.began: run.problem for run in runs if not run.ok},
+        needed_recover=sum(run.needed_recover for run in runs),
     )
 
 
@@ -179,7 +185,7 @@ def _cell(measure: str, series: Series | None, goal: float | None, lacking: str)
     if lacking:
         return Cell(None, 0, None, lacking)
     if series is None or measure not in series.seconds:
-        return Cell(None, 0, goal, "not run")
+        return Cell(None, 0, goal, NOT_RUN)
     problem = next(iter(series.problems.values()), "")
     return Cell(series.seconds[measure], series.count, goal, problem, series.median.get(measure))
 

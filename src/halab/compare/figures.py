@@ -14,6 +14,8 @@ from halab.components.variant.problems import shown
 Day = Annotated[str, Field(pattern=r"^\d{4}-\d\d-\d\d$")]
 Seconds = Annotated[float, Field(ge=0, allow_inf_nan=False)]
 
+#: The measure that is not a probe: the time until the cloud is healthy.
+HEALTHY = "well"
 #: What a series' seconds are of. Older releases measured only the longest outage.
 LOST: Final = "lost"
 OUTAGE: Final = "outage"
@@ -55,6 +57,8 @@ class Series:
     measure: Literal["lost", "outage"] = "outage"
     #: By the victims' role; older files have none.
     roles: Mapping[str, RoleFigures] = field(default_factory=dict)
+    #: The number of runs in which clients failed until an operator ran `recover`; older files have none.
+    needed_recover: NonNegativeInt = 0
 
     @property
     def origin(self) -> str:
@@ -64,6 +68,11 @@ class Series:
     @property
     def count(self) -> int:
         return sum(self.runs.values())
+
+    @property
+    def worst_probe(self) -> float:
+        """The largest figure of any probe in any run."""
+        return max((seconds or 0.0 for measure, seconds in self.seconds.items() if measure != HEALTHY), default=0.0)
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from xml.sax.saxutils import escape
 
-from halab.compare.comparison import HEALTHY, Comparison
+from halab.compare.comparison import Comparison
 from halab.compare.figures import MEASURE_WORDS, Series
 from halab.components.topology import Topology
 from halab.components.variant.timers import Profile
@@ -28,14 +28,14 @@ def chart(comparison: Comparison, topologies: Mapping[str, Topology]) -> str | N
         return None
     origin, _ = shared[0]
     bars = {stack: [series for series in found if series.origin == origin] for stack, found in complete.items()}
-    scale = _LONGEST / max(1.0, *(_outage(series) for found in bars.values() for series in found))
+    scale = _LONGEST / max(1.0, *(series.worst_probe for found in bars.values() for series in found))
     measure = MEASURE_WORDS[next(iter(bars.values()))[0].measure]
     rows, top = [], _TOP
     for stack, found in bars.items():
         rows.append(_text(16, top + 14, 14, stack))
         for series in found:
-            width, colour = max(1, round(_outage(series) * scale)), _COLOURS.get(series.profile, "#0f172a")
-            words = f"{duration(_outage(series))} ({series.profile}, {counted(series.count, 'run')})"
+            width, colour = max(1, round(series.worst_probe * scale)), _COLOURS.get(series.profile, "#0f172a")
+            words = f"{duration(series.worst_probe)} ({series.profile}, {counted(series.count, 'run')})"
             rows.append(f'<rect x="{_LEFT}" y="{top}" width="{width}" height="18" rx="3" fill="{colour}"/>')
             rows.append(_text(_LEFT + width + 8, top + 14, 14, words))
             top += _BAR
@@ -56,10 +56,6 @@ def _complete(faults: Mapping[str, Series], topology: Topology) -> Iterator[Seri
     for name in (FAULT, *(f"{FAULT} ({profile})" for profile in _COLOURS)):
         if (series := faults.get(name)) and nodes <= set(series.victims) and not series.problems:
             yield series
-
-
-def _outage(series: Series) -> float:
-    return max(seconds or 0.0 for measure, seconds in series.seconds.items() if measure != HEALTHY)
 
 
 def _text(x: int, y: int, size: int, words: str) -> str:

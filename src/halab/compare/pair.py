@@ -10,7 +10,8 @@ from enum import StrEnum, auto
 
 from halab.compare import ranks
 from halab.compare.causes import Cause, causes
-from halab.compare.comparison import HEALTHY, comparable, counts, machine, series_name
+from halab.compare.comparison import comparable, counts, machine, series_name
+from halab.compare.figures import HEALTHY
 from halab.fault.result import SPAN, Result
 from halab.fault.watch import UNNAMED
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from halab.compare import pair_display
-from halab.compare.comparison import HEALTHY
+from halab.compare.figures import HEALTHY
 from halab.compare.pair import Outages, Pair, Sample
 from halab.errors import HalabError
 from halab.fault import store

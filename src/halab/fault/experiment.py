@@ -33,7 +33,7 @@ from halab.stack.workspace import Record, Workspace, now
 from halab.status import failures
 
 #: Seconds, at least and at most, that clients have to find their way around a fault before an operator repairs it.
-_LEAST, _MOST = 10.0, 60.0
+_LEAST, _MOST = 10.0, result.OPERATOR_PATIENCE
 #: Seconds between two attempts at `recover`, and for a cloud to be healthy after its failure records were cleared.
 _RECOVER, _CLEARED = 10.0, 60.0
 MESSAGES = "rabbitmq: every message sent once is delivered once"
@@ -189,7 +189,7 @@ def _recover(scenario: Scenario, deadline: float) -> None:
     while scenario.clock() < deadline:
         try:
             if (recovery := scenario.cloud.recover()).ok:
-                scenario.note(Kind.OPERATOR, "./halab recover")
+                scenario.note(Kind.OPERATOR, result.RECOVER)
                 return
             problem = recovery.problem or "; ".join(recovery.health.troubles[:2])
         except HalabError as error:

@@ -22,6 +22,8 @@ VERSION = 1
 SPAN = ".span"
 #: The same for its longest outage.
 LONGEST = ".outage"
+#: The operator's action after a full stop, and the seconds for which clients may fail before the operator acts.
+RECOVER, OPERATOR_PATIENCE = "./halab recover", 60.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,6 +107,11 @@ class Result:
     def role(self) -> str:
         """Of the victims, such as "controller" or "compute and controller"."""
         return " and ".join(sorted({role_of(node) for node in self.victims}))
+
+    @property
+    def needed_recover(self) -> bool:
+        """Whether clients still failed when the operator began. The operator runs `recover` in any case."""
+        return RECOVER in self.hands and (self.steady is None or self.steady >= OPERATOR_PATIENCE)
 
     @property
     def missed(self) -> list[str]:

@@ -1,8 +1,7 @@
-"""The comparison's tables and notes, for the terminal and as Markdown."""
+"""The comparison's tables and notes, for the terminal."""
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 from statistics import mode
@@ -10,30 +9,12 @@ from statistics import mode
 from rich.console import Group, RenderableType
 from rich.text import Text
 
-from halab.compare.comparison import EMULATED, HEALTHY, Cell, Comparison, Row, fault_of
+from halab.compare.comparison import EMULATED, Cell, Comparison
 from halab.compare.figures import LOST, OUTAGE
-from halab.compare.headline import FAULT
 from halab.fault.result import label
 from halab.screen.model import table
 from halab.screen.text import counted, duration
 
-_MARKDOWN = """# The architectures compared
-
-A cell has the median and the worst run of a [probe's](faults.md#what-is-measured) figure, or of the time until the
-cloud was healthy. The goal is in brackets, and ✗ marks a miss. "worst" is the measure that missed its goal by most, or
-else the largest; `./halab compare` shows all measures, and `--write` writes this page. Most of these seconds are
-[timers](failover.md).
-
-{measures}
-
-{faults}
-
-The build time covers the steps alone, not [a whole `up`](measured.md#the-default-cloud).
-
-{costs}
-
-{notes}
-"""
 _OMITS = "which omits stalls and understates partial outages."
 #: Seconds below which a figure has a decimal.
 _PRECISE = 10
@@ -68,31 +49,15 @@ def screen(comparison: Comparison) -> RenderableType:
     return Group(*parts, *map(Text, (*_measures(comparison), *_notes(comparison))))
 
 
-def markdown(comparison: Comparison) -> str:
-    notes = "\n".join(f"- {note}" for note in _notes(comparison))
-    tables = _by_origin(comparison, condensed=True)
-    faults = "\n\n".join(f"{caption}\n\n{_table(*rows)}".lstrip() for caption, rows in tables)
-    measures = " ".join(_measures(comparison))
-    return _MARKDOWN.format(measures=measures, faults=faults, costs=_table(*_costs(comparison)), notes=notes)
-
-
-def _table(head: Sequence[str], *rows: Sequence[str]) -> str:
-    lines = ("|".join(cell.replace("|", "\\|") for cell in row) for row in (head, ["---"] * len(head), *rows))
-    return "\n".join(f"|{line}|" for line in lines)
-
-
-def _by_origin(comparison: Comparison, *, condensed: bool = False) -> Iterator[tuple[str, list[Sequence[str]]]]:
+def _by_origin(comparison: Comparison) -> Iterator[tuple[str, list[Sequence[str]]]]:
     """A caption and a table for each machine, kind of node and commit. A single table needs no caption."""
     origins = sorted({series.origin for series in comparison.series})
     for origin in origins:
-        yield f"{origin}:" if len(origins) > 1 else "", list(_faults(comparison, origin, condensed))
+        yield f"{origin}:" if len(origins) > 1 else "", list(_faults(comparison, origin))
 
 
-def _faults(comparison: Comparison, origin: str, condensed: bool) -> Iterator[Sequence[str]]:
-    """The heading, and the rows of the faults that have run there on any stack. A fault's first row counts its runs.
-
-    `condensed`: every fault but the headline's has a single row.
-    """
+def _faults(comparison: Comparison, origin: str) -> Iterator[Sequence[str]]:
+    """The heading, and the rows of the faults that have run there on any stack. A fault's first row counts its runs."""
     yield "fault", "measure", *comparison.stacks
     usual = _usual_runs(comparison)
     for fault, group in groupby(comparison.rows, lambda row: row.fault):
@@ -100,33 +65,12 @@ def _faults(comparison: Comparison, origin: str, condensed: bool) -> Iterator[Se
         origins = [runs.origin if (runs := faults.get(fault)) else "" for faults in comparison.faults.values()]
         if origin not in origins:
             continue
-        if condensed and fault_of(fault) != FAULT:
-            lines = [("worst", [_worst(rows, column, usual) for column in range(len(origins))])]
-        else:
-            lines = [
-                (label(row.measure), [words(cell, cell.runs if number else usual) for cell in row.cells])
-                for number, row in enumerate(rows)
-            ]
-        for number, (measure, cells) in enumerate(lines):
-            shown = (cell if its in ("", origin) else "another table" for cell, its in zip(cells, origins, strict=True))
-            yield "" if number else fault, measure, *shown
-
-
-def _worst(rows: Sequence[Row], column: int, usual_runs: int) -> str:
-    """One stack's measure that missed its goal by most, or else its largest."""
-
-    def badness(row: Row) -> tuple[bool, bool, float]:
-        cell = row.cells[column]
-        seconds = math.inf if cell.seconds is None else cell.seconds
-        if cell.missed:
-            return True, True, seconds / (cell.goal or 1)
-        return False, cell.runs > 0, 0.0 if row.measure == HEALTHY and seconds < math.inf else seconds
-
-    row = max(rows, key=badness)
-    cell = row.cells[column]
-    if not cell.runs:
-        return cell.note
-    return f"{label(row.measure)} {words(cell, usual_runs)}{', failed' if cell.note else ''}"
+        for number, row in enumerate(rows):
+            cells = (
+                words(cell, cell.runs if number else usual) if its_origin in ("", origin) else "another table"
+                for cell, its_origin in zip(row.cells, origins, strict=True)
+            )
+            yield "" if number else fault, label(row.measure), *cells
 
 
 def _usual_runs(comparison: Comparison) -> int:
