@@ -25,18 +25,20 @@ def promote(root: Path, programs: dict[str, str], **variables: str) -> subproces
 
 
 @pytest.mark.parametrize(
-    ("state", "connected", "reason"),
+    ("state", "group_runs", "connected", "reason"),
     [
-        ("Joining: receiving State Transfer", "ON", ""),
-        ("Initialized", "ON", ""),
-        ("Initialized", "OFF", "it left the cluster"),
-        ("Inconsistent", "OFF", "its data differs"),
+        ("Joining: receiving State Transfer", True, "ON", ""),
+        ("Joining: receiving State Transfer", False, "ON", "it left the cluster"),
+        ("Initialized", True, "ON", ""),
+        ("Initialized", False, "OFF", "it left the cluster"),
+        ("Inconsistent", False, "OFF", "its data differs"),
     ],
 )
 def test_a_promotion_waits_only_for_a_member_that_can_still_join(
-    tmp_path: Path, state: str, connected: str, reason: str
+    tmp_path: Path, state: str, group_runs: bool, connected: str, reason: str
 ) -> None:
-    rows = f"wsrep_local_state_comment\t{state}\nwsrep_connected\t{connected}\nwsrep_ready\tOFF"
+    group = "wsrep_evs_state\tOPERATIONAL\n" if group_runs else ""
+    rows = f"wsrep_local_state_comment\t{state}\n{group}wsrep_connected\t{connected}\nwsrep_ready\tOFF"
     done = promote(tmp_path, {AGENT: "sleep 1", "mysql": f"echo '{rows}'"})
     assert done.returncode == (1 if reason else 0)
     assert (f"ocf-exit-reason:{reason}" in done.stderr) == bool(reason)

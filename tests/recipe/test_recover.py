@@ -102,13 +102,19 @@ def test_the_first_member_gets_a_state_file_from_its_data_if_it_has_no_usable_on
 
 @pytest.mark.parametrize(
     ("seen", "restarts"),
-    [("Disconnected Initialized", 1), ("non-Primary Initialized", 0), ("Disconnected Inconsistent", 0)],
+    [
+        (("Disconnected", "Initialized"), 1),
+        (("non-Primary", "Initialized"), 0),
+        (("Disconnected", "Inconsistent"), 0),
+        (("non-Primary", "Joining: receiving State Transfer", "OPERATIONAL"), 0),
+        (("non-Primary", "Joining: receiving State Transfer", ""), 1),
+    ],
 )
 def test_only_a_member_that_left_the_cluster_with_consistent_data_is_restarted(
-    node: Node, seen: str, restarts: int
+    node: Node, seen: tuple[str, ...], restarts: int
 ) -> None:
     answers, calls = node.root / "answers", node.root / "calls"
-    answers.write_text("\n".join((*seen.split(), "Primary", "Synced")))
+    answers.write_text("\n".join((*seen, "Primary", "Synced")))
     os.mknod(node.root / "run/mysqld.sock", stat.S_IFSOCK)
     node.tool("mysql", f"head -1 {answers}; sed -i 1d {answers}")
     node.tool("systemctl", f"echo $1 >>{calls}")
