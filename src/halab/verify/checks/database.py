@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets as random
 from collections import Counter
+from pathlib import Path
 
 import pymysql
 
@@ -27,7 +28,7 @@ SQL
 """
 _READ = 'mysql -N -B -e "SET SESSION wsrep_sync_wait=1; SELECT value FROM $user.probe"\n'
 _DROP = "mysql -e \"DROP USER IF EXISTS '$user'@'%'; DROP DATABASE IF EXISTS $user\"\n"
-_SESSIONS = "mysql -N -B -e 'SELECT USER FROM information_schema.PROCESSLIST'\n"
+_SESSIONS = Path(__file__).with_name("sessions.sh").read_text()
 
 
 @converging
