@@ -462,6 +462,16 @@ def test_newer_runs_take_the_place_of_kept_ones_and_older_ones_do_not(
     text = documents(project)["comparison.md"]
     assert "| 3.0 s¹ | 41 s |" in text
     assert "- ¹ Other CPU, 2 cores, 23.5 GiB, Linux 6.1, KVM, commit abc." in text
+    kept = figures.read(documents(project)["comparison.json"])
+    screen = printed(display.screen(compare(topologies, [], dict.fromkeys(NAMES, 0), {}, kept)))
+    assert re.search(r"vip-owner-off +ping +3.0 s \(≤5\) +another table", screen)
+    assert re.search(r"vip-owner-off +ping +another table +26/41 s ✗ \(≤5\), 2 runs", screen)
+    first = "Some CPU, 2 cores, 23.5 GiB, Linux 6.1, guests emulated (TCG)"
+    assert [line.removesuffix(", timers patient") for line in screen.splitlines() if ": 2026" in line] == [
+        f"up: 2026-11-20, {first}",
+        "vip-owner-off (collapsed): 2026-12-17",
+        "all-off; vip-owner-off (keepalived): 2026-11-21 to 2026-11-22",
+    ]
 
 
 def test_stacks_that_are_not_compared_keep_their_place_in_the_documents(
