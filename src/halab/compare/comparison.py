@@ -47,6 +47,15 @@ class Row:
     cells: tuple[Cell, ...]
 
 
+@dataclass(frozen=True, slots=True)
+class Totals:
+    """`confirmed` and `lost` count the database's writes."""
+
+    runs: int
+    confirmed: int
+    lost: int
+
+
 @dataclass(frozen=True)
 class Comparison:
     stacks: tuple[str, ...]
@@ -57,6 +66,19 @@ class Comparison:
     @property
     def series(self) -> tuple[Series, ...]:
         return tuple(series for faults in self.faults.values() for series in faults.values())
+
+    @property
+    def totals(self) -> Totals:
+        return Totals(
+            runs=sum(series.count for series in self.series),
+            confirmed=sum(series.confirmed or 0 for series in self.series),
+            lost=sum(series.lost for series in self.series),
+        )
+
+    @property
+    def usual_runs(self) -> int:
+        """The number of runs that most series have."""
+        return statistics.mode([series.count for series in self.series] or [1])
 
     def applies(self, fault: str, stack: str) -> bool:
         """Whether the stack's topology can have the fault, which may be named as a series is."""

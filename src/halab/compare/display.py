@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import groupby
-from statistics import mode
 
 from rich.console import Group, RenderableType
 from rich.text import Text
@@ -59,7 +58,7 @@ def _by_origin(comparison: Comparison) -> Iterator[tuple[str, list[Sequence[str]
 def _faults(comparison: Comparison, origin: str) -> Iterator[Sequence[str]]:
     """The heading, and the rows of the faults that have run there on any stack. A fault's first row counts its runs."""
     yield "fault", "measure", *comparison.stacks
-    usual = _usual_runs(comparison)
+    usual = comparison.usual_runs
     for fault, group in groupby(comparison.rows, lambda row: row.fault):
         rows = list(group)
         origins = [runs.origin if (runs := faults.get(fault)) else "" for faults in comparison.faults.values()]
@@ -73,15 +72,11 @@ def _faults(comparison: Comparison, origin: str) -> Iterator[Sequence[str]]:
             yield "" if number else fault, label(row.measure), *cells
 
 
-def _usual_runs(comparison: Comparison) -> int:
-    return mode([runs.count for runs in comparison.series] or [1])
-
-
 def _costs(comparison: Comparison) -> Iterator[Sequence[str]]:
     costs = comparison.costs
     yield "up", *comparison.stacks
     yield "nodes", *(str(cost.vms) for cost in costs)
-    yield "memory", *(f"{cost.memory / 1024:.1f} GiB" for cost in costs)
+    yield "memory", *(cost.memory_in_words for cost in costs)
     yield "steps", *(str(cost.steps) for cost in costs)
     yield "build time", *("not run" if cost.seconds is None else duration(cost.seconds) for cost in costs)
     yield "critical path", *("" if cost.critical is None else duration(cost.critical) for cost in costs)
@@ -104,9 +99,9 @@ def _notes(comparison: Comparison) -> Iterator[str]:
     if not (series := comparison.series):
         yield "No fault has run yet: use ./halab fault run NAME, or ./halab compare --run."
         return
-    confirmed, lost = sum(runs.confirmed or 0 for runs in series), sum(runs.lost for runs in series)
-    yield f"{counted(sum(runs.count for runs in series), 'run')}: {confirmed} writes confirmed, {lost} lost."
-    if (usual := _usual_runs(comparison)) > 1:
+    totals = comparison.totals
+    yield f"{counted(totals.runs, 'run')}: {totals.confirmed} writes confirmed, {totals.lost} lost."
+    if (usual := comparison.usual_runs) > 1:
         yield f"A figure is from {usual} runs unless its cell states another number."
     timeouts = sorted({timeout for runs in series for timeout in runs.limits})
     yield f"Probes time out after {' or '.join(f'{timeout:.0f}' for timeout in timeouts)} s."

@@ -94,6 +94,10 @@ class Cost:
     #: Unused; a released key of the file and of `--json`.
     beside: Mapping[str, str] = field(default_factory=dict)
 
+    @property
+    def memory_in_words(self) -> str:
+        return f"{self.memory / 1024:.1f} GiB"
+
 
 @with_config(ConfigDict(extra="forbid", strict=True))
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,7 @@ from halab.compare.comparison import EMULATED, Comparison, fault_of
 from halab.compare.figures import OUTAGE, Series
 from halab.compare.scoreboard import Line, Outcome, Score
 from halab.fault.catalog import FAULTS
-from halab.screen.text import counted, duration
+from halab.screen.text import counted, duration, listed
 
 _PAGE = """# The architectures compared
 
@@ -48,15 +48,15 @@ def markdown(comparison: Comparison) -> str:
     lines = scoreboard.lines(comparison)
     sources = [source for source, _ in Counter(map(_source, comparison.series)).most_common()]
     return _PAGE.format(
-        choice=_wrapped(" ".join(_choice(comparison))),
+        choice=_wrapped(" ".join(_choice(comparison, lines))),
         failures=_bullets(_failures(lines)) or "No run has failed, and none needed `./halab recover`.",
         table=_table(["fault", "what happens", *comparison.stacks], [*_rows(lines, sources), *_costs(comparison)]),
         legend=_bullets(_legend(comparison, lines, sources)),
     )
 
 
-def _choice(comparison: Comparison) -> Iterator[str]:
-    if not (survivors := scoreboard.survivors(comparison)):
+def _choice(comparison: Comparison, lines: Sequence[Line]) -> Iterator[str]:
+    if not (survivors := scoreboard.survivors(comparison, lines)):
         yield "**No architecture has survived all its runs without an operator.**"
         return
     best, *others = survivors
@@ -65,7 +65,7 @@ def _choice(comparison: Comparison) -> Iterator[str]:
     yield f"**Choose `{best}`.**"
     yield f"With {nodes[best]}, it passed every check in {runs} and never needed `./halab recover`."
     if others:
-        yield f"The same is true of {_listed(f'`{stack}` with {nodes[stack]}' for stack in others)}."
+        yield f"The same is true of {listed(f'`{stack}` with {nodes[stack]}' for stack in others)}."
     yield "[The five architectures](architectures.md) says what each one is for."
 
 
@@ -109,7 +109,7 @@ def _costs(comparison: Comparison) -> Iterator[list[str]]:
     unknown = _WORDS[Outcome.NOT_MEASURED]
     build_times = (unknown if cost.seconds is None else duration(cost.seconds) for cost in costs)
     yield ["nodes", "", *(str(cost.vms) for cost in costs)]
-    yield ["memory", "", *(f"{cost.memory / 1024:.1f} GiB" for cost in costs)]
+    yield ["memory", "", *(cost.memory_in_words for cost in costs)]
     yield ["build time", "the steps alone, not [a whole `up`](measured.md#the-default-cloud)", *build_times]
 
 
@@ -122,23 +122,21 @@ def _legend(comparison: Comparison, lines: Sequence[Line], sources: Sequence[str
         yield "Emulated VMs are ten to twenty times slower than real machines."
     if builders := sorted({cost.machine for cost in comparison.costs if cost.machine}):
         yield f"The build times are from {' and from '.join(builders)}."
-    yield from _numbers_of_runs(lines)
+    yield from _numbers_of_runs(lines, comparison.usual_runs)
     yield f"A run on a {_STARVED} host counts only if it fails. A cell without a run that counts is not measured."
-    runs = counted(sum(series.count for series in comparison.series), "run")
-    confirmed = sum(series.confirmed or 0 for series in comparison.series)
-    lost = sum(series.lost for series in comparison.series)
-    yield f"In {runs}, the database confirmed {confirmed:,} writes and lost {lost:,}."
+    totals = comparison.totals
+    runs = counted(totals.runs, "run")
+    yield f"In {runs}, the database confirmed {totals.confirmed:,} writes and lost {totals.lost:,}."
 
 
-def _numbers_of_runs(lines: Sequence[Line]) -> Iterator[str]:
+def _numbers_of_runs(lines: Sequence[Line], usual: int) -> Iterator[str]:
     counts = {
         (line.name, stack): score.series.count for line in lines for stack, score in line.scores.items() if score.series
     }
     if not counts:
         return
-    ((usual, _),) = Counter(counts.values()).most_common(1)
     exceptions = [f"`{name}` on `{stack}` ({count})" for (name, stack), count in counts.items() if count != usual]
-    yield f"A cell stands for {counted(usual, 'run')}{', except ' + _listed(exceptions) if exceptions else ''}."
+    yield f"A cell stands for {counted(usual, 'run')}{', except ' + listed(exceptions) if exceptions else ''}."
 
 
 def _source(series: Series) -> str:
@@ -155,11 +153,6 @@ def _mark(number: int) -> str:
 def _table(head: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     escaped = ([cell.replace("|", "\\|") for cell in row] for row in (head, ["---"] * len(head), *rows))
     return "\n".join(f"| {' | '.join(row)} |" for row in escaped)
-
-
-def _listed(items: Iterable[str]) -> str:
-    *first, last = items
-    return f"{', '.join(first)} and {last}" if first else last
 
 
 def _code(message: str) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 
@@ -63,13 +63,12 @@ def _scores(comparison: Comparison, name: str) -> Iterator[tuple[str, Score]]:
             yield stack, Score(Outcome.SURVIVED, series)
 
 
-def survivors(comparison: Comparison) -> list[str]:
+def survivors(comparison: Comparison, scoreboard: Sequence[Line]) -> list[str]:
     """The stacks that survived all their runs without `recover`, the best first.
 
     The best has the fewest faults left unmeasured, and then the fewest nodes. Seconds do not decide, because those of
     a few runs differ by chance.
     """
-    scoreboard = lines(comparison)
     outcomes = {stack: [line.scores[stack].outcome for line in scoreboard] for stack in comparison.stacks}
     nodes = {stack: cost.vms for stack, cost in zip(comparison.stacks, comparison.costs, strict=True)}
     unharmed = [

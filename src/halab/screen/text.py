@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from rich.console import Console
 
 
@@ -19,6 +21,12 @@ def duration(seconds: float) -> str:
 
 def counted(number: int, noun: str) -> str:
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
+
+
+def listed(items: Iterable[str]) -> str:
+    """`a`, `a and b`, `a, b and c`. There must be at least one item."""
+    *others, last = items
+    return f"{', '.join(others)} and {last}" if others else last
 
 
 def console(*, error: bool = False) -> Console:

@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 from halab.components.services import openstack
 from halab.components.services.openstack import Api
 from halab.components.topology import Topology
+from halab.screen.text import listed
 from halab.stack.console import plain
 from halab.status import clients, users
 from halab.status.answers import Reply
@@ -32,7 +33,7 @@ class Edit:
     added: bool = False
 
     def failure(self, why: str = "") -> Reply:
-        endpoint = f"{_joined(self.interfaces)} {self.kind} endpoint"
+        endpoint = f"{listed(self.interfaces)} {self.kind} endpoint"
         if not self.url:
             return Reply(f"the catalog has no enabled {endpoint}", Reason.ENDPOINT_WRONG)
         reason = Reason.ENDPOINT_ADDED if self.added else Reason.ENDPOINT_WRONG
@@ -59,11 +60,6 @@ def _urls(catalog: Sequence[Mapping[str, Any]], kind: str, interface: str) -> li
         for endpoint in endpoints
         if endpoint["interface"] == interface and endpoint.get("region_id") == openstack.REGION
     ]
-
-
-def _joined(interfaces: Sequence[str]) -> str:
-    *others, last = interfaces
-    return f"{', '.join(others)} and {last}" if others else last
 
 
 def _shown(url: str) -> str:
