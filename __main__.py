@@ -7,9 +7,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent / "src"))
 
 import pulumi
 
-from halab.components import sdk
 from halab.pulumi import Cloud
 
-sdk.speed_up()
 for name, value in Cloud.from_config().outputs.items():
     pulumi.export(name, value)

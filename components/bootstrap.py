@@ -15,12 +15,14 @@ from typing import Protocol
 import pulumi
 from pulumi_command import local, remote
 
-from halab.components import bmc, invocation
+from halab import debug
 from halab.components.cluster import fencing
-from halab.components.recipe import File
-from halab.components.secrets import ENDPOINT_PEM, KEYSTONE_HOSTS, LIBVIRT_PEM, Secrets
-from halab.components.steps import BOOT, Step, StepGraph
-from halab.components.topology import Topology
+from halab.components.model import bmc
+from halab.components.model.secrets import ENDPOINT_PEM, KEYSTONE_HOSTS, LIBVIRT_PEM, Secrets
+from halab.components.model.topology import Topology
+from halab.components.recipes.recipe import File
+from halab.components.recipes.steps import BOOT, Step, StepGraph
+from halab.components.runtime import invocation
 from halab.components.variant import Bmc, Service
 
 SECRETS_FILE = "/etc/halab/secrets.env"
@@ -89,6 +91,7 @@ def _bmc_password(given: Bmc) -> str:
     try:
         return base64.b64encode(bmc.password(given).encode()).decode()
     except ValueError:
+        debug.handled()
         return ""
 
 

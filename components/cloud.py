@@ -12,15 +12,15 @@ from typing import ClassVar, Protocol, Self
 
 import pulumi
 
-from halab.components import naming
 from halab.components.arguments import CloudArgs, describe, describes_cloud
-from halab.components.images import Image, Tree
 from halab.components.lab import Lab, Stored
-from halab.components.parts import endpoints
+from halab.components.model import naming
+from halab.components.model.images import Image, Tree
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.secrets import Secrets
+from halab.components.recipes.parts import endpoints
 from halab.components.services import PARTS
-from halab.components.topology import Topology, derive
 from halab.components.variant import parse
 
 #: The exit code by which a program tells Pulumi that it has already logged its error.

@@ -12,16 +12,18 @@ from typing import Any, TypeVar
 import pulumi
 from pulumi_command import Provider, local
 
-from halab.components import clients, hosts, invocation, naming, plugins
 from halab.components.bootstrap import Bootstrap
 from halab.components.cluster import fencing
-from halab.components.images import Image, Tree
+from halab.components.documents import clients, hosts
 from halab.components.machine import Fabric, Machine
-from halab.components.secrets import Secrets
-from halab.components.seed import seed
+from halab.components.model import naming
+from halab.components.model.images import Image, Tree
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology
+from halab.components.nodes.seed import seed
+from halab.components.recipes.steps import StepGraph
+from halab.components.runtime import invocation, plugins
 from halab.components.services import egress
-from halab.components.steps import StepGraph
-from halab.components.topology import Topology
 from halab.components.variant import CONFIG_KEY, Fencing
 
 T = TypeVar("T")

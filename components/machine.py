@@ -12,13 +12,14 @@ from typing import Any
 import pulumi
 import pulumi_libvirt as lv
 
-from halab.components import invocation, naming, plugins
-from halab.components.definition import POOLS, Definition, define, extra_nics
-from halab.components.identity import object_uuid
-from halab.components.images import Image, ImageFile, Tree
-from halab.components.seed import Seed
-from halab.components.stylesheet import stylesheet
-from halab.components.topology import Node, Topology
+from halab.components.model import naming
+from halab.components.model.identity import object_uuid
+from halab.components.model.images import Image, ImageFile, Tree
+from halab.components.model.topology import Node, Topology
+from halab.components.nodes.definition import POOLS, Definition, define, extra_nics
+from halab.components.nodes.seed import Seed
+from halab.components.nodes.stylesheet import stylesheet
+from halab.components.runtime import invocation, plugins
 from halab.components.variant import LabHost, Role
 
 _GIB = 1024**3

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from halab.components.cluster import corosync, hosts, links, machine, pacemaker, remote, shutdown, survivors
+from halab.components.model.topology import Topology
 from halab.components.own import steps as own
-from halab.components.parts import Resource, ServicePart
+from halab.components.recipes.parts import Resource, ServicePart
+from halab.components.recipes.steps import StepGraph, merge
 from halab.components.services import PARTS
-from halab.components.steps import StepGraph, merge
-from halab.components.topology import Topology
 
 
 def parts(topology: Topology) -> tuple[ServicePart, ...]:

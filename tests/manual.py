@@ -7,9 +7,8 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from halab.components.variant import Service, reference
-from halab.fault import half_dead
-from halab.fault.catalog import FAULTS
-from halab.fault.entry import Entry
+from halab.fault.catalog import FAULTS, half_dead
+from halab.fault.catalog.entry import Entry
 from halab.selftest.parts import PARTS
 
 DOCS = Path(__file__).parents[1] / "docs"

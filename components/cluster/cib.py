@@ -9,16 +9,16 @@ from collections.abc import Iterable, Mapping
 from xml.etree import ElementTree as ET
 
 from halab.components.cluster import fencing, survivors
+from halab.components.model.topology import Cluster, Node, Topology, Vip
 from halab.components.own.node.merge import texts
-from halab.components.parts import Operation, Resource
-from halab.components.topology import Cluster, Node, Topology, Vip
+from halab.components.recipes.parts import Operation, Resource
 from halab.components.variant import Service
 
 #: Pacemaker 3.0's own.
 SCHEMA = "pacemaker-4.0"
 #: The pacemaker_remote resource agent's and the VIPs' time to answer on a loaded emulated guest.
 _SLOW = 90
-#: The interface in the cloud network (components/seed.py names it on every node).
+#: The interface in the cloud network (components/nodes/seed.py names it on every node).
 _CLOUD_NIC = "eth0"
 #: Seconds between the members' attempts to power on a fenced node (fenced.sh).
 _POWER_ON_TURN = 5

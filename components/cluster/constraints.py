@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from xml.etree import ElementTree as ET
 
 from halab.components.cluster import cib
-from halab.components.parts import Resource
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
+from halab.components.recipes.parts import Resource
 
 
 @dataclass(frozen=True, slots=True)

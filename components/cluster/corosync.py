@@ -6,10 +6,10 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from halab.components.cluster import cib, fencing
-from halab.components.parts import UNIT_AGENT, Resource
-from halab.components.recipe import File, Recipe
-from halab.components.steps import Step, configured, contents, on
-from halab.components.topology import Cluster, Node, Topology
+from halab.components.model.topology import Cluster, Node, Topology
+from halab.components.recipes.parts import UNIT_AGENT, Resource
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured, contents, on
 from halab.components.variant import Role
 from halab.components.variant.timers import DEFAULT_COEFFICIENT, Timing
 

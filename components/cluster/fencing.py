@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 
-from halab.components.topology import Cluster, Node, Topology, digest
+from halab.components.model.topology import Cluster, Node, Topology, digest
 from halab.components.variant import LabHost, Service, effective
 from halab.components.variant.placement import slots
 from halab.components.variant.timers import Silence

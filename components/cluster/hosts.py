@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from halab.components import hosts
 from halab.components.cluster import fencing
-from halab.components.recipe import File, Recipe
-from halab.components.steps import Step, configured
-from halab.components.topology import Node, Topology
+from halab.components.documents import hosts
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: fence_ipmilan would put a password into ipmitool's arguments, and the CIB has one address for all members.

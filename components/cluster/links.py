@@ -9,9 +9,9 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from halab.components.recipe import File, Recipe
-from halab.components.steps import Step, configured
-from halab.components.topology import Node, Topology
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured
 from halab.components.variant import PROXIED, Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from halab.components.recipe import File, Recipe
-from halab.components.seed import hosts
-from halab.components.steps import Step, on
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
+from halab.components.nodes.seed import hosts
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, on
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 _KEEP_TIME = "/usr/local/lib/halab/keep-time.sh"

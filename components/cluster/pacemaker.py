@@ -7,10 +7,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from halab.components.cluster import cib, corosync, hosts, remote, survivors
-from halab.components.parts import Resource
-from halab.components.recipe import File, Recipe
-from halab.components.steps import Step, memberships, on
-from halab.components.topology import Cluster, Topology
+from halab.components.model.topology import Cluster, Topology
+from halab.components.recipes.parts import Resource
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, memberships, on
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: Where the document lies on the node that pushes it.

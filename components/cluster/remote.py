@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 from halab.components.cluster.corosync import PACEMAKER_AUTHKEY
-from halab.components.recipe import Recipe
-from halab.components.steps import Step, configured, on
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
+from halab.components.recipes.recipe import Recipe
+from halab.components.recipes.steps import Step, configured, on
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 

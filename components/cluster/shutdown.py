@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 from pathlib import Path
 
-from halab.components.recipe import File, Recipe
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured
 from halab.components.services import haproxy, openstack
 from halab.components.services.registry import declared
-from halab.components.steps import Step, configured
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))

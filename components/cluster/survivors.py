@@ -6,9 +6,9 @@ import json
 from pathlib import Path
 
 from halab.components.cluster import fencing
-from halab.components.recipe import File, Recipe
-from halab.components.steps import Step, configured
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: Only root can send from it, which is how a receiver knows that a notice comes from the sender's daemon.

@@ -9,10 +9,10 @@ from fnmatch import fnmatchcase
 from glob import escape
 from pathlib import PurePosixPath
 
+from halab.components.model.topology import Topology
 from halab.components.own.programs import as_read, programs
 from halab.components.plan import plan
-from halab.components.steps import Step
-from halab.components.topology import Topology
+from halab.components.recipes.steps import Step
 from halab.components.variant import Role
 from halab.components.variant.own import FLAT, SECTIONED
 

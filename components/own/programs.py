@@ -9,10 +9,10 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from halab.components.recipe import File
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.recipe import File
+from halab.components.recipes.steps import Step
 from halab.components.services import galera, haproxy, keepalived, memcached, openstack, rabbitmq, rbd
-from halab.components.steps import Step
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 from halab.components.variant.own import FLAT, OPENSTACK, SECTIONED, Setting
 

@@ -13,12 +13,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from halab.components.model.topology import Node, Topology
 from halab.components.own import FOLDER
 from halab.components.own.programs import PROJECTS, Program, programs
-from halab.components.recipe import File, Recipe
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, StepGraph, contents, on
 from halab.components.services import haproxy, keystone, openstack, virtualization
-from halab.components.steps import Step, StepGraph, contents, on
-from halab.components.topology import Node, Topology
 from halab.components.variant import SINGLETONS, Membership, Service
 from halab.components.variant.own import Contents, Setting
 

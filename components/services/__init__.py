@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from halab.components.parts import ServicePart
+from halab.components.recipes.parts import ServicePart
 from halab.components.services import horizon, openstack, swift
 from halab.components.services.registry import declared
 from halab.components.variant import Service

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components.recipe import Recipe
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.recipe import Recipe
 from halab.components.services import messaging, openstack
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), openstack.SHARED)

@@ -7,13 +7,13 @@ import json
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from halab.components.parts import UNIT_AGENT, Operation, Resource, ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import CA_PEM
+from halab.components.model.secrets import CA_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import UNIT_AGENT, Operation, Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured, contents, on
 from halab.components.services import memcached, messaging, openstack, redis
 from halab.components.services.openstack import Api, Sections
-from halab.components.steps import Step, configured, contents, on
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 #: Not an API: it has a user in keystone, and is no part of the catalog.

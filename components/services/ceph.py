@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from halab.components.parts import ServicePart
-from halab.components.recipe import File, Recipe
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured, contents, on, one_by_one
 from halab.components.services import openstack, rbd
-from halab.components.steps import Step, configured, contents, on, one_by_one
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from halab.components.parts import ServicePart
-from halab.components.recipe import Recipe
+from halab.components.model.topology import Topology
+from halab.components.recipes.parts import ServicePart
+from halab.components.recipes.recipe import Recipe
+from halab.components.recipes.steps import Step
 from halab.components.services import nfs, openstack, rbd
-from halab.components.steps import Step
-from halab.components.topology import Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("cinder-backup.sh"), (openstack.DATABASE,))

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from halab.components.parts import UNIT_AGENT, Operation, Resource, ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import CA_PEM
+from halab.components.model.secrets import CA_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import UNIT_AGENT, Operation, Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured, contents, on
 from halab.components.services import cinder, messaging, nfs, openstack, rbd
 from halab.components.services.openstack import CINDER
-from halab.components.steps import Step, configured, contents, on
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("cinder-volume.sh"), (openstack.DATABASE,))

@@ -6,12 +6,12 @@ import json
 from ipaddress import IPv4Network
 from pathlib import Path
 
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import CA_PEM
+from halab.components.model.secrets import CA_PEM
+from halab.components.model.topology import Topology
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step
 from halab.components.services import evacuator, keystone, openstack, ovn, provider
 from halab.components.services.openstack import CINDER, KEYSTONE, NEUTRON, NOVA
-from halab.components.steps import Step
-from halab.components.topology import Topology
 from halab.components.variant import Service
 
 #: A function for the recipes of those that have something made through the APIs, and the program that it runs.

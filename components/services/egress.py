@@ -5,10 +5,10 @@ from __future__ import annotations
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
-from halab.components.recipe import File, Recipe
+from halab.components.model.topology import Topology
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured
 from halab.components.services import provider
-from halab.components.steps import Step, configured
-from halab.components.topology import Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))

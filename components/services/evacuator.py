@@ -6,13 +6,13 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from halab.components.parts import UNIT_AGENT, Operation, Resource, ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import CA_PEM
+from halab.components.model.secrets import CA_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import UNIT_AGENT, Operation, Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured
 from halab.components.services import openstack
 from halab.components.services.openstack import KEYSTONE, NOVA
-from halab.components.steps import Step, configured
-from halab.components.topology import Node, Topology
 from halab.components.variant import Evacuees, Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from halab.components.parts import Listener, Operation, Resource, ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import CA_PEM, ENDPOINT_PEM
+from halab.components.model.secrets import CA_PEM, ENDPOINT_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import Listener, Operation, Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured, contents, memberships, on, one_by_one
 from halab.components.services import openstack
-from halab.components.steps import Step, configured, contents, memberships, on, one_by_one
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 from halab.components.variant.timers import Timing
 

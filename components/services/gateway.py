@@ -6,11 +6,11 @@ from ipaddress import IPv4Address
 from pathlib import Path
 
 from halab.components.cluster import survivors
-from halab.components.parts import Listener, ServicePart
-from halab.components.recipe import File, Recipe
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import Listener, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured
 from halab.components.services import egress, haproxy, openstack, provider
-from halab.components.steps import Step, configured
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components.parts import Resource, ServicePart
-from halab.components.recipe import File, Recipe
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step
 from halab.components.services import messaging, nfs, openstack, rbd
 from halab.components.services.openstack import GLANCE
-from halab.components.steps import Step
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (*openstack.SHARED, nfs.MOUNT))

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
-from halab.components.parts import UNIT_AGENT, Listener, Operation, Resource, ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import ENDPOINT_PEM
+from halab.components.model.secrets import ENDPOINT_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import UNIT_AGENT, Listener, Operation, Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured, starts
 from halab.components.services import (
     openstack,
 )
 from halab.components.services.registry import declared
-from halab.components.steps import Step, configured, starts
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 from halab.components.variant.timers import Timing
 

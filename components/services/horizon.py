@@ -6,13 +6,13 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components.parts import Listener, Resource, ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import CA_PEM
+from halab.components.model.secrets import CA_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import Listener, Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step
 from halab.components.services import openstack
 from halab.components.services.openstack import KEYSTONE, Api
-from halab.components.steps import Step
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), openstack.SHARED)

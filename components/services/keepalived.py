@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components.parts import ServicePart
-from halab.components.recipe import File, Recipe
+from halab.components.model.topology import Node, Topology, Vip
+from halab.components.recipes.parts import ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured, on, starts
 from halab.components.services import haproxy
-from halab.components.steps import Step, configured, on, starts
-from halab.components.topology import Node, Topology, Vip
 from halab.components.variant import Service
 from halab.components.variant.timers import Vrrp
 

@@ -6,15 +6,15 @@ import json
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from halab.components.parts import Resource, ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import FERNET, KEYSTONE_HOSTS, KEYSTONE_SSH
+from halab.components.model.secrets import FERNET, KEYSTONE_HOSTS, KEYSTONE_SSH
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, on
 from halab.components.services import memcached, openstack
 from halab.components.services.files import keystone_catalog
 from halab.components.services.openstack import KEYSTONE
 from halab.components.services.swift import SWIFT
-from halab.components.steps import Step, on
-from halab.components.topology import Node, Topology
 from halab.components.variant import CacheScope, Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), openstack.SHARED)

@@ -9,10 +9,10 @@ from __future__ import annotations
 import shlex
 from pathlib import Path
 
-from halab.components.recipe import File
+from halab.components.model.topology import Topology
+from halab.components.recipes.recipe import File
 from halab.components.services import openstack
 from halab.components.services.openstack import CINDER, NEUTRON, NOVA, Api
-from halab.components.topology import Topology
 
 #: Their units.
 RING, SERVERS, VOLUMES = "neutron-ring", "nova-unplaced", "cinder-unplaced"

@@ -6,10 +6,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from halab.components.parts import UNIT_AGENT, Operation, Resource, ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.steps import Step, configured, starts
-from halab.components.topology import Node, Topology
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import UNIT_AGENT, Operation, Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured, starts
 from halab.components.variant import CacheScope, Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))

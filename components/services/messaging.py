@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from halab.components.cluster import fencing
-from halab.components.recipe import File, Recipe
+from halab.components.model.topology import Topology
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step
 from halab.components.services.registry import declared
-from halab.components.steps import Step
-from halab.components.topology import Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))

@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components.parts import Resource, ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import OVN_PEM
+from halab.components.model.secrets import OVN_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step
 from halab.components.services import lost_work, messaging, openstack, ovn
 from halab.components.services.openstack import NEUTRON
-from halab.components.steps import Step
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (*openstack.SHARED, ovn.SHARED))

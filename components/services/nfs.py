@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from halab.components.parts import ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.steps import Step, configured
-from halab.components.topology import Node, Topology
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))

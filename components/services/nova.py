@@ -6,12 +6,12 @@ import uuid
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components.parts import Listener, Resource, ServicePart
-from halab.components.recipe import File, Recipe
+from halab.components.model.topology import Node, Topology, digest
+from halab.components.recipes.parts import Listener, Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step
 from halab.components.services import lost_work, messaging, nova_novncproxy, openstack
 from halab.components.services.openstack import CINDER, NOVA, Api
-from halab.components.steps import Step
-from halab.components.topology import Node, Topology, digest
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (*openstack.SHARED, nova_novncproxy.PEM))

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from halab.components.parts import ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import CA_PEM, LIBVIRT_PEM, NOVA_SSH, OVN_PEM
+from halab.components.model.secrets import CA_PEM, LIBVIRT_PEM, NOVA_SSH, OVN_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured, contents, on
 from halab.components.services import (
     ceilometer_compute,
     cloud,
@@ -21,8 +23,6 @@ from halab.components.services import (
     virtualization,
 )
 from halab.components.services.openstack import NOVA
-from halab.components.steps import Step, configured, contents, on
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("nova-compute.sh"), (openstack.DATABASE, nova_novncproxy.PEM, nfs.MOUNT))

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from halab.components.parts import Listener, ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import CONSOLE_PEM
+from halab.components.model.secrets import CONSOLE_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import Listener, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step
 from halab.components.services import openstack, provider
 from halab.components.services.openstack import NOVA
-from halab.components.steps import Step
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("nova-novncproxy.sh"), openstack.SHARED)

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from halab.components.recipe import Recipe
-from halab.components.secrets import OVN_PEM
+from halab.components.model.secrets import OVN_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.recipe import Recipe
 from halab.components.services import openstack, ovn
 from halab.components.services.openstack import OCTAVIA
-from halab.components.topology import Node, Topology
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (*openstack.SHARED, ovn.SHARED))
 CONFIG = "/etc/octavia/octavia.conf"

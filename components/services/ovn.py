@@ -7,12 +7,12 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from halab.components.cluster import fencing
-from halab.components.parts import ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import OVN_PEM
+from halab.components.model.secrets import OVN_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured, contents, memberships, on
 from halab.components.services import provider
-from halab.components.steps import Step, configured, contents, memberships, on
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 #: What the recipes of those share who speak with OVN's databases.

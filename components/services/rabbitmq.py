@@ -6,11 +6,11 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from halab.components.cluster import fencing
-from halab.components.parts import Operation, Resource, ServicePart
-from halab.components.recipe import File, Recipe
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import Operation, Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured, contents, memberships, on, one_by_one
 from halab.components.services import messaging
-from halab.components.steps import Step, configured, contents, memberships, on, one_by_one
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from halab.components.recipe import File, Recipe
+from halab.components.model.topology import Node, Topology, derived_uuid
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured, on
 from halab.components.services import openstack
-from halab.components.steps import Step, configured, on
-from halab.components.topology import Node, Topology, derived_uuid
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))

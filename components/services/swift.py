@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
-from halab.components.recipe import File
+from halab.components.model.topology import Topology
+from halab.components.recipes.recipe import File
 from halab.components.services import openstack
 from halab.components.services.openstack import Api
-from halab.components.topology import Topology
 from halab.components.variant import Service
 
 FOLDER = "/etc/swift"

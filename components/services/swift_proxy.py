@@ -6,15 +6,15 @@ import json
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components.parts import Resource, ServicePart
-from halab.components.recipe import File, Recipe
-from halab.components.secrets import CA_PEM
+from halab.components.model.secrets import CA_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, on
 from halab.components.services import cloud, keystone, memcached, openstack, swift
 from halab.components.services.ceilometer import CEILOMETER
 from halab.components.services.openstack import KEYSTONE
 from halab.components.services.swift import SWIFT
-from halab.components.steps import Step, on
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("swift-proxy.sh"), (*openstack.SHARED, swift.RINGS, cloud.BOOTSTRAP))

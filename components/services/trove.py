@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from halab.components.parts import Resource, ServicePart
-from halab.components.recipe import File, Recipe
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.parts import Resource, ServicePart
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step
 from halab.components.services import messaging, openstack
 from halab.components.services.openstack import CA_FILE, KEYSTONE, TROVE
-from halab.components.steps import Step
-from halab.components.topology import Node, Topology
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), openstack.SHARED)

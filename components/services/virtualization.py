@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from halab.components.recipe import File, Recipe
-from halab.components.steps import Step, configured
-from halab.components.topology import Node
+from halab.components.model.topology import Node
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, configured
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: nova-compute's options for it.

@@ -7,11 +7,11 @@ import os
 import re
 import stat
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from halab import debug
 from halab.components.variant import document
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.components.variant.model import Stack
@@ -103,6 +103,7 @@ def load_deployed(name: str, file: Path) -> Stack | None:
         data = file.read_bytes()
         stack = recall(name, document.tree(data)["config"][CONFIG_KEY])
     except (OSError, ValueError, KeyError, TypeError):
+        debug.handled()
         return None
     text = data.decode(errors="replace")
     stack = replace(stack, placed=_noted(text, _PLACED), slots=_noted(text, _SLOTS), default_vcpus=_noted(text, _VCPUS))
@@ -116,7 +117,7 @@ def noting_placement(text: str, placement: Mapping[str, str], slots: Mapping[str
 
 
 def _noted(text: str, heading: str) -> tuple[tuple[str, Any], ...]:
-    with suppress(ValueError, AttributeError):
+    with debug.ignoring(ValueError, AttributeError):
         if found := re.search(rf"(?m)^{heading}(.*)\n", text):
             return tuple(json.loads(found[1]).items())
     return ()

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -13,6 +12,7 @@ from halab.components.variant.keys import SECTIONS, STACK_NAME, STACK_NAME_RULE,
 from halab.components.variant.places import holds_keys, places, told
 from halab.components.variant.problems import Path, Problem, StackError, is_secret, meets, nearest, shown
 from halab.components.variant.values import Wrong
+from halab.debug import ignoring
 
 CONFIG_KEY = "halab:stack"
 #: Lines of one answer: after these, mending comes first.
@@ -100,7 +100,7 @@ class _Recalling(_Reading):
         for key in keys:
             found[key.name] = key.default
             if key.name in raw:
-                with suppress(ValueError):
+                with ignoring(ValueError):
                     found[key.name] = key.rule.recall(raw[key.name])
         return found
 

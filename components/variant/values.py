@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection, Iterable
-from contextlib import suppress
 from dataclasses import dataclass
 from enum import StrEnum
 from ipaddress import IPv4Network
 from typing import Any, Protocol, TypeVar
 
 from halab.components.variant.problems import Odd, Path, nearest
+from halab.debug import ignoring
 
 #: RFC 1918.
 PRIVATE = tuple(IPv4Network(cidr) for cidr in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"))
@@ -150,7 +150,7 @@ class Choices:
     def recall(self, value: object) -> Collection[Any]:
         found = []
         for item in _of_kind(value, list):
-            with suppress(ValueError):
+            with ignoring(ValueError):
                 found.append(self.kind(item))
         return self.into(dict.fromkeys((*(self.kind(word) for word in self.words if word in found), *found)))
 

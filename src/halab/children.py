@@ -21,6 +21,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, TypeVar
 
+from halab import debug
 from halab.project import MODULES
 
 NOT_FOUND = 127
@@ -76,10 +77,14 @@ def ask(command: Sequence[str | Path], **options: Any) -> subprocess.CompletedPr
     pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
     chosen = {**pipes, "env": environment(), "errors": "replace", **options}
     try:
-        return subprocess.run(command, text=True, check=False, **chosen)
+        reply = subprocess.run(command, text=True, check=False, **chosen)
     except FileNotFoundError:
+        debug.handled()
         missing = f"{command[0]} is not installed; run ./halab doctor"
         return subprocess.CompletedProcess(command, NOT_FOUND, "", missing)
+    # The arguments stay out of the log, since they may hold a user's script.
+    debug.log.debug("ran %s: exit code %d", command[0], reply.returncode, stacklevel=2)
+    return reply
 
 
 def git(project: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
@@ -89,6 +94,7 @@ def git(project: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
 
 def start(command: Sequence[str | Path], **options: Any) -> subprocess.Popen[Any]:
     """As subprocess.Popen, with `environment()` where `options` have no other. Raises OSError."""
+    debug.log.debug("starting %s", command[0], stacklevel=2)
     return subprocess.Popen(command, **{"env": environment(), **options})
 
 

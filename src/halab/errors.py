@@ -21,6 +21,10 @@ class RefusedError(HalabError):
     code = REFUSED
 
 
+class NoRoomError(RefusedError):
+    """The host lacks the memory or the disk for a cloud, and nothing else stands against it."""
+
+
 class NewerError(RefusedError):
     """A newer halab wrote the file, in a format that this version must neither interpret nor replace."""
 

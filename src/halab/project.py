@@ -7,8 +7,9 @@ import os
 import re
 import shlex
 import sys
-from contextlib import suppress
 from pathlib import Path
+
+from halab.debug import ignoring
 
 VERSION = "0.4.0"
 #: The Pulumi project under which halab's commands keep their states.
@@ -47,7 +48,7 @@ def own() -> Path:
 
 def name_of(folder: Path) -> str:
     """The name in the folder's Pulumi.yaml; empty if there is none."""
-    with suppress(OSError, ValueError):
+    with ignoring(OSError, ValueError):
         return "".join(re.findall(r"""^name: *["']?([\w.-]+)""", (folder / "Pulumi.yaml").read_text(), re.MULTILINE))
     return ""
 
@@ -63,7 +64,7 @@ def _generate(user: Path) -> Path:
     folder.mkdir(parents=True, exist_ok=True)
     links = {"stacks": user / "stacks", "shipped": ROOT / "stacks", ".venv": Path(sys.prefix)}
     for name, target in (links | {name: ROOT / name for name in ("Pulumi.yaml", "plugins")}).items():
-        with suppress(FileExistsError):
+        with ignoring(FileExistsError):
             (folder / name).symlink_to(target)
     scripts = {
         "__main__.py": f"import runpy\n\nrunpy.run_path({str(main)!r}, run_name='__main__')\n",

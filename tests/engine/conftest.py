@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from halab.embedded.engine import cipher
+from halab.embedded.engine.storage import cipher
 from tests.engine.harness import Lab
 
 

@@ -12,16 +12,17 @@ from pathlib import Path
 
 import libvirt  # type: ignore[import-untyped]
 
-from halab.components.topology import derive
+from halab.backend.hypervisor import FenceConfig, FenceGroup, Hypervisor
+from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.embedded.engine.checkpoint import Sealer, Store
-from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.state import Resource
-from halab.embedded.hypervisor import FenceConfig, FenceGroup, Hypervisor
+from halab.embedded.engine.storage.checkpoint import Sealer, Store
+from halab.embedded.engine.storage.cipher import Cipher
 from halab.embedded.providers.libvirt.host import define
+from halab.host.files import write_text
 from halab.provider import Secret
 from halab.stack.keys import Keys
-from halab.stack.workspace import Workspace, write_text
+from halab.stack.workspace import Workspace
 
 ROOT = Path(__file__).parents[2]
 STACK = """

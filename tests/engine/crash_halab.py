@@ -14,11 +14,12 @@ import sys
 from contextlib import suppress
 from pathlib import Path
 
+from halab.backend.hypervisor import Fence, Hypervisor
+from halab.backend.hypervisor.paths import state_folder
 from halab.cli.app import run
 from halab.cli.options import reporter, workspace
-from halab.embedded.hypervisor import Fence, Hypervisor
-from halab.embedded.hypervisor.paths import state_folder
-from halab.snapshot import disks, fork, golden, manifest, state
+from halab.snapshot import fork, golden, manifest, state
+from halab.snapshot.storage import disks
 from halab.stack import hypervisors, intent
 from halab.stack.workspace import Workspace
 from tests.engine.crash_points import Points

@@ -23,12 +23,13 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
-from halab.components.stylesheet import stylesheet
-from halab.embedded.engine import checkpoint, cipher, engine, state
+from halab.components.nodes.stylesheet import stylesheet
+from halab.embedded.engine import engine, state
 from halab.embedded.engine.deployment import Deployment
 from halab.embedded.engine.engine import Engine
-from halab.embedded.engine.goal import Goal
 from halab.embedded.engine.operations import Outcome
+from halab.embedded.engine.planning.goal import Goal
+from halab.embedded.engine.storage import checkpoint, cipher
 from halab.embedded.providers import providers
 from halab.embedded.providers.command import local
 from tests.engine.crash_points import Points

@@ -8,9 +8,9 @@ import sys
 from pathlib import Path
 
 from halab import children
+from halab.backend.hypervisor import Hypervisor
+from halab.backend.hypervisor.egress import Egress, EgressConfig
 from halab.components.services.egress import NAME_SERVER, UPLINK
-from halab.embedded.hypervisor import Hypervisor
-from halab.embedded.hypervisor.egress import Egress, EgressConfig
 from halab.host.waiting import wait_for
 from tests.engine.outside import ADDRESS, NAME, isolated_host
 

@@ -10,9 +10,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from halab.embedded.engine import checkpoint, state, values
+from halab.embedded.engine import state, values
 from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.events import Event, Planned, Summary
+from halab.embedded.engine.storage import checkpoint
 from halab.provider import Provider
 from tests.engine.local_command import LocalCommand
 

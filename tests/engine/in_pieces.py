@@ -9,8 +9,8 @@ import signal
 import subprocess
 import sys
 
+from halab.backend.hypervisor import Hypervisor
 from halab.cli.options import reporter, workspace
-from halab.embedded.hypervisor import Hypervisor
 from halab.snapshot import golden, store
 from halab.stack import hypervisors
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import libvirt  # type: ignore[import-untyped]
 from lxml import etree
 
-from halab.embedded.hypervisor import INSIDE_POOL, Hypervisor
+from halab.backend.hypervisor import INSIDE_POOL, Hypervisor
 
 OBJECTS = {"Domain": "domain", "Network": "network", "Pool": "pool", "Volume": "volume", "CloudInitDisk": "volume"}
 

@@ -8,10 +8,10 @@ from typing import Any
 
 import yaml
 
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import load
+from halab.engines.cli import PulumiCli
 from halab.image import cache, spec
-from halab.stack.engines.cli import PulumiCli
 from halab.stack.workspace import Workspace
 from tests.engine.harness import ReadableEngine
 from tests.engine.notes import NOTES, Note, Notes, NotesFile

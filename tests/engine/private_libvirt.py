@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from halab.embedded.hypervisor import Hypervisor
-from halab.host.install import exists
-from halab.host.requirements import Need, missing
+from halab.backend.hypervisor import Hypervisor
+from halab.host.packages.install import exists
+from halab.host.packages.requirements import Need, missing
 
 LACKING = [one.name for one in missing(exists, [Need.ALWAYS, Need.EMBEDDED])]
 needs_libvirt = pytest.mark.skipif(

@@ -18,12 +18,13 @@ from pathlib import Path
 from typing import Any
 
 from halab import cli, status
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.dashboard import feed
 from halab.fault import experiment
+from halab.host.files import write_json
 from halab.stack.connection import running
-from halab.stack.workspace import Workspace, write_json
+from halab.stack.workspace import Workspace
 from halab.status import NodeAnswer
 from tests.pure.standins.hypervisor import StandIn
 from tests.pure.status_answers import healthy

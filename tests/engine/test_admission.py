@@ -14,10 +14,10 @@ import libvirt  # type: ignore[import-untyped]
 import pytest
 
 from halab.admission import admission
-from halab.components.identity import object_uuid
-from halab.components.topology import derive
+from halab.backend.hypervisor import Hypervisor
+from halab.components.model.identity import object_uuid
+from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers.libvirt.host import define
 from halab.errors import RefusedError
 from halab.stack.workspace import Workspace
@@ -52,7 +52,7 @@ def connection(host: Hypervisor) -> Iterator[libvirt.virConnect]:
 def mine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Workspace:
     """A stack that was never up, on a host with memory and disk for all."""
     monkeypatch.setattr("halab.host.capacity.memory", lambda: 1 << 20)
-    monkeypatch.setattr("halab.admission.routes.routes", list)
+    monkeypatch.setattr("halab.backend.network.routes.routes", list)
     return Workspace(ROOT, derive(replace(load(ROOT, "collapsed"), name="mine")), tmp_path)
 
 

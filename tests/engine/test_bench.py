@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.stack import cpu
+from halab.backend import cpu
 
 pytestmark = pytest.mark.thorough
 ROOT = Path(__file__).parents[2]

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from halab.embedded.engine.cipher import Cipher
+from halab.embedded.engine.storage.cipher import Cipher
 from halab.project import ROOT
 from halab.selftest.checkout import copy_checkout
 

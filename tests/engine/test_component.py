@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from halab.components import naming
+from halab.components.model import naming
 from halab.embedded.engine.engine import Engine
+from halab.engines.cli import PulumiCli
+from halab.engines.embedded import Embedded
 from halab.errors import RefusedError
 from halab.labels import name_of, type_of
-from halab.stack.engines.cli import PulumiCli
-from halab.stack.engines.embedded import Embedded
 from tests.engine import installation
 from tests.engine.cli import build
 from tests.engine.example_project import Example

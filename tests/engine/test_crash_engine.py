@@ -24,7 +24,7 @@ from typing import Any
 import libvirt  # type: ignore[import-untyped]
 import pytest
 
-from halab.embedded.hypervisor import Hypervisor
+from halab.backend.hypervisor import Hypervisor
 from halab.host.waiting import wait_for
 from tests.engine import inventory
 from tests.engine.crash_world import MACHINES, POOL, PROJECT, STACK

@@ -13,12 +13,13 @@ import pytest
 from rich.console import Console
 
 from halab.cli import app, options
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
+from halab.host.files import write_json, write_text
 from halab.image import cache
 from halab.screen.progress import Reporter
 from halab.stack import image, pinned
-from halab.stack.workspace import Workspace, write_json, write_text
+from halab.stack.workspace import Workspace
 from halab.up import down
 
 ROOT = Path(__file__).parents[2]

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.embedded.hypervisor import Hypervisor
+from halab.backend.hypervisor import Hypervisor
 from halab.host.processes import end
 from halab.host.waiting import wait_for
 from tests.engine import inventory
@@ -24,7 +24,7 @@ __all__ = ["pytestmark"]
 CODE = """
 import sys
 from pathlib import Path
-from halab.embedded.hypervisor import Hypervisor
+from halab.backend.hypervisor import Hypervisor
 hypervisor = Hypervisor("killed", Path(sys.argv[1]), kvm=False)
 print("ready", flush=True)
 getattr(hypervisor, sys.argv[2])()

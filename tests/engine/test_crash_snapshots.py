@@ -16,9 +16,10 @@ from pathlib import Path
 
 import pytest
 
-from halab.embedded.hypervisor import Hypervisor
+from halab.backend.hypervisor import Hypervisor
 from halab.host.waiting import wait_for
-from halab.snapshot import disks, store
+from halab.snapshot import store
+from halab.snapshot.storage import disks
 from halab.stack import intent
 from tests.engine.counting_vms import NODES, ROOT, Counting
 from tests.engine.test_crash_engine import SEED, pytestmark
@@ -59,7 +60,7 @@ def run(stack: Counting, *command: str, who: str = "halab", at: int = 0) -> tupl
 
 def check(stack: Counting, died: str) -> None:
     """All VMs count on, each from its RAM and on the disk that is in the pool, and nothing is left under way."""
-    assert intent.read(stack.workspace) is None, died
+    assert intent.read(stack.workspace.paths) is None, died
     assert stack.running() == NODES, died
     before = stack.counts()
     assert wait_for(lambda: all(count > before[node] for node, count in stack.counts().items()), 120), died

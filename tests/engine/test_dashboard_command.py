@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
+from halab.host.files import write_json
 from halab.stack.keys import Keys
-from halab.stack.workspace import write_json
 from halab.verify.browser import PROGRAM
 from tests.engine import recorded_cloud as recorded
 from tests.engine.browser import Browser

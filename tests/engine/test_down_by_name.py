@@ -12,20 +12,20 @@ from uuid import uuid4
 import libvirt  # type: ignore[import-untyped]
 import pytest
 
+from halab.backend import objects
+from halab.backend.hypervisor import Hypervisor
+from halab.backend.objects import Owner
 from halab.cli.down import take_down
-from halab.components.identity import object_uuid
-from halab.components.topology import derive
+from halab.components.model.identity import object_uuid
+from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.embedded.engine.checkpoint import Sealer, Store
-from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.state import STACK_TYPE, Resource
-from halab.embedded.hypervisor import Hypervisor
+from halab.embedded.engine.storage.checkpoint import Sealer, Store
+from halab.embedded.engine.storage.cipher import Cipher
 from halab.embedded.providers.libvirt.host import define as define_domain
 from halab.embedded.providers.libvirt.seed import seed_iso
-from halab.snapshot import disks
-from halab.stack import objects
+from halab.snapshot.storage import disks
 from halab.stack.keys import Keys
-from halab.stack.objects import Owner
 from halab.stack.workspace import Workspace
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 

@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
-from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.events import Event, ResourceStarted
+from halab.embedded.engine.storage.cipher import Cipher
 from halab.embedded.providers.command import CommandProvider
 from tests.engine import random_graphs
 from tests.engine.cli import build

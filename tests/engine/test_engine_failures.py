@@ -15,10 +15,10 @@ from typing import Any
 
 import pytest
 
-from halab.embedded.engine import checkpoint, journal
 from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.errors import LockedError, StateError
 from halab.embedded.engine.events import Diagnostic, ResourceStarted
+from halab.embedded.engine.storage import checkpoint, journal
 from halab.provider import Call, Created, Props, ProviderError
 from tests.engine.harness import PASSPHRASE, STACK, Lab, ops, put_state
 from tests.engine.local_command import LocalCommand
@@ -376,7 +376,7 @@ def test_a_state_that_cannot_be_written_ends_the_run(lab: Lab, monkeypatch: pyte
 
 
 def lab_with_real_keys(lab: Lab) -> Any:
-    from halab.embedded.engine import cipher
+    from halab.embedded.engine.storage import cipher
 
     quick, cipher.ITERATIONS = cipher.ITERATIONS, 1_000_000
     try:

@@ -7,10 +7,10 @@ from collections.abc import Callable
 import pytest
 
 from halab.embedded.engine import config as config_module
-from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.errors import ConfigError, PassphraseError
 from halab.embedded.engine.events import MASK, Planned
+from halab.embedded.engine.storage.cipher import Cipher
 from tests.engine.harness import PASSPHRASE, Lab, ops, put_state
 
 SECRET = "hunter2-is-the-token"

@@ -14,10 +14,10 @@ from pathlib import Path
 
 import pytest
 
+from halab.backend.hypervisor import Hypervisor
+from halab.components.model.topology import derive
 from halab.components.services import keystone, openstack
-from halab.components.topology import derive
 from halab.components.variant import load
-from halab.embedded.hypervisor import Hypervisor
 from halab.host import names
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace

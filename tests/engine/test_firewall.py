@@ -14,6 +14,7 @@ import pytest
 from halab import children
 from halab.admission import sharing
 from halab.components.cluster import fencing
+from halab.components.variant.hosts import SYSTEM
 from halab.host.doctor import Check, Verdict
 from halab.project import ROOT
 from halab.stack import hypervisors
@@ -40,7 +41,7 @@ def sh(script: str) -> None:
 
 
 def objections(stack: str = "collapsed", engine: str = "embedded") -> list[Check]:
-    found = sharing.checks(Workspace.load(ROOT, stack), hypervisors.SYSTEM, engine)
+    found = sharing.checks(Workspace.load(ROOT, stack), SYSTEM, engine)
     return [check for check in found if check.verdict is not Verdict.OK]
 
 

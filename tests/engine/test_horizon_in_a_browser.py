@@ -21,9 +21,9 @@ from urllib.parse import parse_qs
 
 import pytest
 
-from halab.components.secrets import Secrets
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology
 from halab.components.services import horizon
-from halab.components.topology import Topology
 from halab.verify import Context, Finding
 from halab.verify.browser import PROGRAM
 from halab.verify.checks.dashboard import seen

@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from halab.host import pins, probe, pulumi_cli
-from halab.host.install import find
+from halab.host.packages.install import find
 from tests.engine.ssh_server import until
 
 CHECKOUT = Path(__file__).parents[2]

@@ -16,7 +16,7 @@ from pathlib import Path
 import libvirt  # type: ignore[import-untyped]
 import pytest
 
-from halab.embedded.hypervisor import (
+from halab.backend.hypervisor import (
     INSIDE_POOL,
     Fence,
     FenceConfig,
@@ -25,9 +25,9 @@ from halab.embedded.hypervisor import (
     HypervisorError,
     Paths,
 )
-from halab.embedded.hypervisor.daemons import answers
+from halab.backend.hypervisor.daemons import answers
 from halab.embedded.providers.libvirt.host import define
-from halab.host.install import exists
+from halab.host.packages.install import exists
 from halab.host.processes import Process
 from halab.host.waiting import wait_for
 from tests.engine.private_libvirt import needs_libvirt
@@ -224,7 +224,7 @@ def test_start_heals_after_everything_was_killed(stack: Callable[[str], Hypervis
 
 
 def test_a_libvirtd_that_hangs_is_replaced(stack: Callable[[str], Hypervisor], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("halab.embedded.hypervisor.hypervisor._HUNG", 1.0)
+    monkeypatch.setattr("halab.backend.hypervisor.hypervisor._HUNG", 1.0)
     hypervisor = stack("hung")
     hypervisor.start()
     hung = one(hypervisor, "libvirtd").pid
@@ -238,7 +238,7 @@ def test_a_libvirtd_that_hangs_is_replaced(stack: Callable[[str], Hypervisor], m
 def test_a_qemu_that_never_says_what_it_can_do_is_asked_anew(
     stack: Callable[[str], Hypervisor], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("halab.embedded.hypervisor.hypervisor.LEARN_LIMIT", 20.0)
+    monkeypatch.setattr("halab.backend.hypervisor.hypervisor.LEARN_LIMIT", 20.0)
     hypervisor = stack("mute")
     frozen: list[Process] = []
 
@@ -295,7 +295,7 @@ def test_two_stacks_live_side_by_side_with_the_same_names_and_addresses(stack: C
 ENTERS = f"""
 import socket, sys
 from pathlib import Path
-from halab.embedded.hypervisor import Hypervisor
+from halab.backend.hypervisor import Hypervisor
 Hypervisor("entered", Path(sys.argv[1])).enter_thread()
 for address in ("{ADDRESS}", "127.0.0.1"):
     with socket.create_server((address, 0)) as server, socket.create_connection(server.getsockname()):

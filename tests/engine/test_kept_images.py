@@ -12,14 +12,13 @@ from pathlib import Path
 import pytest
 
 from halab.admission import impact
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.embedded.engine.engine import Engine
 from halab.embedded.engine.events import Summary
 from halab.errors import RefusedError
 from halab.image import cache
 from halab.stack import image, pinned
-from halab.stack.deployed import Deployed
 from halab.stack.workspace import Workspace
 from halab.up.replace import scope
 from tests.engine.noted_stack import ROOT, Stack
@@ -75,7 +74,7 @@ def test_vms_outlive_a_rebuilt_an_expired_and_a_deleted_cache_until_their_user_a
     # Only the state and the pool's copy know the earlier image now.
     (volume,) = (
         name
-        for name in Deployed.of(workspace).volumes
+        for name in workspace.resources().volumes
         if name.startswith("halab-collapsed-storage-") and "-1." not in name
     )
     (workspace.paths.pool / "halab-collapsed").mkdir(parents=True)
@@ -94,7 +93,7 @@ def test_after_an_update_replace_moves_one_vm_after_the_other_to_the_new_image(v
     for node in workspace.topology.nodes[:3]:
         assert emptied(made.up(target=scope(workspace, node), replace=(f"{node.name}-root",))) == (node.name,)
     assert emptied(made.up()) == ()
-    assert len([name for name in Deployed.of(workspace).volumes if re.search("controller-[0-9a-f]{12}", name)]) == 1
+    assert len([name for name in workspace.resources().volumes if re.search("controller-[0-9a-f]{12}", name)]) == 1
 
 
 def test_an_update_names_only_images_of_a_stack_that_is_up(state: Path) -> None:
@@ -129,7 +128,7 @@ def test_a_released_cloud_keeps_every_node_also_where_the_cache_has_newer_images
     workspace, domain_type = released
     for layer in list(cache.cache_root().glob("layers/*")):
         (layer.with_name(layer.name.rpartition("-")[0] + "-9999999999") / "root").mkdir(parents=True)
-    assert emptied(engine(workspace, Deployed.of(workspace).uri, domain_type).preview()) == ()
+    assert emptied(engine(workspace, workspace.resources().uri, domain_type).preview()) == ()
 
 
 @pytest.mark.parametrize("released", [("0709f2e", "lxc")], indirect=True, ids="-".join)
@@ -137,4 +136,4 @@ def test_containers_whose_image_was_deleted_are_refused_with_the_way_on(released
     workspace, _ = released
     shutil.rmtree(next(cache.cache_root().glob("layers/storage-*")))
     with pytest.raises(RefusedError, match=r"its image storage was deleted .* ./halab image update storage"):
-        pinned.select(workspace, Deployed.of(workspace), containers=True)
+        pinned.select(workspace, workspace.resources(), containers=True)

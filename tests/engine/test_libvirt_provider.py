@@ -14,7 +14,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from halab.embedded.hypervisor import Hypervisor
+from halab.backend.hypervisor import Hypervisor
 from halab.embedded.providers import providers
 from halab.embedded.providers.libvirt import LibvirtProvider, upload
 from halab.embedded.providers.libvirt.domain import change_seed

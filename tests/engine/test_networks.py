@@ -15,16 +15,16 @@ from typing import Any
 import libvirt  # type: ignore[import-untyped]
 import pytest
 
-from halab.components.topology import derive
+from halab.backend.hypervisor import FenceConfig, FenceGroup, Hypervisor
+from halab.backend.network import repair as networks
+from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.embedded.hypervisor import FenceConfig, FenceGroup, Hypervisor
 from halab.errors import HalabError, RefusedError
-from halab.host.install import exists
+from halab.host.files import write_json
+from halab.host.packages.install import exists
 from halab.host.waiting import wait_for
-from halab.stack import networks
-from halab.stack.deployed import Deployed
 from halab.stack.hypervisors import Choice
-from halab.stack.workspace import Workspace, write_json
+from halab.stack.workspace import Workspace
 from tests.engine import inventory
 from tests.engine.crash_world import PROJECT, STACK
 from tests.engine.private_libvirt import needs_libvirt
@@ -181,13 +181,13 @@ def test_fencing_hears_the_nodes_again_on_a_bridge_that_was_made_anew() -> None:
             note(workspace, network.UUIDString())
             workspace.note(hypervisor="embedded", verified="2026-11-21T10:00:00Z")
             choice = Choice(True, hypervisor.uri, "")
-            assert networks.repair(workspace, choice, Deployed.of(workspace)) == []
+            assert networks.repair(workspace, choice, workspace.resources()) == []
             record = workspace.record()
             assert record is not None
             assert record.verified
 
             ip(hypervisor, "link", "delete", BRIDGE)
-            assert networks.repair(workspace, choice, Deployed.of(workspace)) == ["network lab had lost its bridge"]
+            assert networks.repair(workspace, choice, workspace.resources()) == ["network lab had lost its bridge"]
             record = workspace.record()
             assert record is not None
             assert not record.verified, "what was verified was on another bridge"

@@ -11,8 +11,8 @@ from rich.console import Console
 
 from halab.admission.impact import change, words
 from halab.image import cache, spec
-from halab.up import diff
 from halab.up.preview import document, show_changes
+from halab.up.views import diff
 from tests.engine.noted_stack import Stack
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from halab.embedded.hypervisor import Hypervisor
+from halab.backend.hypervisor import Hypervisor
 from halab.embedded.providers import providers
 from tests.engine.cli import build
 from tests.engine.harness import PASSPHRASE, STACK, Lab, ReadableEngine, counted, put_state

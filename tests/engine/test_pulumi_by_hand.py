@@ -16,7 +16,7 @@ from typing import Any
 import libvirt  # type: ignore[import-untyped]
 import pytest
 
-from halab.embedded.hypervisor import Hypervisor
+from halab.backend.hypervisor import Hypervisor
 from halab.embedded.providers.libvirt.host import define
 from halab.project import cache_root
 from tests.engine.cli import build, home

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from halab.admission import admission
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import Variant, load
 from halab.image.cache import cache_root
 from halab.stack.workspace import Workspace

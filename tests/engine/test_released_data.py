@@ -17,8 +17,8 @@ from rich.console import Console
 
 from halab.admission import tags
 from halab.cli.app import run
-from halab.components.images import Tree
-from halab.components.topology import derive
+from halab.components.model.images import Tree
+from halab.components.model.topology import derive
 from halab.components.variant import load, load_deployed
 from halab.components.variant.timers import Profile
 from halab.fault import display, result
@@ -85,7 +85,7 @@ def test_the_seed_derives_the_same_passwords_ssh_keys_and_certificates(workspace
 @pytest.mark.parametrize("workspace", LATER_SAMPLES, ids="-".join, indirect=True)
 def test_the_kept_images_are_read_whole(workspace: Workspace) -> None:
     written = stored(workspace.paths.root / "images.json")["images"]
-    images = pinned.recorded(workspace)
+    images = pinned.recorded(workspace.paths)
     assert images.keys() == written.keys() == {node.image for node in workspace.topology.nodes}
     for name, image in images.items():
         if isinstance(image, Tree):
@@ -139,8 +139,8 @@ def test_a_snapshot_passes_its_checksums_and_its_state_opens_on_another_host(wor
 
 
 def test_an_interrupted_restore_is_read_whole(workspace: Workspace) -> None:
-    shutil.copy(workspace.project / "snapshot.json", intent.file(workspace))
-    assert lost(intent.read(workspace), stored(intent.file(workspace))) == []
+    shutil.copy(workspace.project / "snapshot.json", intent.file(workspace.paths))
+    assert lost(intent.read(workspace.paths), stored(intent.file(workspace.paths))) == []
 
 
 def test_a_fault_result_is_read_whole_and_shown(workspace: Workspace) -> None:

@@ -25,8 +25,9 @@ import pytest
 from halab import Cloud
 from halab.embedded.providers.libvirt.host import Host
 from halab.host.waiting import wait_for
-from halab.snapshot import disks, store
+from halab.snapshot import store
 from halab.snapshot.live import Live
+from halab.snapshot.storage import disks
 from halab.stack import intent
 from halab.stack.intent import Intent, Phase
 from tests.engine.counting_vms import NODES, ROOT, Counting
@@ -74,7 +75,7 @@ def test_a_saved_cloud_runs_on_and_each_save_adds_a_layer_to_its_disks(tiny: Cou
         assert tiny.running() == NODES
         assert counting_on(tiny, before)
         assert tiny.hypervisor.fence.listening()
-        assert intent.read(tiny.workspace) is None
+        assert intent.read(tiny.workspace.paths) is None
         chain = disks.chain(tiny.pool, "halab-tiny-controller-1.qcow2")
         assert len(chain) == number + 2
     folder = store.named(tiny.state, "tiny", "second").folder
@@ -132,7 +133,7 @@ def test_ram_does_not_go_into_the_file_of_a_save_whose_libvirtd_died(tiny: Count
         with libvirt.open(tiny.hypervisor.uri) as connection:
             libvirt_qemu.qemuMonitorCommandWithFiles(connection.lookupByName(name), command, [old.fileno()], 0)
     kill_libvirtd(tiny)
-    intent.note(tiny.workspace, Intent("save", str(tiny.folder / "cut"), Phase.SAVING, {}))
+    intent.note(tiny.workspace.paths, Intent("save", str(tiny.folder / "cut"), Phase.SAVING, {}))
     save(tiny, "after")
     assert (tiny.folder / "old").stat().st_size == 0
     restore(tiny, "after")

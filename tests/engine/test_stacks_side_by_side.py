@@ -15,15 +15,16 @@ import pytest
 
 from halab.admission import admission
 from halab.admission.known import Condition
-from halab.admission.machines import running
 from halab.admission.survey import survey
-from halab.components.topology import derive
+from halab.backend.hypervisor import Hypervisor
+from halab.backend.hypervisor.paths import EMBEDDED
+from halab.backend.machines import running
+from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.embedded.hypervisor import Hypervisor
 from halab.embedded.providers.libvirt.host import define
 from halab.host import budget
-from halab.stack.claims import EMBEDDED
-from halab.stack.workspace import Workspace, now
+from halab.stack.record import now
+from halab.stack.workspace import Workspace
 from tests.engine.private_libvirt import needs_libvirt
 
 ROOT = Path(__file__).parents[2]

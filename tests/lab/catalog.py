@@ -6,12 +6,12 @@ from pathlib import Path
 from typing import Any
 
 from halab import Cloud
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.fault import store
 from halab.fault.catalog import FAULTS, find
 from halab.project import ROOT
-from halab.stack import undo
+from halab.stack.connection import undo
 from tests.lab.cli import cli
 from tests.lab.cloud import sh
 
@@ -46,6 +46,6 @@ def survives(cloud: Cloud, name: str, timeout: int = 600) -> Any:
     assert len(store.load(Path(result["history"]))["database"].ok) == result["acknowledged"] > 0
     if find(name).lasts is None and cloud.topology.clusters:
         assert set(result["victims"]) <= result["fenced"].keys()
-    assert not undo.pending(cloud.workspace)
+    assert not undo.pending(cloud.workspace.paths)
     assert [left for node in cloud.nodes if (left := sh(cloud, node.name, _LEFT_BEHIND))] == []
     return result

@@ -15,8 +15,8 @@ import pytest
 import yaml
 
 from halab import Cloud, children
-from halab.embedded.hypervisor import Hypervisor, container
-from halab.embedded.hypervisor.paths import state_folder
+from halab.backend.hypervisor import Hypervisor, container
+from halab.backend.hypervisor.paths import state_folder
 from halab.host.capacity import existing
 from halab.host.processes import Process, running
 from halab.image import cache_root

@@ -12,7 +12,7 @@ import yaml
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
-from halab.components.cmdline import GUEST
+from halab.components.nodes.cmdline import GUEST
 from halab.embedded.providers.libvirt.seed import seed_iso
 from halab.image import build, spec
 from halab.image.cache import FILES

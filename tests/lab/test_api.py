@@ -17,7 +17,7 @@ import pytest
 import halab
 from halab import children
 from halab.admission import admission
-from halab.embedded.hypervisor import Hypervisor
+from halab.backend.hypervisor import Hypervisor
 from halab.project import ROOT
 
 pytestmark = [

@@ -7,7 +7,7 @@ import os
 import pytest
 
 from halab import Cloud
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import Variant, load
 from halab.project import ROOT
 from halab.selftest import CHOICE, variants

@@ -12,7 +12,7 @@ import pytest
 from halab import Cloud
 from halab.components.variant import Service
 from halab.fault import Fault, History, Scenario, Workload, checkers, faults, result, targets, workloads
-from halab.fault.harm import harm_of
+from halab.fault.measure.harm import harm_of
 from tests.lab.cli import LIMIT
 from tests.lab.cloud import own_cloud, sh, undone
 

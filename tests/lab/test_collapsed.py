@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from halab import Cloud
-from halab.components.secrets import NAMED
+from halab.components.model.secrets import NAMED
 from halab.stack.keys import Keys
 from tests.lab.cli import LIMIT, Cli, cli
 from tests.lab.cloud import down, own_cloud, sh, survives_vip_owner_off

@@ -8,9 +8,9 @@ from dataclasses import replace
 
 import pytest
 
-from halab.embedded.hypervisor.egress import Egress
-from halab.embedded.hypervisor.links import links
-from halab.embedded.hypervisor.paths import state_folder
+from halab.backend.hypervisor.egress import Egress
+from halab.backend.hypervisor.links import links
+from halab.backend.hypervisor.paths import state_folder
 from halab.host.waiting import wait_for
 from tests.engine.cli import build, home
 from tests.engine.outside import ADDRESS, isolated_host

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.embedded.hypervisor.paths import state_folder
+from halab.backend.hypervisor.paths import state_folder
 from halab.project import ROOT, cache_root
 from tests.engine import installation
 from tests.lab.cli import LIMIT, require_host

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from halab import children
-from halab.embedded.hypervisor.paths import state_folder
+from halab.backend.hypervisor.paths import state_folder
 from halab.host.probe import virt_type
 from halab.host.waiting import wait_for
 from halab.snapshot import manifest

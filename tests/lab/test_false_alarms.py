@@ -14,7 +14,7 @@ from halab import Cloud
 from halab.fault import Scenario, checkers, faults, workloads
 from halab.fault.catalog import core
 from halab.fault.injection import Together
-from halab.snapshot import folders
+from halab.snapshot.storage import folders
 from tests.lab.catalog import survives
 from tests.lab.cli import cli
 from tests.lab.cloud import own_cloud, sh

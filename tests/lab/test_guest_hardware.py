@@ -5,13 +5,14 @@ from collections.abc import Iterator
 
 import pytest
 
+from halab.components.model.topology import derive
 from halab.components.plan import plan
-from halab.components.topology import derive
 from halab.components.variant import load
 from halab.host.waiting import wait_for
 from halab.project import ROOT
-from halab.status import instances, script
 from halab.status.answers import NodeAnswer
+from halab.status.assessment import instances
+from halab.status.polling import script
 from tests.lab.plain_qemu import LIMIT, Guest
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]

@@ -9,9 +9,9 @@ from dataclasses import replace
 import pytest
 
 from halab import Cloud
-from halab.fault import experiment, half_dead, store
-from halab.fault.catalog import core, find
-from halab.fault.entry import Entry
+from halab.fault import experiment, store
+from halab.fault.catalog import core, find, half_dead
+from halab.fault.catalog.entry import Entry
 from halab.fault.result import Result
 from halab.fault.targets import Targets
 from tests.lab.catalog import WITH_REDIS, survives

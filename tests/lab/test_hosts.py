@@ -19,10 +19,10 @@ import pytest
 import yaml
 
 from halab import children
-from halab.components import hosts
+from halab.backend.hosts import probe
 from halab.components.cluster import fencing
+from halab.components.documents import hosts
 from halab.project import ROOT
-from halab.stack.hosts import probe
 from halab.stack.keys import Keys
 from tests.engine.private_libvirt import needs_libvirt
 from tests.lab.hosts.rack import Host, Rack, network_namespace, network_of, rack, sh
@@ -212,7 +212,7 @@ def test_the_tunnels_admit_only_the_stack_s_hosts(lab: Rack, stack: Isolated) ->
 
 @pytest.mark.long
 def test_a_fault_s_cut_stops_the_host_s_tunnels_until_the_next_up(lab: Rack, stack: Isolated) -> None:
-    port, script = hosts.tunnel_port(stack.workspace.topology), (ROOT / "src/halab/stack/hosts/host.sh").read_text()
+    port, script = hosts.tunnel_port(stack.workspace.topology), (ROOT / "src/halab/backend/hosts/host.sh").read_text()
     lab.hosts[1].sh(f"CLOUD=spread PORT={port} bash -c {shlex.quote(script + 'cut')}")
     assert f"from lab-1 to lab-2 carries 0 of 1450 bytes: let UDP {port} pass" in stack.run("host", "test", code=1)
     stack.run(*UP)

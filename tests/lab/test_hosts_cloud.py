@@ -23,7 +23,7 @@ from halab.host.waiting import wait_for
 from halab.image import build as build_images
 from halab.image import spec
 from halab.project import ROOT
-from halab.status import crm
+from halab.status.assessment import crm
 from tests.engine.cli import build, home
 from tests.engine.example_project import changes
 from tests.engine.private_libvirt import needs_libvirt

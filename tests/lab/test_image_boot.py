@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from halab.host import probe
-from halab.host.install import find
+from halab.host.packages.install import find
 from halab.image import build, spec
 from tests.lab.plain_qemu import LIMIT, UUID, Guest
 

@@ -9,7 +9,7 @@ import pytest
 
 from halab import Cloud, children
 from halab.project import ROOT
-from halab.stack import undo
+from halab.stack.connection import undo
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import down, own_cloud, sh
 
@@ -27,7 +27,7 @@ def reaches(cloud: Cloud, source: str, target: str) -> bool:
 
 
 def assert_undone(cloud: Cloud) -> None:
-    assert not undo.pending(cloud.workspace)
+    assert not undo.pending(cloud.workspace.paths)
     assert all(one.power_state().runs for one in cloud.nodes)
     assert "stonith-action" not in sh(cloud, "controller-1", "cibadmin --query --scope crm_config")
     with cloud.network():

@@ -13,12 +13,12 @@ from pathlib import Path
 import pytest
 
 from halab import children
+from halab.components.model.topology import derive
 from halab.components.own import FOLDER
 from halab.components.own.node import list_options
 from halab.components.own.steps import wanted_in
 from halab.components.plan import plan
 from halab.components.services import galera, haproxy
-from halab.components.topology import derive
 from halab.components.variant import Service, load
 from halab.components.variant.timers import Profile
 from halab.image import build, spec

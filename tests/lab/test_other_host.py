@@ -65,7 +65,7 @@ def test_up_installs_what_is_missing_without_a_terminal_a_home_or_git(host: Path
 def test_apparmor_s_rules_let_libvirtd_start_a_container(host: Path) -> None:
     on(host, "apt-get -qy install apparmor")
     rules = on(host, "apparmor_parser --skip-kernel-load --preprocess /etc/apparmor.d/usr.sbin.libvirtd")
-    (emulator,) = re.findall("<emulator>(.*)</", (ROOT / "components/container.xsl").read_text())
+    (emulator,) = re.findall("<emulator>(.*)</", (ROOT / "components/nodes/container.xsl").read_text())
     assert any(map(emulator.startswith, re.findall(r"^\s*(/\S+/)\*\* \w*x\w*,", rules, re.MULTILINE)))
 
 

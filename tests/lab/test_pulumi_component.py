@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 import halab
-from halab.embedded.hypervisor import Hypervisor, container
-from halab.embedded.hypervisor.paths import state_folder
+from halab.backend.hypervisor import Hypervisor, container
+from halab.backend.hypervisor.paths import state_folder
 from halab.host.capacity import existing
 from halab.image import cache_root
 from halab.project import ROOT

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.image import build as build_images
 from halab.image import spec

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from halab import Cloud
-from halab.components.topology import Node
+from halab.components.model.topology import Node
 from halab.components.variant import Service, Variant
 from halab.fault.catalog import core
 from halab.selftest import CHOICE, variants

@@ -18,7 +18,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.embedded.hypervisor.paths import state_folder
+from halab.backend.hypervisor.paths import state_folder
 from halab.host.waiting import wait_for
 from tests.lab.trial import ALL, LIMIT, ROOT, UP, Trial, a_trial, hand_on
 

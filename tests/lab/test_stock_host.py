@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from halab.embedded.hypervisor.paths import Paths
+from halab.backend.hypervisor.paths import Paths
 from halab.image import build, spec
 from tests import snippets
 from tests.engine import egress_router

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import pytest
 
+from halab.backend.deployed import DOMAIN
 from halab.host import pins
 from halab.image import spec
-from halab.stack.deployed import DOMAIN
 from tests.engine.cli import build
 from tests.stock.host import StockHost, booted, cached
 from tests.stock.user import User, pulumi_cli

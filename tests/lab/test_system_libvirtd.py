@@ -16,14 +16,14 @@ from pathlib import Path
 
 import pytest
 
+from halab.backend.hypervisor.links import links
+from halab.backend.hypervisor.paths import state_folder
 from halab.components.cluster import fencing
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.embedded.hypervisor.links import links
-from halab.embedded.hypervisor.paths import state_folder
-from halab.host.install import exists
+from halab.host.packages.install import exists
+from halab.host.packages.requirements import Need, missing
 from halab.host.probe import virt_type
-from halab.host.requirements import Need, missing
 from halab.host.waiting import wait_for
 from tests.engine.cli import build, home
 from tests.lab.system_libvirtd import system_libvirtd

@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from halab.embedded.hypervisor import Hypervisor
+from halab.backend.hypervisor import Hypervisor
 from halab.host.waiting import wait_for
 from tests.engine import inventory
 
@@ -42,7 +42,7 @@ import sys
 sys.path[:0] = ["{checkout}", "{checkout}/src"]
 import halab.components.bootstrap
 import halab.components.plan
-from halab.components.steps import StepGraph
+from halab.components.recipes.steps import StepGraph
 
 plan = halab.components.plan.plan
 halab.components.plan.plan = lambda topology: StepGraph(tuple(plan(topology).by_name[step] for step in {steps!r}))

@@ -13,10 +13,10 @@ import pytest
 import yaml
 
 from halab.components.cluster import fencing
+from halab.components.model.secrets import NAMED
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.secrets import NAMED
-from halab.components.steps import StepGraph
-from halab.components.topology import Topology, derive
+from halab.components.recipes.steps import StepGraph
 from halab.components.variant import Service, Variant, load
 from halab.components.variant.timers import Profile
 from halab.stack.keys import Keys
@@ -337,6 +337,6 @@ def test_fifteen_controllers_and_a_hundred_computes_are_described_within_seconds
 def _fixed_keys(cls: type[Keys], stack: str, state: Path | None = None) -> Keys:
     from datetime import UTC, datetime
 
-    from halab.components.secrets import Secrets
+    from halab.components.model.secrets import Secrets
 
     return cls(Path("/nonexistent"), Secrets(b"s" * 32, datetime(2026, 1, 1, tzinfo=UTC)))

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.secrets import Secrets
-from halab.components.topology import Topology, derive
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import Variant, load
 
 PROJECT = Path(__file__).resolve().parents[2]

@@ -8,11 +8,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from halab.components.cluster import fencing
+from halab.components.model.topology import Topology, derive
 from halab.components.services import APIS
-from halab.components.topology import Topology, derive
 from halab.components.variant import SINGLETONS, Membership, Service, load
 from halab.status.answers import NodeAnswer, Reply
-from halab.status.script import UNITS, mounts
+from halab.status.polling.script import UNITS, mounts
 
 ROOT = Path(__file__).parents[2]
 GALERA = "wsrep_cluster_size\t3\nwsrep_cluster_status\tPrimary\nwsrep_local_state_comment\tSynced"

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from rich.console import Console
 
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.embedded.engine.events import Summary
 from halab.screen.progress import Reporter
 from halab.snapshot import golden

@@ -10,9 +10,10 @@ import pytest
 from halab.components.plan import plan
 from halab.components.services import keystone
 from halab.errors import RefusedError
-from halab.stack import account
+from halab.host.files import write_text
+from halab.stack.connection import account
 from halab.stack.keys import Keys
-from halab.stack.workspace import Workspace, write_text
+from halab.stack.workspace import Workspace
 from tests.pure.test_scale import example
 
 TOPOLOGY = example("full")

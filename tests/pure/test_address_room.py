@@ -7,8 +7,8 @@ from ipaddress import IPv4Network
 
 import pytest
 
+from halab.components.model.topology import Topology, derive
 from halab.components.services.gateway import GUESTS
-from halab.components.topology import Topology, derive
 from halab.components.variant import Membership, Networks, Role, RoleSpec, Service, Stack, Variant
 from halab.components.variant.keys import role_keys
 from halab.components.variant.values import Whole

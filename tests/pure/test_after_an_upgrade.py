@@ -11,16 +11,17 @@ from typing import Any
 import pytest
 import yaml
 
+from halab.backend.hypervisor.paths import EMBEDDED
 from halab.cli.app import run
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import Role, Service, load
-from halab.embedded.engine import checkpoint
 from halab.embedded.engine.errors import NewerStateError
+from halab.embedded.engine.storage import checkpoint
+from halab.host.files import write_json
 from halab.snapshot import manifest, store
 from halab.stack import hypervisors
-from halab.stack.claims import EMBEDDED
 from halab.stack.record import STATE_VERSION
-from halab.stack.workspace import Workspace, write_json
+from halab.stack.workspace import Workspace
 from tests.pure.conftest import PROJECT
 
 #: Of the stack file that the cloud was made from, what a later release might forbid, and none does that made it.

@@ -12,7 +12,7 @@ from halab.admission.ages import older_than, since, told
 from halab.admission.known import Condition, condition
 from halab.admission.survey import Row, prunable
 from halab.errors import RefusedError
-from halab.stack.workspace import Record
+from halab.stack.record import Record
 
 
 @pytest.mark.parametrize(

@@ -19,12 +19,12 @@ from unittest.mock import Mock
 import pytest
 
 import halab
-from halab import Cloud, HalabError, RefusedError, children
+from halab import Cloud, HalabError, RefusedError, children, engines
 from halab.admission import admission
 from halab.cli import app
 from halab.embedded.engine.events import Failure, Summary
 from halab.screen.progress import Callback, Reporter
-from halab.stack import engines, hypervisors
+from halab.stack import hypervisors
 from halab.stack.connection import Connection
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
@@ -77,7 +77,7 @@ def host(tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch) -> Host:
     monkeypatch.setattr(admission.tags, "write", lambda workspace: None)
     monkeypatch.setattr(hypervisors, "SOCKETS", ())
     monkeypatch.setattr(down, "_where", lambda workspace: workspace.paths.uri)
-    monkeypatch.setattr("halab.stack.logs.connected", lambda workspace, work: {"controller-1": "its journal"})
+    monkeypatch.setattr("halab.access.logs.connected", lambda workspace, work: {"controller-1": "its journal"})
     return found
 
 

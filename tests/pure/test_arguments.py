@@ -7,8 +7,8 @@ from typing import Any, Literal, get_type_hints
 
 import pytest
 
-from halab.components import naming
 from halab.components.arguments import CloudArgs, HostArgs, RoleArgs, RolesArgs, describe
+from halab.components.model import naming
 from halab.components.variant import Role, Service, StackError, Variant, keys, load, parse
 from halab.components.variant.hosts import Hosts
 from halab.components.variant.own import Settings

@@ -13,7 +13,7 @@ import pytest
 from halab import children
 from halab.errors import NewerError, RefusedError
 from halab.project import ROOT
-from halab.stack import backend, consistency, record
+from halab.stack import consistency, pulumi_backend, record
 from halab.stack.workspace import Workspace
 
 SECRETS = {"type": "passphrase", "state": {"salt": "v1:a"}}
@@ -25,7 +25,7 @@ POOL = {
 
 def after_pulumi_up(state: Path, *others: dict[str, str], secrets: object = SECRETS) -> Workspace:
     workspace = Workspace.load(ROOT, "collapsed", state)
-    file = backend.state_file(state / "home", "collapsed")
+    file = pulumi_backend.state_file(state / "home", "collapsed")
     file.parent.mkdir(parents=True)
     deployment = {"secrets_providers": secrets, "resources": [POOL, *others]}
     file.write_text(json.dumps({"version": 3, "checkpoint": {"latest": deployment}}))
@@ -89,7 +89,7 @@ def test_an_emptied_stack_keeps_its_salt(state: Path) -> None:
 
 
 def test_a_backend_s_url_is_read_as_pulumi_reads_it() -> None:
-    assert backend.folder_of("file://~") == Path(pwd.getpwuid(os.getuid()).pw_dir).resolve()
-    assert backend.folder_of("file:///srv/my state?no_tmp_dir=true") == Path("/srv/my state")
-    assert backend.folder_of("file://.") == Path.cwd()
-    assert backend.folder_of("s3://bucket") is None
+    assert pulumi_backend.folder_of("file://~") == Path(pwd.getpwuid(os.getuid()).pw_dir).resolve()
+    assert pulumi_backend.folder_of("file:///srv/my state?no_tmp_dir=true") == Path("/srv/my state")
+    assert pulumi_backend.folder_of("file://.") == Path.cwd()
+    assert pulumi_backend.folder_of("s3://bucket") is None

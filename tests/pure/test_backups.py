@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology
 from halab.components.plan import plan
-from halab.components.secrets import Secrets
 from halab.components.services import cinder_backup, cinder_volume, nova_compute
-from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.verify import Finding
 from halab.verify.checks import backups

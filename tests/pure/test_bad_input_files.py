@@ -11,7 +11,7 @@ import pytest
 
 from halab.components.variant import StackError, load
 from halab.components.variant.document import LIMIT, read
-from halab.stack.engines import config
+from halab.engines import config
 
 COLLAPSED = (Path(__file__).parents[2] / "stacks" / "Pulumi.collapsed.yaml").read_text()
 HEAD = "config:\n  halab:stack:\n    variant: collapsed\n"

@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 import yaml
 
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.topology import Topology, derive
 from halab.components.variant import (
     CONFIG_KEY,
     MANAGEABLE,

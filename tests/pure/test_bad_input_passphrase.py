@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from halab.cli.app import run
-from halab.embedded.engine.checkpoint import Sealer, Store
-from halab.embedded.engine.cipher import Cipher
 from halab.embedded.engine.errors import PassphraseError
+from halab.embedded.engine.storage.checkpoint import Sealer, Store
+from halab.embedded.engine.storage.cipher import Cipher
 from halab.stack import consistency
 from halab.stack.workspace import Workspace
 

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology
 from halab.components.plan import plan
-from halab.components.secrets import Secrets
 from halab.components.services.openstack import NEUTRON, OCTAVIA
-from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.verify import Finding
 from halab.verify.checks import instances

@@ -20,8 +20,8 @@ from halab.bench.command import NAMES
 from halab.bench.display import screen
 from halab.bench.figures import Figure, Result, interleaved, ratio
 from halab.cli.app import run
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.topology import Topology, derive
 from halab.components.variant import load, parse
 from halab.errors import HalabError, RefusedError
 from halab.verify.client import Rejected

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.topology import Topology, derive
 from halab.components.variant import Variant, load
 from halab.embedded.engine.events import Op, PropertyDiff, ResourceFinished
 from halab.errors import HalabError

@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from halab.admission.machines import root_of, sizes
-from halab.components.topology import Topology
+from halab.backend.machines import root_of, sizes
+from halab.components.model.topology import Topology
 from halab.host import budget
 from halab.host.budget import Use, short_of_disk, short_of_memory
 from halab.host.processes import parse_mountinfo

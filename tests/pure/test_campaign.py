@@ -10,17 +10,18 @@ from typing import Any
 import pytest
 
 from halab import Cloud, children
+from halab.backend import kinds as nodes
 from halab.compare import campaign, command, figures
 from halab.compare.campaign import Campaign
 from halab.compare.comparison import compare
 from halab.compare.figures import Figures
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.errors import RefusedError
 from halab.fault import experiment, result
 from halab.fault.catalog import find
 from halab.fault.result import Result
-from halab.stack import nodes, provenance
+from halab.stack import provenance
 from halab.stack.workspace import Workspace
 from tests.pure.test_comparison import ROOT, run
 

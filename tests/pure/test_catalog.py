@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
+from halab.components.model.topology import derive
 from halab.components.services import keystone, openstack
 from halab.components.services.files.keystone_catalog import MARK, changes, losses
-from halab.components.topology import derive
 from halab.components.variant import load
 from tests.pure.test_scale import example
 

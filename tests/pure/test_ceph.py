@@ -10,10 +10,10 @@ import pytest
 import yaml
 
 from halab.admission import impact
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import derive
 from halab.components.plan import plan
-from halab.components.secrets import Secrets
 from halab.components.services import rbd
-from halab.components.topology import derive
 from halab.components.variant import Service, StackError, load, parse
 from halab.project import ROOT
 from halab.status import assess

@@ -8,9 +8,10 @@ from ipaddress import IPv4Network
 
 import pytest
 
-from halab.admission.routes import parse_routes
-from halab.components.topology import Network, Topology, derive
-from halab.stack.claims import EMBEDDED, Claim, Taken, candidates, clashes, meet, moved, taken_by
+from halab.backend.hypervisor.paths import EMBEDDED
+from halab.backend.network.claims import Claim, Taken, candidates, clashes, meet, moved, taken_by
+from halab.backend.network.routes import parse_routes
+from halab.components.model.topology import Network, Topology, derive
 
 SYSTEM = "qemu:///system"
 FAR = "qemu+ssh://root@far.example/system"

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from openstack.config import OpenStackConfig
 
-from halab.components import clients
+from halab.components.documents import clients
+from halab.components.model.topology import Topology
 from halab.components.services import keystone
-from halab.components.topology import Topology
 from halab.components.variant import Service
 
 CA = "/var/lib/halab/stacks/x/keys/ca.pem"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from halab.components.cmdline import EMULATED, GUEST, canonical
+from halab.components.nodes.cmdline import EMULATED, GUEST, canonical
 
 
 def as_the_provider_joins(maps: list[dict[str, str]]) -> str:

@@ -14,21 +14,22 @@ import pytest
 from rich.console import Console, RenderableType
 
 from halab import Cloud
+from halab.backend import kinds as nodes
 from halab.compare import command as action
 from halab.compare import comparison, display, figures, headline, page
 from halab.compare.campaign import Campaign
 from halab.compare.comparison import Comparison, compare
 from halab.compare.figures import Figures
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import Variant, load
 from halab.errors import RefusedError
 from halab.fault import command, experiment, result
 from halab.fault import display as display_fault
 from halab.fault.catalog import FAULTS, find
 from halab.fault.result import Result
-from halab.stack import nodes
+from halab.host.files import write_json
 from halab.stack.timing import CpuTime, RunTimes, StepTime
-from halab.stack.workspace import Workspace, write_json
+from halab.stack.workspace import Workspace
 from halab.up.report import Parts, note_times
 from tests.pure.test_scale import example
 
@@ -300,7 +301,7 @@ def test_without_a_run_the_screen_says_what_to_do(topologies: dict[str, Topology
 def test_a_result_is_read_as_it_was_written_and_nothing_else_is(tmp_path: Path) -> None:
     from dataclasses import asdict
 
-    from halab.stack.workspace import write_json
+    from halab.host.files import write_json
 
     written = run("collapsed", "vip-owner-off", 12.0)
     folder = result.folder(tmp_path, "collapsed")

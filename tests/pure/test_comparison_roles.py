@@ -18,7 +18,7 @@ from halab.cli.app import run as halab
 from halab.compare import baseline, campaign, pair, pair_display
 from halab.compare.campaign import Campaign
 from halab.compare.pair import Overall, Side, Verdict
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.fault.catalog import find
 from halab.fault.result import Result

@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
-from halab.components.secrets import Secrets
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology
 from halab.components.services import gateway, messaging
 from halab.components.services.openstack import GLANCE, TROVE
-from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.verify import Finding
 from halab.verify.checks import datastores

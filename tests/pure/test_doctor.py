@@ -13,18 +13,19 @@ import pytest
 from halab.admission import admission, doctor, needs
 from halab.admission.admission import Obstacles
 from halab.cli.app import run
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import Role, Variant
 from halab.host import budget
 from halab.host import doctor as host
 from halab.host.doctor import Check, Verdict
-from halab.host.install import exists
-from halab.host.requirements import Release, Requirement
+from halab.host.files import write_json
+from halab.host.packages.install import exists
+from halab.host.packages.requirements import Release, Requirement
 from halab.image import cache, spec
 from halab.screen.text import duration
 from halab.stack import hypervisors
 from halab.stack.timing import History
-from halab.stack.workspace import Workspace, write_json
+from halab.stack.workspace import Workspace
 from tests.pure.test_scale import example
 
 ROOT = Path(__file__).parents[2]

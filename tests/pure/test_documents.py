@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from tests import manual
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from lxml import etree
 
-from halab.components.cmdline import canonical
-from halab.components.stylesheet import stylesheet
+from halab.components.nodes.cmdline import canonical
+from halab.components.nodes.stylesheet import stylesheet
 from halab.embedded.providers.libvirt.domain import Domain
 from halab.embedded.providers.libvirt.domain_xml import VolumeRef, command_line, domain_xml, split_command_line
 from halab.embedded.providers.libvirt.network import Network, network_xml

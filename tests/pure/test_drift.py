@@ -14,13 +14,13 @@ import pytest
 
 from halab.components.cluster import cib
 from halab.components.cluster.files import cib_merge
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import managed, plan
-from halab.components.steps import StepGraph
-from halab.components.topology import Topology, derive
+from halab.components.recipes.steps import StepGraph
 from halab.components.variant import load
 from halab.errors import HalabError, RefusedError
 from halab.screen.progress import Callback
-from halab.stack.remote import Outcome
+from halab.stack.connection.remote import Outcome
 from halab.status.drift import Drift, command, compare, facts
 from halab.status.drift.facts import Facts, Permissions, Reader, Unit
 from halab.status.model import Reason, Report, Trouble

@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from halab.backend.network import egress
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import derive
+from halab.components.nodes.seed import seed
 from halab.components.plan import plan
-from halab.components.secrets import Secrets
-from halab.components.seed import seed
-from halab.components.topology import derive
 from halab.components.variant import StackError
 from halab.components.variant.loading import described
 from halab.errors import RefusedError
-from halab.stack import egress
 from halab.stack.workspace import Workspace
 from tests.lab.trial import STACK
 from tests.pure.test_scale import example

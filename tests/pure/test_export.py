@@ -18,16 +18,19 @@ import pytest
 
 from halab import Cloud, RefusedError
 from halab.cli.app import run
-from halab.embedded.engine.checkpoint import Loaded
 from halab.embedded.engine.state import Resource
+from halab.embedded.engine.storage.checkpoint import Loaded
+from halab.host.files import write_text
 from halab.image import cache
 from halab.project import ROOT
 from halab.provider import Secret, unwrap
-from halab.snapshot import archive, folders, manifest, state, store, vetting
+from halab.snapshot import archive, manifest, state, store
 from halab.snapshot.passphrase import VARIABLE
-from halab.snapshot.unpack import ForeignError, Unpacker
+from halab.snapshot.storage import folders
+from halab.snapshot.transfer import vetting
+from halab.snapshot.transfer.unpack import ForeignError, Unpacker
 from halab.stack.keys import Keys
-from halab.stack.workspace import DERIVED, Workspace, write_text
+from halab.stack.workspace import DERIVED, Workspace
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="snapshots need root")
 FIXTURES = Path(__file__).parent / "fixtures"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import SimpleNamespace
 
 from halab.errors import HalabError
-from halab.fault.boots import Boots
+from halab.fault.nodes.boots import Boots
 
 NODES = ("controller-1", "controller-2")
 #: 2026-12-26 08:00:00 UTC

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from halab import Cloud
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.errors import HalabError, NewerError, RefusedError
 from halab.fault import Event, History, Operation, Outcome, Report, Track, Verdict, checkers, experiment, result, store
 from halab.fault.catalog import find

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import load
 from halab.components.variant.own import Settings
 from halab.fault import Event, History, Track, store
@@ -18,8 +18,8 @@ from halab.fault.explain.phases import UNEXPLAINED, phases, totals
 from halab.fault.explain.reading import Answer
 from halab.fault.explain.rules import RULES, UNDONE
 from halab.fault.explain.timers import in_force
-from halab.fault.harm import harm_of
 from halab.fault.history import Kind, Logs, NodeEvent
+from halab.fault.measure.harm import harm_of
 from halab.fault.workloads.rpc import config
 from halab.project import ROOT
 from tests.pure.test_fault_harm import requests

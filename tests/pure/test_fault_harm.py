@@ -13,9 +13,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from halab.fault import FailedError, History, Operation, Outcome, Track, observers, pressure, result
-from halab.fault.harm import harm
+from halab.fault import FailedError, History, Operation, Outcome, Track, result
 from halab.fault.history import Event, Kind
+from halab.fault.measure import pressure
+from halab.fault.measure.harm import harm
+from halab.fault.nodes import observers
 from halab.fault.runner import Pace, Runner, Workload, stopwatch
 from halab.host.waiting import wait_for
 from tests.pure.test_fault_runner import running

@@ -7,7 +7,7 @@ import random
 import pytest
 
 from halab.fault import Operation, Outcome
-from halab.fault.outage import latency, outages, summary
+from halab.fault.measure.outage import latency, outages, summary
 
 
 def recorded(text: str, first: float = -2.0) -> list[Operation]:

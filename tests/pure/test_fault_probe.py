@@ -20,13 +20,14 @@ from typing import Any
 import pytest
 import urllib3
 
-from halab.components.secrets import Secrets
-from halab.fault import FailedError, StoppedError, Workload, observers
+from halab.components.model.secrets import Secrets
+from halab.fault import FailedError, StoppedError, Workload
+from halab.fault.nodes import observers
 from halab.fault.workloads import ApiRequests, Keystone, Logins, Pings, Tokens, api
 from halab.fault.workloads.api import Endpoint
 from halab.fault.workloads.ping import echo, replies
 from halab.fault.workloads.pool import Pool
-from halab.stack.account import Login
+from halab.stack.connection.account import Login
 
 CLOUD: Any = SimpleNamespace(connection=SimpleNamespace(domain_type="qemu"))
 #: Made now: their certificates are checked by the clock.

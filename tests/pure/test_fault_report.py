@@ -167,7 +167,7 @@ def test_the_last_line_names_a_missed_goal_and_only_strict_fails_for_it(
         yield from (run("collapsed", name, 27 if name == "freeze" else 1) for name in faults)
 
     monkeypatch.setattr(experiment, "run", runs)
-    monkeypatch.setattr("halab.stack.nodes.expected", lambda workspace: "lxc")
+    monkeypatch.setattr("halab.backend.kinds.expected", lambda workspace: "lxc")
     monkeypatch.setattr("halab.cli.options.deployed", lambda stack: Workspace.load(project, stack))
     assert halab(["fault", "run", *faults, *options]) == code
     printed = capsys.readouterr()

@@ -15,28 +15,17 @@ from typing import Any
 import pytest
 
 from halab import HalabError, Node, RefusedError, children
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import Service, load
-from halab.fault import (
-    FailedError,
-    Scenario,
-    StoppedError,
-    Workload,
-    bridge,
-    checkers,
-    experiment,
-    faults,
-    observers,
-    shares,
-    workloads,
-)
+from halab.fault import FailedError, Scenario, StoppedError, Workload, bridge, checkers, experiment, faults, workloads
 from halab.fault import runner as runners
 from halab.fault import scenario as scenarios
 from halab.fault.catalog import FAULTS, core, find
 from halab.fault.history import Kind
+from halab.fault.nodes import observers, shares
 from halab.fault.targets import Targets, active_backend, bystander, galera_writer, vip_owner
-from halab.stack import undo
-from halab.stack.remote import RemoteError
+from halab.stack.connection import undo
+from halab.stack.connection.remote import RemoteError
 from tests.pure.conftest import PROJECT, STACKS
 from tests.pure.standins.hypervisor import StandIn
 from tests.pure.test_policy import changed
@@ -140,7 +129,7 @@ def test_every_fault_does_something_and_leaves_every_node_running_and_no_undo_pe
                 with run.inject(plan(entry.name, every)):
                     assert len(every.hypervisor.done) + len(on_host) > before, entry.name
                 assert all(state.runs for state in every.hypervisor.nodes.values()), entry.name
-                assert not undo.pending(every.connection.workspace)
+                assert not undo.pending(every.connection.workspace.paths)
 
 
 def test_goals_name_probes_or_the_recovery(every: StandIn) -> None:
@@ -646,10 +635,10 @@ def containers(cloud: StandIn) -> StandIn:
 def test_a_booting_container_yields_the_processors_until_the_first_health_check(containers: StandIn) -> None:
     with Scenario(containers) as run:
         restart(run, containers, "controller-2")
-        assert undo.pending(containers.workspace), "or a killed scenario would leave the node slow"
+        assert undo.pending(containers.workspace.paths), "or a killed scenario would leave the node slow"
         assert run.wait_recovered()
         assert containers.hypervisor.shares == [("controller-2", False), ("controller-2", True)]
-        assert not undo.pending(containers.workspace)
+        assert not undo.pending(containers.workspace.paths)
 
 
 def test_a_scenario_that_fails_gives_a_booting_container_its_share_back(containers: StandIn) -> None:

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from halab.backend import fence_daemon
 from halab.cli.app import run
-from halab.stack import fence_daemon
 
 PLUGIN = ["/root/.pulumi/plugins/resource-command-v1.2.1/pulumi-resource-command", "127.0.0.1:4000", ""]
 SHELL = ["/bin/sh", "-c", "./halab fence-daemon stop --stack mine", ""]

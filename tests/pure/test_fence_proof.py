@@ -11,10 +11,10 @@ from types import SimpleNamespace
 import pytest
 
 from halab.components.cluster import fencing
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import load
 from halab.errors import HalabError
-from halab.status import crm
+from halab.status.assessment import crm
 from halab.up import fence_proof
 
 RESOURCES = """

@@ -15,13 +15,13 @@ import pytest
 from rich.console import Console
 
 from halab.cli.app import run
-from halab.components import dot
 from halab.components.cluster import cib, constraints
+from halab.components.documents import dot
+from halab.components.model.topology import Topology
 from halab.components.plan import managed
-from halab.components.topology import Topology
 from halab.components.variant import Variant
 from halab.screen.model import constraints as table
-from halab.up import gantt
+from halab.up.views import gantt
 
 ROOT = Path(__file__).parents[2]
 SVG = "{http://www.w3.org/2000/svg}"

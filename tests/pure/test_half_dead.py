@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.fault import half_dead
-from halab.fault.catalog import FAULTS, find
+from halab.fault.catalog import FAULTS, find, half_dead
 from halab.project import ROOT
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.errors import RefusedError
 from halab.screen.progress import Reporter

@@ -9,11 +9,11 @@ from pathlib import Path
 
 import pytest
 
-from halab.host import apt, capacity, install, machine, pins, probe, rootless
+from halab.host import capacity, machine, pins, probe, rootless
 from halab.host.budget import RESERVE
 from halab.host.doctor import Verdict, how_to_get, judge_memory
-from halab.host.pulumi_cli import PulumiCliError, checksum_of, cli_release, plugin_release
-from halab.host.requirements import (
+from halab.host.packages import apt, install
+from halab.host.packages.requirements import (
     CODENAME,
     REQUIREMENTS,
     Need,
@@ -23,6 +23,7 @@ from halab.host.requirements import (
     release_of,
     wanted,
 )
+from halab.host.pulumi_cli import PulumiCliError, checksum_of, cli_release, plugin_release
 
 ONE_LINE = """
 # deb http://commented.example/debian bookworm main

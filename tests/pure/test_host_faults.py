@@ -7,11 +7,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from halab.backend.power import UNKNOWN, PowerState
 from halab.errors import HalabError
 from halab.fault import hosts
 from halab.fault.history import Kind
-from halab.fault.observers import PowerStates
-from halab.stack.power import UNKNOWN, PowerState
+from halab.fault.nodes.observers import PowerStates
 from tests.pure.test_lab_hosts import BMC, example
 
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from halab.embedded.hypervisor import FenceConfig, FenceGroup, HypervisorError, Paths
-from halab.embedded.hypervisor.daemons import libvirtd_conf, qemu_conf
-from halab.embedded.hypervisor.fence import render
-from halab.embedded.hypervisor.paths import state_folder
+from halab.backend.hypervisor import FenceConfig, FenceGroup, HypervisorError, Paths
+from halab.backend.hypervisor.daemons import libvirtd_conf, qemu_conf
+from halab.backend.hypervisor.fence import render
+from halab.backend.hypervisor.paths import state_folder
 from halab.host.processes import Mount, origin_of, parse_mountinfo, role_of
 
 MOUNTINFO = r"""22 1 254:0 / / rw,relatime - ext4 /dev/vda rw

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from halab.components.model.topology import derive
 from halab.components.services import keystone
-from halab.components.topology import derive
 from halab.components.variant import load
 from halab.components.variant.model import Hypervisor
 from halab.image import cache, spec

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from halab.admission.impact import Change, change, quorum, short_of_votes, sole_copy, too_many, words
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import load, parse
 from tests.pure.test_scale import example
 

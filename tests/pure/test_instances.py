@@ -14,10 +14,10 @@ import yaml
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 
+from halab.components.model.secrets import OVN_PEM, Secrets
+from halab.components.model.topology import Topology
 from halab.components.plan import plan
-from halab.components.secrets import OVN_PEM, Secrets
 from halab.components.services import cinder_volume, evacuator, messaging, nova_compute, nova_novncproxy, provider
-from halab.components.topology import Topology
 from halab.components.variant import CONFIG_KEY, Service, StackError, parse
 from halab.errors import HalabError
 from halab.host import budget

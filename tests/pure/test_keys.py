@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.stack.keys import Keys, KeysError
 
 

@@ -9,13 +9,13 @@ import pytest
 
 from halab.admission import clocks, datagrams
 from halab.admission.clocks import Offset
-from halab.components import hosts
+from halab.backend.hosts import probe, shell
+from halab.components.documents import hosts
+from halab.components.model.topology import Topology, derive
 from halab.components.services import ceph
-from halab.components.topology import Topology, derive
 from halab.components.variant import parse
 from halab.errors import HalabError
 from halab.host.doctor import Check, Verdict
-from halab.stack.hosts import probe, shell
 from tests.pure.test_lab_hosts import example, host
 from tests.pure.test_policy import edited
 

@@ -17,18 +17,19 @@ from lxml import etree
 
 from halab.admission import hosts as doctor
 from halab.admission import moves, sharing
-from halab.components import bmc, dot, hosts
+from halab.backend import power
+from halab.backend.hosts import link
 from halab.components.cluster import cib, fencing
+from halab.components.documents import dot, hosts
+from halab.components.model import bmc
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import managed, plan
-from halab.components.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, Bmc, StackError, parse
 from halab.components.variant.placement import overfull, place, shared_quorums
 from halab.embedded.providers.libvirt.ssh import login
 from halab.errors import RefusedError
 from halab.provider import ProviderError
 from halab.recover import host as confirmation
-from halab.stack import power
-from halab.stack.hosts import link
 from halab.stack.workspace import Workspace
 from halab.status import Health, Reason, assess
 from halab.status.advice import next_command

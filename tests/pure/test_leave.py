@@ -12,11 +12,11 @@ import pytest
 from rich.console import Console
 
 from halab.admission.impact import Change, refusal
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import Variant, load
 from halab.errors import HalabError
 from halab.screen.progress import Reporter
-from halab.stack import remote
+from halab.stack.connection import remote
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 from halab.up import leave

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, StackError, load, parse
 from halab.status.limits import limits
 from halab.verify.checks import CHECKS, design

@@ -11,7 +11,7 @@ import pytest
 
 from halab.components.cluster import links
 from halab.components.cluster.files.link_guard import ROUND, Judge, Pings, Report
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import Timers, load
 from halab.components.variant.timers import Profile
 from halab.project import ROOT

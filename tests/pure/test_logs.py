@@ -12,13 +12,13 @@ from pathlib import Path
 
 import pytest
 
+from halab.access.console import log_file, plain
 from halab.cli.app import run
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.stack import connection
-from halab.stack.console import log_file, plain
+from halab.stack.connection.remote import Outcome, Remote, RemoteError
 from halab.stack.keys import Keys
-from halab.stack.remote import Outcome, Remote, RemoteError
 from halab.stack.workspace import Workspace
 
 ROOT = Path(__file__).parents[2]
@@ -156,7 +156,7 @@ def test_a_console_on_another_host_says_where_its_log_is(
 _ATTACH = """
 import sys
 from halab.cli.app import run
-from halab.stack.power import Power
+from halab.backend.power import Power
 Power.states = lambda _: {"controller-1": sys.argv[1]}
 sys.exit(run(["console", "controller-1", "--force"]))
 """

@@ -15,18 +15,23 @@ from typing import Any
 import pytest
 import yaml
 
-from halab.admission import admission, doctor, routes, survey
-from halab.admission.machines import Running
+from halab.admission import admission, doctor, survey
+from halab.backend import kinds as nodes
+from halab.backend.hypervisor.paths import EMBEDDED
+from halab.backend.machines import Running
+from halab.backend.network import routes
+from halab.backend.network.claims import Taken
 from halab.cli.app import run
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import Variant, load, schema
+from halab.components.variant.hosts import SYSTEM
 from halab.embedded.engine.errors import LockedError
-from halab.embedded.engine.lock import Lock
+from halab.embedded.engine.storage.lock import Lock
 from halab.errors import RefusedError
 from halab.host import budget, capacity
-from halab.stack import hypervisors, nodes
-from halab.stack.claims import EMBEDDED, Taken
-from halab.stack.workspace import Workspace, write_json
+from halab.host.files import write_json
+from halab.stack import hypervisors
+from halab.stack.workspace import Workspace
 from halab.up import down
 from tests.pure.conftest import PROJECT
 
@@ -234,7 +239,7 @@ def test_a_stack_that_a_command_is_changing_is_busy(project: Path, capsys: pytes
 # Clouds that `pulumi up` changed without halab
 
 
-def state_of(workspace: Workspace, *types: str, uri: str = hypervisors.SYSTEM) -> None:
+def state_of(workspace: Workspace, *types: str, uri: str = SYSTEM) -> None:
     """What the Pulumi CLI leaves in halab's own backend; "libvirt": the provider at `uri`."""
     provider = {"type": "pulumi:providers:libvirt", "inputs": {"uri": uri}, "created": "2026-12-20T10:00:00.123456789Z"}
     resources = [provider if one == "libvirt" else {"type": one} for one in types]
@@ -272,7 +277,7 @@ def test_a_cloud_of_which_only_its_state_tells_is_listed_as_it_is(
     vms = [Running(1, node.domain, 1024, 0, 1 << 20, None) for node in cloud.topology.nodes]
     monkeypatch.setattr(survey, "running", lambda: vms)
     found = listed(capsys)["collapsed"]
-    assert (found["condition"], found["running"], found["hypervisor"]) == (expected, len(vms), hypervisors.SYSTEM)
+    assert (found["condition"], found["running"], found["hypervisor"]) == (expected, len(vms), SYSTEM)
     assert (found["since"], found["owner"]) == ("2026-12-20T10:00:00Z", cloud.checkpoint.owner())
 
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.recipe import Recipe
-from halab.components.secrets import KEYS, Secrets
-from halab.components.steps import Step, StepGraph
-from halab.stack.masking import Mask
+from halab.access.masking import Mask
+from halab.components.model.secrets import KEYS, Secrets
+from halab.components.recipes.recipe import Recipe
+from halab.components.recipes.steps import Step, StepGraph
 
 SECRETS = Secrets(b"s" * 32, datetime(2026, 1, 1, tzinfo=UTC))
 RECIPE = Recipe(Path("x.sh"))

@@ -14,8 +14,8 @@ from halab.fault import watch
 from halab.fault.scenario import prepare
 from halab.fault.targets import Targets
 from halab.fault.verbs import Verbs
-from halab.stack import undo
-from halab.stack.remote import Outcome
+from halab.stack.connection import undo
+from halab.stack.connection.remote import Outcome
 from tests.pure import test_faults
 from tests.pure.standins.hypervisor import StandIn
 
@@ -41,7 +41,7 @@ def test_a_cluster_leaves_fenced_nodes_off_until_the_last_one_is_powered_on(clou
         *("controller-2: fence_to_off", "off controller-1", "controller-3: fence_to_off", "off controller-2"),
         *("on controller-2", "controller-2: fence_to_reboot", "on controller-1"),
     ]
-    assert not undo.pending(cloud.workspace)
+    assert not undo.pending(cloud.workspace.paths)
 
 
 def test_the_user_s_own_fencing_action_is_back_after_the_last_power_on(cloud: StandIn) -> None:
@@ -76,7 +76,7 @@ def test_a_power_on_waits_for_the_cluster_only_if_the_power_off_may_have_changed
         do(cloud, "off", "compute-1")
     do(cloud, "on", "compute-1")
     assert ("controller-1: fence_to_reboot" in cloud.hypervisor.done) == undone
-    assert not undo.pending(cloud.workspace)
+    assert not undo.pending(cloud.workspace.paths)
 
 
 def test_a_join_removes_only_the_cuts_of_its_node(cloud: StandIn, on_host: list[str]) -> None:
@@ -115,7 +115,7 @@ def test_up_undoes_a_stored_verb_but_the_start_of_a_scenario_does_not(cloud: Sta
     assert not cloud.node("gateway-1").power_state().runs
     undo.replay(cloud.connection)
     assert cloud.node("gateway-1").power_state().runs
-    assert not undo.pending(cloud.workspace)
+    assert not undo.pending(cloud.workspace.paths)
 
 
 def test_discarding_removes_the_host_s_filters_and_touches_no_node(
@@ -126,7 +126,7 @@ def test_discarding_removes_the_host_s_filters_and_touches_no_node(
     do(cloud, "off", "gateway-1")
     undo.discard(cloud.workspace)
     assert "ebtables-nft -X" in on_host[-1]
-    assert (cloud.hypervisor.done, undo.pending(cloud.workspace)) == (["off gateway-1"], False)
+    assert (cloud.hypervisor.done, undo.pending(cloud.workspace.paths)) == (["off gateway-1"], False)
 
 
 @pytest.mark.parametrize("verb", ["reboot", "freeze", "cut"])

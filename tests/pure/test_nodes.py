@@ -7,16 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.topology import derive
+from halab import engines
+from halab.backend import kinds as nodes
+from halab.backend.deployed import DOMAIN, Deployed
+from halab.backend.hypervisor import container
+from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.embedded.hypervisor import container
 from halab.errors import RefusedError
 from halab.fault.catalog import FAULTS
 from halab.host import probe
+from halab.host.files import write_json
 from halab.host.probe import Probe
-from halab.stack import engines, nodes
-from halab.stack.deployed import DOMAIN, Deployed
-from halab.stack.workspace import Workspace, write_json
+from halab.stack.workspace import Workspace
 
 PROJECT = Path(__file__).parents[2]
 

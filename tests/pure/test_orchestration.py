@@ -13,10 +13,10 @@ from typing import Any
 import pytest
 import yaml
 
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.secrets import Secrets
 from halab.components.services import messaging, openstack
-from halab.components.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, Service, Variant, parse
 from halab.errors import HalabError
 from halab.verify import Context, Finding

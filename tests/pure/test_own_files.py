@@ -11,14 +11,14 @@ import pytest
 import yaml
 from rich.console import Console
 
+from halab import overlay as own
 from halab.components.variant.own import Bundle, Contents
 from halab.errors import RefusedError
+from halab.overlay import bundles, note, wheels
 from halab.project import ROOT
 from halab.screen.progress import Reporter
 from halab.snapshot import host
 from halab.snapshot.key import key
-from halab.stack import own
-from halab.stack.own import bundles, note, wheels
 from halab.stack.workspace import Workspace
 from halab.up import replace
 from halab.up.options import UpOptions

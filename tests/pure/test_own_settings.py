@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 
 from halab.components.cluster import cib
+from halab.components.model.topology import Topology, derive
 from halab.components.own.node.merge import merge
 from halab.components.own.programs import as_read
 from halab.components.own.steps import wanted_in
 from halab.components.plan import plan
-from halab.components.topology import Topology, derive
 from halab.components.variant import StackError, stack_file
 from halab.components.variant.loading import described
 from halab.components.variant.own import FLAT, SECTIONED, USUAL_SECTIONS, Bundle, Contents, Setting

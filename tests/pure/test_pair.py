@@ -159,7 +159,7 @@ def test_a_campaign_resumes_only_while_the_user_s_files_are_the_same(
 
     monkeypatch.setenv("HALAB_CACHE", str(project / "cache"))
     monkeypatch.setattr("halab.compare.command._on_one_cloud", on_one_cloud)
-    monkeypatch.setattr("halab.stack.nodes.expected", lambda workspace: "lxc")
+    monkeypatch.setattr("halab.backend.kinds.expected", lambda workspace: "lxc")
     monkeypatch.setattr("halab.stack.provenance.versions", lambda workspace: {"halab": "abc"})
     assert halab(["new", "own", "--set", "roles.controller.script=setup.sh"]) == 0
     for line in ("true", "true", "sync"):

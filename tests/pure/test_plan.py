@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from halab.components import dot
+from halab.components.documents import dot
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.steps import StepGraph
-from halab.components.topology import Topology, derive
+from halab.components.recipes.steps import StepGraph
 from halab.components.variant import Membership, Role, RoleSpec, Service, load
 
 PROJECT = Path(__file__).resolve().parents[2]

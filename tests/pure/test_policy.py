@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, Variant, load, parse
 from policy.rules import RULES
 from tests.pure.conftest import PROJECT

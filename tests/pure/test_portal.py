@@ -7,9 +7,9 @@ import socket
 import pytest
 from werkzeug.test import Client
 
-from halab.stack.portal.command import ssh_command
-from halab.stack.portal.proxy import Proxy
-from halab.stack.portal.sites import sites
+from halab.access.portal.command import ssh_command
+from halab.access.portal.proxy import Proxy
+from halab.access.portal.sites import sites
 from tests.pure.test_scale import example
 
 SITES = sites(example("full"))

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from halab.components.topology import Topology
+from halab.backend import power
+from halab.backend.libvirt import opened
+from halab.backend.power import Power
+from halab.components.model.topology import Topology
 from halab.errors import HalabError
-from halab.stack import power
-from halab.stack.hypervisors import opened
-from halab.stack.power import Power
 
 URI, NODE = "test:///default", "controller-1"
 

@@ -10,16 +10,16 @@ from pathlib import Path
 import pytest
 
 from halab import image, program
-from halab.components import invocation, plugins
-from halab.components.topology import Topology
+from halab.backend.deployed import Deployed
+from halab.backend.kinds import Kind
+from halab.components.model.topology import Topology
+from halab.components.runtime import invocation, plugins
 from halab.components.variant import Hypervisor, StackError
 from halab.errors import RefusedError
 from halab.image import spec
 from halab.image.cache import FILES
 from halab.program import placement, plain
 from halab.stack import hypervisors
-from halab.stack.deployed import Deployed
-from halab.stack.nodes import Kind
 from halab.stack.workspace import Workspace
 from tests.pure.conftest import PROJECT
 

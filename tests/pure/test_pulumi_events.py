@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from halab.stack.engines.cli import events, summary
-from halab.up.progress import Progress
+from halab.engines.cli import events, summary
+from halab.up.views.progress import Progress
 
 DOMAIN = "urn:pulumi:tiny::halab::halab:lab:Lab$halab:libvirt:Machine$libvirt:index/domain:Domain::controller-3-domain"
 LOG = Path("pulumi.log")

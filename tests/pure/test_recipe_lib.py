@@ -18,8 +18,8 @@ from typing import ClassVar
 
 import pytest
 
-from halab.components import recipe as recipe_module
-from halab.components.recipe import File, Recipe
+from halab.components.recipes import recipe as recipe_module
+from halab.components.recipes.recipe import File, Recipe
 from halab.components.services import openstack
 
 LIB = Path(__file__).resolve().parents[2] / "components" / "lib.sh"
@@ -436,4 +436,4 @@ def test_a_relative_path_is_no_file_of_a_node() -> None:
 
 
 def test_the_library_is_ascii_because_one_wider_character_doubles_the_memory_of_every_script() -> None:
-    assert (Path(__file__).parents[2] / "components/lib.sh").read_bytes().isascii()
+    assert (Path(__file__).parents[2] / "components/recipes/lib.sh").read_bytes().isascii()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import load
 from halab.errors import HalabError
 from halab.recover import Database, Decision, What, carry_out

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import Role, load
 from halab.components.variant.timers import PROFILES, Profile
 from tests.released import (

@@ -8,7 +8,7 @@ from pathlib import Path
 import asyncssh
 import pytest
 
-from halab.stack.remote import Remote, RemoteError
+from halab.stack.connection.remote import Remote, RemoteError
 
 
 @pytest.mark.parametrize(

@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 
 from halab.admission import impact
+from halab.backend.hypervisor import Fence
 from halab.cli import app
 from halab.components.cluster import fencing
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import Service, load
 from halab.components.variant.loading import described
 from halab.embedded.engine.events import Summary
-from halab.embedded.hypervisor import Fence
 from halab.errors import RefusedError
 from halab.screen.progress import Callback
 from halab.stack.workspace import Workspace

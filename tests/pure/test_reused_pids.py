@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.embedded.hypervisor import leftovers
+from halab.backend.hypervisor import leftovers
 from halab.host.processes import processes_with, running
 
 

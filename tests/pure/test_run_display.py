@@ -7,7 +7,7 @@ from pathlib import Path
 
 from rich.console import Console
 
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.embedded.engine.events import (
     Event,
@@ -21,9 +21,9 @@ from halab.embedded.engine.events import (
 from halab.screen.progress import Reporter
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
-from halab.up.display import RunDisplay
-from halab.up.progress import Progress, work
 from halab.up.report import Built, tell
+from halab.up.views.display import RunDisplay
+from halab.up.views.progress import Progress, work
 
 ROOT = Path(__file__).parents[2]
 BASE = "urn:pulumi:collapsed::halab::"

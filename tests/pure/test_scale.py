@@ -9,9 +9,9 @@ import pytest
 import yaml
 
 from halab.components.cluster import fencing
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.recipe import File
-from halab.components.topology import Topology, derive
+from halab.components.recipes.recipe import File
 from halab.components.variant import CONFIG_KEY, TIERS, Membership, Role, Stack, load, parse
 from tests.pure import test_topology as rules
 from tests.pure.test_plan import chain

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from halab import status
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.errors import HalabError
 from halab.fault import scenario

@@ -14,7 +14,7 @@ from halab.cli.app import run as halab
 from halab.compare import figures, page
 from halab.compare.comparison import compare, to_keep
 from halab.compare.figures import Figures
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.fault.result import RECOVER, Result
 from halab.project import ROOT

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.secrets import FERNET, KEYS, NAMED, Secrets
+from halab.components.model.secrets import FERNET, KEYS, NAMED, Secrets
 
 MADE = datetime(2026, 1, 1, tzinfo=UTC)
 NAMES = [*KEYS, *FERNET, "KEYSTONE_ADMIN", "RABBITMQ_HALAB"]

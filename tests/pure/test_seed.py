@@ -7,9 +7,9 @@ from pathlib import Path
 
 import yaml
 
-from halab.components.secrets import Secrets
-from halab.components.seed import hosts, merge, seed
-from halab.components.topology import Topology, derive
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology, derive
+from halab.components.nodes.seed import hosts, merge, seed
 from halab.components.variant import Role, Service
 
 PROJECT = Path(__file__).resolve().parents[2]

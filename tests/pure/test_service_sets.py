@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from halab.admission import new
+from halab.components.model.topology import derive
 from halab.components.plan import plan
 from halab.components.services import keystone, swift_proxy
-from halab.components.topology import derive
 from halab.components.variant import Service, Stack, Variant, load
 from halab.project import ROOT
 

@@ -11,13 +11,13 @@ import pytest
 from halab.api import inputs
 from halab.cli.app import run
 from halab.components import arguments
+from halab.components.model.topology import derive
 from halab.components.own.paths import BY_RECIPES
-from halab.components.topology import derive
 from halab.components.variant import CONFIG_KEY, load, load_deployed, parse, stack_file
+from halab.engines import config
 from halab.errors import RefusedError
+from halab.overlay import ineffective, typed
 from halab.project import ROOT
-from halab.stack.engines import config
-from halab.stack.own import ineffective, typed
 from halab.stack.workspace import Workspace
 from tests.pure.test_many_stacks import project, written  # noqa: F401
 from tests.pure.test_own_files import own_cache, put  # noqa: F401

@@ -16,21 +16,22 @@ from typing import Any
 import pytest
 import yaml
 
-from halab.components.images import Image, ImageFile
-from halab.components.topology import derive
+from halab.components.model.images import Image, ImageFile
+from halab.components.model.topology import derive
 from halab.components.variant import CONFIG_KEY, Stack, load, parse
 from halab.embedded.engine import state as engine_state
-from halab.embedded.engine.checkpoint import Loaded
 from halab.embedded.engine.references import check_integrity
 from halab.embedded.engine.state import Resource
+from halab.embedded.engine.storage.checkpoint import Loaded
 from halab.embedded.engine.values import Ref
 from halab.errors import HalabError, RefusedError
 from halab.provider import Secret
-from halab.snapshot import disks, host, manifest, ram, save, state, store
+from halab.snapshot import host, manifest, save, state, store
 from halab.snapshot.fork import document
 from halab.snapshot.key import key
 from halab.snapshot.manifest import DamagedError, Guest, Host, Manifest
 from halab.snapshot.state import Names
+from halab.snapshot.storage import disks, ram
 from halab.snapshot.store import Snapshot
 from halab.stack import intent
 from halab.stack.intent import Intent, Phase
@@ -91,7 +92,7 @@ def test_another_image_emulator_or_kind_of_vm_is_another_key(stack: Stack) -> No
 
 def test_a_changed_recipe_is_another_key(stack: Stack, monkeypatch: pytest.MonkeyPatch) -> None:
     known = key(stack, IMAGES, HERE)
-    monkeypatch.setattr("halab.components.recipe._text", lambda path: path.read_text() + "\n# changed\n")
+    monkeypatch.setattr("halab.components.recipes.recipe._text", lambda path: path.read_text() + "\n# changed\n")
     assert key(stack, IMAGES, HERE) != known
 
 
@@ -301,32 +302,32 @@ def test_a_fencing_that_was_proven_later_is_noted_and_the_snapshot_is_whole_as_b
 
 def test_an_intent_reads_back_and_one_that_is_damaged_says_so(tmp_path: Path, stack: Stack) -> None:
     workspace = Workspace(ROOT, derive(stack), tmp_path)
-    assert intent.read(workspace) is None
+    assert intent.read(workspace.paths) is None
     one = Intent("save", "/somewhere", Phase.FREEZING, {"a": "a~1"})
-    intent.note(workspace, one)
-    assert intent.read(workspace) == one
-    intent.file(workspace).write_text("{")
+    intent.note(workspace.paths, one)
+    assert intent.read(workspace.paths) == one
+    intent.file(workspace.paths).write_text("{")
     with pytest.raises(Exception, match="halab down"):
-        intent.read(workspace)
-    intent.discard(workspace)
-    assert intent.read(workspace) is None
+        intent.read(workspace.paths)
+    intent.discard(workspace.paths)
+    assert intent.read(workspace.paths) is None
 
 
 def test_a_restore_clears_away_a_dead_save_and_a_fork_that_is_not_done_stays_one(tmp_path: Path, stack: Stack) -> None:
     workspace = Workspace(ROOT, derive(stack), tmp_path)
     written = tmp_path / "written"
     written.mkdir()
-    intent.note(workspace, Intent("save", str(written), Phase.FREEZING, {"a": "a~1"}))
+    intent.note(workspace.paths, Intent("save", str(written), Phase.FREEZING, {"a": "a~1"}))
     restore = Intent("restore", "/somewhere", Phase.RETURNING, {"a": "a~1"})
     intent.begin(workspace, restore)
-    assert intent.read(workspace) == restore
+    assert intent.read(workspace.paths) == restore
     assert not written.exists()
     fork = replace(restore, made="/stacks/Pulumi.mine.yaml")
-    intent.note(workspace, fork)
+    intent.note(workspace.paths, fork)
     intent.begin(workspace, restore)
-    assert intent.read(workspace) == fork
-    assert intent.discard(workspace) == fork.made
-    assert intent.read(workspace) is None
+    assert intent.read(workspace.paths) == fork
+    assert intent.discard(workspace.paths) == fork.made
+    assert intent.read(workspace.paths) is None
 
 
 # The store.

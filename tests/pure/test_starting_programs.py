@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from halab import children
-from halab.components.topology import derive
+from halab.access import ssh
+from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.stack import ssh
 from halab.stack.keys import Keys
 from halab.stack.provenance import versions
 from halab.stack.workspace import Workspace

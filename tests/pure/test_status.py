@@ -17,16 +17,17 @@ import pytest
 from rich.console import Console
 
 from halab import status
-from halab.components.recipe import PLAIN_CLIENTS
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
+from halab.components.recipes.recipe import PLAIN_CLIENTS
 from halab.components.variant import Service, load
-from halab.stack.remote import RemoteError
-from halab.status import Health, NodeAnswer, Reason, Report, ServiceLine, Trouble, clusters, crm, failures
+from halab.stack.connection.remote import RemoteError
+from halab.status import Health, NodeAnswer, Reason, Report, ServiceLine, Trouble, failures
 from halab.status.advice import next_command
 from halab.status.answers import CloudAnswer, Reply
+from halab.status.assessment import clusters, crm
 from halab.status.display import screen
 from halab.status.document import document
-from halab.status.script import UNITS, script, sections
+from halab.status.polling.script import UNITS, script, sections
 from tests.pure.status_answers import OFF, ROOT, SILENT, change, crm_mon, edit, healthy, reply, shipped
 
 Answers = dict[str, NodeAnswer]

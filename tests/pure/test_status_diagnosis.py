@@ -17,16 +17,17 @@ from typing import Any
 import pytest
 
 from halab import status
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.secrets import Secrets
-from halab.components.topology import Topology, derive
 from halab.components.variant import Membership, load
-from halab.stack.remote import Outcome, RemoteError
-from halab.status import NodeAnswer, Reason, Report, diagnosis, errors, pacing, waiting
+from halab.stack.connection.remote import Outcome, RemoteError
+from halab.status import NodeAnswer, Reason, Report, diagnosis, errors, waiting
 from halab.status.advice import next_command
 from halab.status.answers import Reply
 from halab.status.document import document
 from halab.status.model import Diagnosis, UnitError
+from halab.status.polling import pacing
 from tests.pure.status_answers import OFF, ROOT, change, edit, healthy, reply
 from tests.pure.test_status import render
 

@@ -9,16 +9,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.errors import HalabError
+from halab.stack.connection.remote import RemoteError
 from halab.stack.keys import Keys
-from halab.stack.remote import RemoteError
 from halab.stack.workspace import Workspace
-from halab.status import NodeAnswer, Reason, Report, Trouble, command, pacing
+from halab.status import NodeAnswer, Reason, Report, Trouble, command
 from halab.status.answers import Reply
-from halab.status.pacing import patience, pause
-from halab.status.poll import Poll, gentle_spacing, stretched
+from halab.status.polling import pacing
+from halab.status.polling.pacing import patience, pause
+from halab.status.polling.poll import Poll, gentle_spacing, stretched
 from tests.pure.status_answers import ROOT
 
 ANSWERED, SILENT = NodeAnswer("running", {"up": "7"}), NodeAnswer("running", problem="no answer in time")

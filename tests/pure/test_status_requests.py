@@ -13,15 +13,16 @@ from typing import Any
 
 import pytest
 
-from halab.components.secrets import Secrets
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology
 from halab.components.services.openstack import Api
-from halab.components.topology import Topology
 from halab.components.variant import Service
-from halab.stack.account import Login
-from halab.status import Reason, apis, brokers, clients
+from halab.stack.connection.account import Login
+from halab.status import Reason
 from halab.status.answers import Reply
-from halab.status.poll import request_timeout
-from halab.status.session import Session
+from halab.status.polling import apis, brokers, clients
+from halab.status.polling.poll import request_timeout
+from halab.status.polling.session import Session
 from tests.pure.status_answers import shipped
 
 HOST = "127.0.0.1"

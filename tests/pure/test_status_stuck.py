@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.project import ROOT
-from halab.status import assess, stuck
+from halab.status import assess
 from halab.status.advice import next_command
 from halab.status.answers import NodeAnswer
+from halab.status.assessment import stuck
 from halab.status.model import Reason, Stuck
 
 

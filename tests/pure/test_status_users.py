@@ -12,14 +12,15 @@ from typing import Any
 import pytest
 
 from halab import status
+from halab.components.model.topology import Topology
 from halab.components.services import keystone, openstack
 from halab.components.services.openstack import Api
-from halab.components.topology import Topology
-from halab.stack.account import Login
-from halab.status import Health, Reason, Report, apis, brokers, catalog, clients
+from halab.stack.connection.account import Login
+from halab.status import Health, Reason, Report
 from halab.status.advice import next_command
 from halab.status.answers import CloudAnswer, Reply
-from halab.status.session import Session
+from halab.status.polling import apis, brokers, catalog, clients
+from halab.status.polling.session import Session
 from tests.pure.status_answers import healthy, reply, shipped
 
 FIRST, SECOND, THIRD = CONTROLLERS = ("controller-1", "controller-2", "controller-3")

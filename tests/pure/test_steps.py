@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.recipe import File, Recipe
-from halab.components.steps import GraphError, Step, StepGraph, merge, on
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import GraphError, Step, StepGraph, merge, on
 
 RECIPE = Recipe(Path("/nowhere/disk.sh"))
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from lxml import etree
 
-from halab.components.stylesheet import stylesheet
+from halab.components.nodes.stylesheet import stylesheet
 
 DOMAIN = """
 <domain type="{kind}">

@@ -13,11 +13,11 @@ from typing import Any
 import pytest
 import yaml
 
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.secrets import Secrets
 from halab.components.services import messaging
 from halab.components.services.openstack import AODH, GLANCE, GNOCCHI, KEYSTONE
-from halab.components.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, Service, Variant, parse
 from halab.verify import Finding
 from halab.verify.checks import telemetry

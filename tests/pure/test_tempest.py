@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 from lxml import etree
 
-from halab.components.secrets import Secrets
-from halab.components.topology import Topology
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology
 from halab.errors import RefusedError
-from halab.stack.account import Login
+from halab.stack.connection.account import Login
 from halab.verify import command
 from halab.verify.checks import CHECKS
 from halab.verify.report import Finding, Report, Status, TempestResult

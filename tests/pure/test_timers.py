@@ -8,16 +8,16 @@ from pathlib import Path
 
 import pytest
 
+from halab.admission import starved
 from halab.components.cluster import cib, fencing, survivors
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import managed, plan
 from halab.components.services import messaging
-from halab.components.topology import Topology, derive
 from halab.components.variant import Timers, load
 from halab.components.variant.timers import PROFILES, Profile
 from halab.errors import RefusedError
 from halab.fault import experiment
 from halab.host import starvation
-from halab.stack import starved
 from halab.stack.workspace import Workspace
 
 ROOT = Path(__file__).parents[2]

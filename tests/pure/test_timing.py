@@ -9,7 +9,7 @@ import pytest
 from rich.console import Console
 
 from halab.stack.timing import CpuTime, History, RunTimes, StepTime, dependencies, spent
-from halab.up.times import times
+from halab.up.views.times import times
 
 PREFIX = "urn:pulumi:s::halab::halab:lab:Lab$command:remote:Command::"
 

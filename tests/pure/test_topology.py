@@ -8,7 +8,7 @@ from uuid import UUID
 
 import pytest
 
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import Role, Stack, load
 
 PROJECT = Path(__file__).resolve().parents[2]

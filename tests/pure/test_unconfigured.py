@@ -6,11 +6,11 @@ import pytest
 import yaml
 
 from halab.admission import new
-from halab.components.topology import derive
+from halab.backend.network.claims import Taken
+from halab.components.model.topology import derive
 from halab.components.variant import StackError, load, parse
 from halab.program import unconfigured
 from halab.project import ROOT
-from halab.stack.claims import Taken
 
 SALT = "encryptionsalt: v1:abc\n"
 

@@ -16,14 +16,14 @@ import pytest
 
 from halab import Cloud
 from halab.admission import admission
+from halab.backend.hypervisor.paths import EMBEDDED
 from halab.cli.app import run
 from halab.embedded.engine.errors import LockedError
-from halab.embedded.engine.lock import Lock
+from halab.embedded.engine.storage.lock import Lock
 from halab.errors import DONE, HalabError
 from halab.fault import experiment, result
-from halab.fault.entry import Entry
+from halab.fault.catalog.entry import Entry
 from halab.stack import hypervisors
-from halab.stack.claims import EMBEDDED
 from halab.stack.workspace import Workspace
 from tests.pure.conftest import PROJECT
 

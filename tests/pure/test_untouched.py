@@ -9,15 +9,15 @@ from types import SimpleNamespace
 
 import pytest
 
+from halab.access import console, env, ssh
 from halab.admission import admission, tags
-from halab.components.topology import Topology
+from halab.backend.power import Power
+from halab.components.model.topology import Topology
 from halab.screen.progress import Callback
 from halab.snapshot import golden, save
 from halab.snapshot.store import Snapshot
-from halab.stack import console, env, ssh
 from halab.stack.hypervisors import Choice
 from halab.stack.keys import Keys
-from halab.stack.power import Power
 from halab.stack.workspace import Workspace
 from halab.up import down
 

@@ -11,9 +11,9 @@ import pytest
 import yaml
 
 from halab.components.cluster import cib
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import managed
 from halab.components.services import PARTS
-from halab.components.topology import Topology, derive
 from halab.components.variant import (
     HOMES,
     MANAGEABLE,

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load_deployed
 from halab.project import ROOT
 from halab.stack.workspace import Workspace

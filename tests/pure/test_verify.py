@@ -14,8 +14,8 @@ import pytest
 from lxml import etree
 
 from halab.components.cluster.fencing import targets
-from halab.components.secrets import Secrets
-from halab.components.topology import Topology, derive
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import load
 from halab.errors import RefusedError
 from halab.screen.progress import Callback, Progress

@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
-from halab.components.secrets import Secrets
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology, derive
 from halab.components.services.keystone import ADMIN, MEMBER_PROJECT
-from halab.components.topology import Topology, derive
 from halab.components.variant import load
 from halab.status.model import Health, Member, Reason
 from halab.status.model import Report as HealthReport

@@ -14,9 +14,9 @@ from urllib.parse import parse_qs
 
 import pytest
 
-from halab.components.secrets import Secrets
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology
 from halab.components.services import horizon
-from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.verify import Context, Finding
 from halab.verify.checks.dashboard import login

@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from halab.components.secrets import Secrets
+from halab.components.model.secrets import Secrets
 from halab.components.services.openstack import KEYSTONE
 from halab.components.variant import Service
 from halab.verify import Context, Finding

@@ -5,8 +5,8 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from halab.components.topology import Topology
-from halab.stack.remote import RemoteError
+from halab.components.model.topology import Topology
+from halab.stack.connection.remote import RemoteError
 from halab.verify import speed
 
 SILENT = RemoteError("controller-1", "no answer")

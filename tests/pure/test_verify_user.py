@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from halab.components.secrets import Secrets
+from halab.components.model.secrets import Secrets
 from halab.components.services.openstack import KEYSTONE, NOVA
 from halab.verify.client import Refused, User
 from halab.verify.context import Context, Response

@@ -8,8 +8,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from halab.status import NodeAnswer, Reason, Report, pacing, waiting
+from halab.status import NodeAnswer, Reason, Report, waiting
 from halab.status.model import Trouble
+from halab.status.polling import pacing
 
 Course = Callable[[float], tuple[Reason, ...]]
 

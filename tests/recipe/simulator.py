@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from xml.etree import ElementTree as ET
 
-from halab.components.topology import Cluster, Topology
+from halab.components.model.topology import Cluster, Topology
 from tests.recipe.test_cib import SIMULATE, live
 
 #: Transitions until a whole cloud has started; the simulation says when there is nothing left to do.

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from halab.components.cluster import constraints
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import managed, plan
 from halab.components.services import openstack
-from halab.components.topology import Topology, derive
 from halab.components.variant import CacheScope, Service, load
 
 PROJECT = Path(__file__).resolve().parents[2]

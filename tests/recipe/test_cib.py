@@ -14,8 +14,8 @@ import pytest
 import yaml
 
 from halab.components.cluster import cib, corosync, fencing
+from halab.components.model.topology import Cluster, Topology, derive
 from halab.components.plan import managed, plan
-from halab.components.topology import Cluster, Topology, derive
 from halab.components.variant import CONFIG_KEY, Role, Service, Stack, Variant, load, parse
 from tests.pure.test_scale import example
 

@@ -11,8 +11,8 @@ from xml.etree import ElementTree as ET
 import pytest
 
 from halab.components.cluster import cib
+from halab.components.model.topology import Cluster, Topology, derive
 from halab.components.plan import managed
-from halab.components.topology import Cluster, Topology, derive
 from halab.components.variant import Service, load
 from halab.up.fence_proof import IDLE
 from tests.recipe.simulator import Simulation

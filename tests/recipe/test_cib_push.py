@@ -14,8 +14,8 @@ import pytest
 
 from halab.components.cluster import cib
 from halab.components.cluster.files import cib_merge
+from halab.components.model.topology import Cluster, Topology, derive
 from halab.components.plan import managed
-from halab.components.topology import Cluster, Topology, derive
 from halab.components.variant import Role, load
 from halab.up import resets
 from tests.recipe.test_cib import every_cluster, newest_schema

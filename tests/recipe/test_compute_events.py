@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from tests.recipe.test_rebuild import PROJECT, TOOL, Witness, witness
 

@@ -18,7 +18,7 @@ from typing import Any
 
 import pytest
 
-from halab.components.secrets import CONSOLE_PEM, OVN_PEM, Secrets
+from halab.components.model.secrets import CONSOLE_PEM, OVN_PEM, Secrets
 from halab.verify import Context
 from halab.verify.checks.vnc import screen
 from halab.verify.context import Response
@@ -27,7 +27,7 @@ from tests.pure.test_scale import example
 PROJECT = Path(__file__).resolve().parents[2]
 QEMU = shutil.which("qemu-system-x86_64")
 _SECRETS = Secrets(bytes(range(32)), datetime(2026, 1, 1, tzinfo=UTC))
-#: files/pem.sh with what components/lib.sh would do on a node.
+#: files/pem.sh with what components/recipes/lib.sh would do on a node.
 _PLACE = """set -eu
 secret_file() { [ "$1" = CONSOLE_PEM ]; printf %s "$VALUE" | base64 -d >"$2"; }
 put_file() { cat >"$1"; }

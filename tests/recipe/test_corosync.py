@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from halab.components.cluster import corosync
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import Variant, load
 
 PROJECT = Path(__file__).resolve().parents[2]

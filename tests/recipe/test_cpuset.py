@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.embedded.hypervisor import container
+from halab.backend.hypervisor import container
 
 SCRIPT = Path(container.__file__).with_name("cpuset.sh")
 

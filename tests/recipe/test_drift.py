@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.recipe import File, Recipe
-from halab.components.steps import Step, StepGraph
-from halab.components.topology import Topology, derive
+from halab.components.model.topology import Topology, derive
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, StepGraph
 from halab.components.variant import load
 from halab.status.drift import Difference, compare, facts
 from halab.status.drift.facts import Facts

@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from halab.components.secrets import Secrets
+from halab.components.model.secrets import Secrets
 from halab.components.services import evacuator as service
 from halab.components.services.files import evacuator
 from tests.recipe.test_cib import needs_pacemaker

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from halab.components.model.topology import Topology, derive
 from halab.components.services import gateway, haproxy, nova_novncproxy, openstack
-from halab.components.topology import Topology, derive
 from halab.components.variant import OPENABLE, Service, Variant, load
 from tests.pure.test_scale import example
 

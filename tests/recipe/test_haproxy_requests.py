@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
+from halab.components.model.topology import derive
 from halab.components.services import haproxy, openstack
-from halab.components.topology import derive
 from halab.components.variant import Timers, load
 from halab.components.variant.timers import Profile
 from halab.host.waiting import wait_for

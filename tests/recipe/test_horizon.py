@@ -17,10 +17,10 @@ from typing import Any
 import pytest
 import yaml
 
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.recipe import File
+from halab.components.recipes.recipe import File
 from halab.components.services import gateway, horizon
-from halab.components.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, Role, Service, Variant, VipLayout, load, parse
 
 PROJECT = Path(__file__).resolve().parents[2]

@@ -14,9 +14,9 @@ import pytest
 from cryptography.fernet import Fernet
 
 from halab.components.bootstrap import secret_values, secrets_file
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import derive
 from halab.components.plan import plan
-from halab.components.secrets import Secrets
-from halab.components.topology import derive
 from halab.components.variant import Service, load
 from tests.recipe.test_rebuild import PROJECT, Witness
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from halab.components.model.topology import derive
 from halab.components.plan import plan
-from halab.components.topology import derive
 from halab.components.variant import Service, Variant, load
 
 PROJECT = Path(__file__).resolve().parents[2]

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.secrets import OVN_PEM, Secrets
+from halab.components.model.secrets import OVN_PEM, Secrets
 
 RECIPE = Path(__file__).resolve().parents[2] / "components" / "services" / "ovn.sh"
 SCHEMAS = "/usr/share/ovn"

@@ -14,9 +14,9 @@ import pytest
 
 from halab.components.own.steps import wanted_in
 from halab.components.plan import plan
+from halab.overlay import bundles, wheels
+from halab.overlay.bundles import Entry
 from halab.project import ROOT
-from halab.stack.own import bundles, wheels
-from halab.stack.own.bundles import Entry
 from tests import released
 from tests.pure.test_own_files import own_cache, put, wheel  # noqa: F401
 from tests.pure.test_own_settings import DEBUG, having

@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.recipe import PLAIN_CLIENTS
+from halab.components.recipes.recipe import PLAIN_CLIENTS
 from halab.components.services import galera
-from halab.stack.remote import Outcome, Remote
+from halab.stack.connection.remote import Outcome, Remote
 
 ROOT = Path(__file__).parents[2]
 VARIABLES = ("MYSQL_HOST", "RABBITMQ_NODENAME", "OS_CLOUD", "CEPH_ARGS", "CIB_shadow", "https_proxy", "ALL_PROXY")

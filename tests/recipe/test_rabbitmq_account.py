@@ -9,8 +9,8 @@ from collections.abc import Iterator
 import pytest
 from amqp.serialization import loads  # type: ignore[import-untyped]
 
+from halab.components.model.topology import derive
 from halab.components.services import rabbitmq
-from halab.components.topology import derive
 from halab.components.variant import load
 from tests.recipe.stand_in import answering
 from tests.recipe.test_cib import PROJECT

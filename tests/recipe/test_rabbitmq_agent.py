@@ -16,8 +16,8 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
+from halab.components.model.topology import derive
 from halab.components.services import rabbitmq
-from halab.components.topology import derive
 from halab.components.variant import load
 from tests.recipe.stand_in import answering, speak_amqp
 from tests.recipe.test_rebuild import silent_port

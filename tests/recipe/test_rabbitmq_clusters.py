@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 from tests.recipe.test_rebuild import PROJECT, Witness, witness
 

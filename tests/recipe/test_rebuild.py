@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.topology import Topology, derive
 from halab.components.variant import load
 from tests.recipe.stand_in import answering, reserved
 

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import managed, plan
 from halab.components.services import galera, rabbitmq
-from halab.components.topology import Topology, derive
 from halab.components.variant import Service, Variant, load
 from tests.recipe.simulator import Simulation
 from tests.recipe.test_cib import PROJECT, live, needs_pacemaker, sized

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from halab.components.plan import plan
-from halab.components.steps import Step
+from halab.components.recipes.steps import Step
 from tests.pure.test_scale import example
 from tests.recipe.test_rebuild import Witness
 

@@ -18,11 +18,11 @@ from pathlib import Path
 
 import pytest
 
-from halab.components.recipe import File
-from halab.components.secrets import Secrets
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology, derive
+from halab.components.recipes.recipe import File
+from halab.components.recipes.steps import Step
 from halab.components.services import PARTS, galera, glance, haproxy, nfs, nova_compute
-from halab.components.steps import Step
-from halab.components.topology import Topology, derive
 from halab.components.variant import Service, Variant, load
 from tests.pure.test_scale import example
 

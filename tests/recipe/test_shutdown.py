@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 from halab.components.cluster import cib, shutdown
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 
 PROJECT = Path(__file__).resolve().parents[2]

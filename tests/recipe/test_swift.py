@@ -15,9 +15,9 @@ from typing import Any
 
 import pytest
 
+from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
 from halab.components.services import swift_storage
-from halab.components.topology import Topology, derive
 from halab.components.variant import Role, Service
 from tests.pure.test_scale import example
 

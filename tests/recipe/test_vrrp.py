@@ -19,8 +19,8 @@ from typing import TypeVar
 
 import pytest
 
+from halab.components.model.topology import derive
 from halab.components.services import haproxy, keepalived
-from halab.components.topology import derive
 from halab.components.variant import load
 
 pytestmark = pytest.mark.thorough

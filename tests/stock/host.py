@@ -22,7 +22,13 @@ from tests import snippets
 
 HERE = Path(__file__).parent
 #: What decides the packages and the Python environment that the tree has.
-_SOURCES = ("tests/stock/install.sh", "halab", "pyproject.toml", "requirements.lock", "src/halab/host/requirements.py")
+_SOURCES = (
+    "tests/stock/install.sh",
+    "halab",
+    "pyproject.toml",
+    "requirements.lock",
+    "src/halab/host/packages/requirements.py",
+)
 #: AMD's SVM gives the host a /dev/kvm of its own.
 _CPU = "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,+sha-ni"
 _KERNEL = "root=/dev/vda rw console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0 tsc=reliable"

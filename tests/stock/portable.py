@@ -4,12 +4,12 @@ import json
 from pathlib import Path
 
 from halab import Cloud
-from halab.embedded.engine.checkpoint import Sealer, Store
-from halab.embedded.engine.cipher import Cipher
+from halab.backend import startup
 from halab.embedded.engine.state import Resource
+from halab.embedded.engine.storage.checkpoint import Sealer, Store
+from halab.embedded.engine.storage.cipher import Cipher
 from halab.project import ROOT
 from halab.snapshot import store
-from halab.stack import startup
 from tests.stock import scenarios
 
 TEXT = (ROOT / "stacks/Pulumi.cloned.yaml").read_text()

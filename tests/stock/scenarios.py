@@ -15,16 +15,20 @@ from pathlib import Path
 from typing import Any
 
 from halab import children
+from halab.access.console import log_file
+from halab.backend import startup
+from halab.backend.hypervisor import Hypervisor
+from halab.backend.hypervisor.paths import state_folder
+from halab.backend.power import Power
 from halab.cli.options import reporter
-from halab.components.definition import POOLS, define
-from halab.components.identity import object_uuid
-from halab.components.images import Image, ImageFile, Tree
-from halab.components.seed import seed
-from halab.components.stylesheet import stylesheet
-from halab.components.topology import derive
+from halab.components.model.identity import object_uuid
+from halab.components.model.images import Image, ImageFile, Tree
+from halab.components.model.topology import derive
+from halab.components.nodes.definition import POOLS, define
+from halab.components.nodes.seed import seed
+from halab.components.nodes.stylesheet import stylesheet
 from halab.components.variant import load
-from halab.embedded.hypervisor import Hypervisor
-from halab.embedded.hypervisor.paths import state_folder
+from halab.components.variant.hosts import SYSTEM
 from halab.embedded.providers.libvirt import LibvirtProvider
 from halab.host import probe
 from halab.host.processes import Process
@@ -32,10 +36,8 @@ from halab.host.waiting import wait_for
 from halab.project import ROOT
 from halab.provider import Call
 from halab.snapshot.site import Site
-from halab.stack import hypervisors, startup
-from halab.stack.console import log_file
+from halab.stack import hypervisors
 from halab.stack.keys import Keys
-from halab.stack.power import Power
 from halab.stack.workspace import Workspace
 from halab.up import down
 from tests.engine import egress_router
@@ -241,7 +243,7 @@ def embedded_vm() -> dict[str, Any]:
 
 def system_vm() -> dict[str, Any]:
     seen: dict[str, Any] = {"folder for MACs before": Path("/var/lib/libvirt/dnsmasq").exists()}
-    cloud = start_vm("system", hypervisors.SYSTEM)
+    cloud = start_vm("system", SYSTEM)
     seen |= {"speaks": speaks(cloud), "label": label(*pids("-f", f"guest={cloud.node.domain}"))}
     return seen | {"left": cloud.down()}
 

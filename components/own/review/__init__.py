@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from halab.components.model.topology import Topology
 from halab.components.own.programs import programs
 from halab.components.own.review import haproxy, keepalived, options, timers
 from halab.components.own.review.target import Target
 from halab.components.plan import plan
-from halab.components.topology import Topology
 
 
 def refusals(topology: Topology) -> list[str]:

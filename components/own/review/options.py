@@ -6,12 +6,13 @@ import ast
 import re
 from collections.abc import Iterator
 
+from halab import debug
+from halab.components.model.topology import Topology
 from halab.components.own.node import ini, list_options, memcached
 from halab.components.own.node.lines import switch, texts
 from halab.components.own.review.target import Target, has_several, no_such_section, one_value_needed
 from halab.components.services.ceph import osd_id
 from halab.components.services.rbd import ACCOUNTS
-from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.components.variant.own import Setting
 from halab.components.variant.problems import nearest, shown
@@ -86,6 +87,7 @@ def _is_python(text: str) -> bool:
     try:
         return isinstance(ast.literal_eval(text), tuple | list | dict | set | None)
     except (ValueError, SyntaxError, TypeError, MemoryError, RecursionError):
+        debug.handled()
         return False
 
 

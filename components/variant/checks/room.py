@@ -10,7 +10,7 @@ from halab.components.variant.model import Membership, RoleSpec, Service, Stack
 
 #: MiB that an idle node has in use without its services, and what a cluster's member has more.
 _BASE, _MEMBER = 195, 205
-#: First gateway's place in the outer network, and the length of the network that `auto` gives (components/topology.py).
+#: The first gateway's place in the outer network, and the length of the network that `auto` gives (model/topology.py).
 OUTER_FIRST, OUTER_LENGTH = 10, 24
 
 

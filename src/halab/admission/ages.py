@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from datetime import UTC, datetime
 
+from halab import debug
 from halab.errors import RefusedError
 
 _AGE = re.compile(r"([0-9]+)([mhdw])")
@@ -34,5 +35,6 @@ def since(begun: str, now: datetime) -> float | None:
     try:
         at = datetime.fromisoformat(begun)
     except ValueError:
+        debug.handled()
         return None
     return max(0.0, (now - (at if at.tzinfo else at.replace(tzinfo=UTC))).total_seconds())

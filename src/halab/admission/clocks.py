@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import combinations
 
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.components.variant import Service
 from halab.host.doctor import Check, Verdict
 

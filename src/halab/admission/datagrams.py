@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import permutations
 
-from halab.components.hosts import Attachment
+from halab.backend.hosts.probe import Probe
+from halab.components.documents.hosts import Attachment
 from halab.host.doctor import Check, Verdict
-from halab.stack.hosts.probe import Probe
+from halab.host.waiting import Wait
 
 #: Seconds for which datagrams are repeated, and between two of them.
 _PATIENCE, _PAUSE = 2.0, 0.02
@@ -52,12 +52,12 @@ def _own_obstacle(source: Attachment, target: Attachment, facts: _FactsByHost) -
 
 def _dropped(directions: Sequence[_Direction]) -> list[_Direction]:
     awaited = list(directions)
-    deadline = time.monotonic() + _PATIENCE
+    wait = Wait("datagrams between the lab hosts", interval=_PAUSE)
     rounds = 0
-    while awaited and (rounds < _FEWEST_ROUNDS or time.monotonic() < deadline):
+    while awaited and (rounds < _FEWEST_ROUNDS or wait.elapsed < _PATIENCE):
         for sender, receiver in awaited:
             sender.send(receiver.machine.address)
-        time.sleep(_PAUSE)
+        wait.again(f"{len(awaited)} directions are silent")
         awaited = [(sender, receiver) for sender, receiver in awaited if not _has_arrived(sender, receiver)]
         rounds += 1
     return awaited

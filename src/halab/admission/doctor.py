@@ -5,22 +5,26 @@ from __future__ import annotations
 import json
 import os
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from pathlib import Path
 
 from rich.console import Console, RenderableType
 from rich.text import Text
 
-from halab.admission import admission, hosts, needs, sharing
-from halab.embedded.hypervisor import INSIDE_POOL
+from halab import engines
+from halab.admission import admission, hosts, needs, sharing, starved
+from halab.backend.interface import Backend
+from halab.debug import ignoring
 from halab.errors import DONE, REFUSED, RefusedError
 from halab.host import budget, pulumi_cli
 from halab.host import doctor as host
-from halab.host import install as installer
 from halab.host.doctor import Check, Demand, Verdict
+from halab.host.packages import install as installer
+from halab.host.packages.requirements import Need
 from halab.provider import ProviderError
 from halab.screen import text
 from halab.screen.model import table
-from halab.stack import engines, hypervisors, starved
+from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
 
 _ROOM = frozenset({"memory", "cgroup", "disk"})
@@ -31,11 +35,10 @@ _STYLES = {Verdict.OK: "green", Verdict.WARN: "yellow", Verdict.FAIL: "bold red"
 
 def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int:
     console = text.console(error=as_json)
-    embedded = _embedded(workspace)
     if install or yes:
-        packages(workspace, True, yes, console, egress=True)
+        packages((Need.ALWAYS, Need.EMBEDDED, Need.EGRESS), workspace.state, yes, console)
         _pulumi(yes, console)
-    about_host = host.examine(demand(workspace, embedded))
+    about_host = host.examine(demand(_backend(workspace)))
     supported = not host.failed(about_host[:1])
     danger = starved.check(workspace.topology)
     about_stack = [*needs.rows(workspace), *_beside_others(workspace), *filter(None, [danger])] if supported else []
@@ -61,18 +64,18 @@ def _row(about: str, check: Check) -> dict[str, str]:
     return {"about": about, "name": check.name, "verdict": check.verdict, "seen": check.seen, "mend": check.fix}
 
 
-def require(workspace: Workspace, hypervisor: hypervisors.Choice, install: bool, console: Console) -> None:
+def require(backend: Backend, install: bool, console: Console, *, is_first_up: bool) -> None:
     """Print what is not as it should be; with `install`, say what is missing and install it.
 
     Raises RefusedError where the stack could not run.
     """
+    wanted = demand(backend)
     if install:
-        packages(workspace, hypervisor.embedded, True, console)
-    checks = host.examine(demand(workspace, hypervisor.embedded))
+        packages(wanted.needs, wanted.state, True, console)
+    checks = host.examine(wanted)
     if unsupported := [check for check in host.failed(checks) if check.name == "system"]:
         raise RefusedError(f"this system is {unsupported[0].seen}; add --no-doctor to try anyway")
-    first = not workspace.checkpoint.exists()
-    if first:
+    if is_first_up:
         for check in checks:
             # up itself says what its nodes are without KVM
             if check.verdict is Verdict.WARN and check.name != "KVM":
@@ -93,27 +96,27 @@ def _short(text: str, limit: int = 100) -> str:
 def _beside_others(workspace: Workspace) -> list[Check]:
     """What would stand against an up, of the other stacks on this host and of its networks."""
     try:
-        at = hypervisors.choose(workspace).name
-        found = admission.look(workspace, at, admission.emulates(workspace))
+        backend = hypervisors.expected(workspace)
+        found = admission.look(workspace, backend)
     except (RefusedError, ProviderError) as error:
         return [Check("other stacks", Verdict.FAIL, str(error), "see above")]
-    bad = [Check("networks and names", Verdict.FAIL, line, "./halab list") for line in found.clashes]
+    bad = [Check("networks and names", Verdict.FAIL, clash.text, "./halab list") for clash in found.clashes]
     bad += [Check("room", Verdict.FAIL, line, "./halab prune, or up --overcommit") for line in found.shortages]
-    shared = () if at == hypervisors.EMBEDDED else sharing.checks(workspace, at, engines.choose("auto").name)
+    shared = sharing.checks(backend, engines.choose("auto", backend.kind).name)
     return [*shared, *(bad or [Check("other stacks", Verdict.OK, "there is no conflict")])]
 
 
-def demand(workspace: Workspace, embedded: bool) -> Demand:
-    """What the stack asks of the host. A disk's size is its upper limit; the allowance is what a node writes."""
-    nodes = workspace.topology.local.nodes
-    images = 2 * len({node.image for node in nodes})
+def demand(backend: Backend) -> Demand:
+    """What the cloud asks of the host. Its disks count with what they are expected to grow to, not with their size."""
+    topology = backend.topology.local
+    images = 2 * len({node.image for node in topology.nodes})
+    egress = (Need.EGRESS,) if topology.stack.networks.egress else ()
     return Demand(
-        memory=budget.memory(workspace.topology.local, admission.emulates(workspace)),
-        disk=images + budget.gib(sum(map(budget.allowance, nodes))),
-        embedded=embedded,
-        state=workspace.state,
-        disks=workspace.paths.pool if embedded else INSIDE_POOL,
-        egress=workspace.topology.stack.networks.egress,
+        memory=backend.kind.memory(topology),
+        disk=images + budget.gib(sum(map(budget.allowance, topology.nodes))),
+        needs=(*backend.host_needs, *egress),
+        state=backend.paths.state,
+        disks=backend.pool_folder.parent,
     )
 
 
@@ -125,23 +128,23 @@ def findings(checks: Iterable[Check]) -> RenderableType:
     return made
 
 
-def _embedded(workspace: Workspace) -> bool:
-    try:
-        return hypervisors.choose(workspace).embedded
-    except RefusedError:
-        return True
+def _backend(workspace: Workspace) -> Backend:
+    """The stack's backend, even if this user cannot have it: the checks then say why."""
+    with ignoring(RefusedError):
+        return hypervisors.expected(workspace)
+    return hypervisors.recorded(workspace)
 
 
-def packages(workspace: Workspace, embedded: bool, yes: bool, console: Console, *, egress: bool = False) -> None:
-    """Install what is missing, after asking unless `yes`; with `egress` also what any stack needs for that.
+def packages(needs: Sequence[Need], state: Path, yes: bool, console: Console) -> None:
+    """Install what is missing for these needs, after asking unless `yes`. The log goes into the folder `state`.
 
     Does nothing except as root on a known release. Raises InstallError.
     """
-    lacking = host.lacks(embedded, egress=egress or workspace.topology.stack.networks.egress)
+    lacking = host.lacks(needs)
     release = host.release()
     if not lacking or release is None or os.geteuid() != 0:
         return
-    log = workspace.state / "log" / "install.log"
+    log = state / "log" / "install.log"
     lines = installer.plan(lacking, release, log)
     console.print("this host lacks packages:")
     for line in lines:

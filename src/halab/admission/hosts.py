@@ -10,18 +10,20 @@ from dataclasses import dataclass, replace
 from ipaddress import IPv4Network
 
 from halab.admission import clocks, datagrams, sharing
-from halab.components import bmc, hosts
-from halab.components.hosts import Attachment
-from halab.components.topology import Topology
+from halab.backend import objects
+from halab.backend.deployed import Deployed
+from halab.backend.hosts import attachment, ipmi, probe, shell
+from halab.components.documents import hosts
+from halab.components.documents.hosts import Attachment
+from halab.components.model import bmc
+from halab.components.model.topology import Topology
 from halab.components.variant import LabHost, Service
 from halab.embedded.providers.libvirt.ssh import login
 from halab.errors import HalabError, RefusedError
 from halab.host import budget, firewall
 from halab.host.doctor import Check, Verdict, failed
 from halab.provider import ProviderError
-from halab.stack import nodes, objects
-from halab.stack.deployed import Deployed
-from halab.stack.hosts import attachment, ipmi, probe, shell
+from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
 
 #: The Debian package of each program that a host needs.
@@ -52,7 +54,7 @@ def checks(workspace: Workspace, deployed: Deployed | None = None) -> list[Check
     topology = workspace.topology
     if not topology.stack.hosts:
         return []
-    owner = objects.Owner.of(workspace, deployed)
+    owner = hypervisors.owner_of(workspace, deployed)
     seen = shell.each(lambda machine: _look(workspace, machine, owner), hosts.attachments(topology))
     found = [check for one in seen for check in one.checks]
     usable = [one.machine for one in seen if one.facts is not None and "ping" not in one.facts["missing"]]
@@ -89,7 +91,7 @@ def _look(workspace: Workspace, machine: Attachment, owner: objects.Owner) -> Se
     if host and host.remote:
         found += _libvirt(workspace, host, facts, owner)
         found += _firewall(topology, host) if machine.groups else ()
-    if host and nodes.expected(workspace) == nodes.KVM and not facts["kvm"]:
+    if host and hypervisors.expected_kind(workspace).needs_kvm and not facts["kvm"]:
         found.append(Check(name, Verdict.FAIL, "it has no /dev/kvm", "enable KVM, or set hypervisor.domain_type: qemu"))
     placed = [node.name for node in topology.on(host)] if host else []
     listed = ", ".join(placed if len(placed) < 7 else [*placed[:5], f"and {len(placed) - 5} more"]) or "no nodes"
@@ -139,7 +141,7 @@ def _libvirt(workspace: Workspace, host: LabHost, facts: Facts, owner: objects.O
             yield Check(name, Verdict.FAIL, f"{item} exists there", "remove it, or give this stack another name")
     existing = {item.name for item in named if item.kind == "domain"}
     new = replace(topology, nodes=tuple(node for node in topology.on(host) if node.domain not in existing))
-    memory = budget.memory(new, nodes.expected(workspace) == nodes.EMULATED)
+    memory = hypervisors.expected_kind(workspace).memory(new)
     disk = sum(map(budget.allowance, new.nodes)) + budget.IMAGE * len({node.image for node in new.nodes})
     for need, free, unit in (
         (memory, int(facts["memory"][0]), "MiB of memory"),

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from halab.backend.deployed import DOMAIN, VOLUME
+from halab.components.model.topology import Cluster, Topology, role_of
 from halab.components.services import swift
-from halab.components.topology import Cluster, Topology, role_of
 from halab.components.variant import Membership, Service
 from halab.labels import name_of, type_of
-from halab.stack.deployed import DOMAIN, VOLUME
 
 _COMMAND = "command:remote:Command"
 #: Services whose members vote.
@@ -67,7 +67,7 @@ def change(steps: Iterable[tuple[str, str, Mapping[str, object]]]) -> Change:
 
 
 def between(built: Mapping[str, str], wanted: Mapping[str, str]) -> Change:
-    """From the epoch of each node (components/definition.py), as it was built and as the program defines it now."""
+    """Compares each node's epoch (components/nodes/definition.py) as it was built, and as it is defined now."""
     added = tuple(node for node in wanted if node not in built)
     removed = tuple(node for node in built if node not in wanted)
     rebuilt = tuple(node for node in wanted if built.get(node, wanted[node]) != wanted[node])

@@ -4,20 +4,21 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import cached_property
 from pathlib import Path
 
-from halab.admission.machines import Running
-from halab.components.topology import Topology
+from halab.backend import inventory
+from halab.backend.hypervisor.paths import HypervisorError, Paths, state_folder
+from halab.backend.machines import Running
+from halab.backend.network.claims import Claim
+from halab.components.model.topology import Topology
 from halab.components.variant import StackError
 from halab.components.variant.keys import STACK_NAME
-from halab.embedded.engine.lock import cli_locks, held
-from halab.embedded.hypervisor.paths import HypervisorError, state_folder
-from halab.stack import backend
-from halab.stack.claims import EMBEDDED, Claim
+from halab.debug import ignoring
+from halab.embedded.engine.storage.lock import cli_locks, held
+from halab.stack import pulumi_backend
 from halab.stack.destroyed import destroyed
 from halab.stack.record import Record, checkpoint, emptied, known_record
 from halab.stack.workspace import Workspace
@@ -68,7 +69,7 @@ class Known:
     @cached_property
     def workspace(self) -> Workspace | None:
         """As it was last brought up, else by its file; None when neither can be read any more."""
-        with suppress(StackError, HypervisorError):
+        with ignoring(StackError, HypervisorError):
             return Workspace.deployed(self.project, self.name, self.state)
         return None
 
@@ -98,6 +99,10 @@ class Known:
     def root(self) -> Path:
         return self.state / "stacks" / self.name
 
+    @property
+    def paths(self) -> Paths:
+        return Paths(self.name, self.root)
+
 
 def known(project: Path, processes: Iterable[Running], state: Path | None = None) -> list[Known]:
     """All stacks, by name: those of the checkout and of the state folder, and those of others' state folders that run
@@ -118,7 +123,7 @@ def _names(state: Path) -> Iterator[str]:
     for path in (state / "stacks").glob("*"):
         if path.is_dir():
             yield path.name
-    for path in backend.state_file(backend.own(state), "").parent.glob("*.json"):
+    for path in pulumi_backend.state_file(pulumi_backend.own(state), "").parent.glob("*.json"):
         yield path.stem
 
 
@@ -132,19 +137,21 @@ def _known(project: Path, state: Path, name: str, described: Path | None, proces
         record=known_record(state, name),
         busy=any(map(held, (*root.parent.glob(f".{name}.*.lock"), file.with_suffix(".lock")))) or _marked(file),
         traces=root.exists() or (file.exists() and not emptied(file)),
-        machines=tuple(one for one in processes if one.root == root),
+        machines=(),
     )
-    if found.record and found.record.hypervisor not in ("", EMBEDDED) and found.topology:
-        names = {node.domain for node in found.topology.nodes}
-        return replace(found, machines=tuple(one for one in processes if one.root is None and one.domain in names))
-    return found
+
+    def domains() -> Iterator[str]:
+        yield from (node.domain for node in (found.topology.nodes if found.topology else ()))
+
+    backend_name = found.record.hypervisor if found.record else ""
+    return replace(found, machines=inventory.processes(backend_name, found.paths, domains(), processes))
 
 
 def _marked(file: Path) -> bool:
     """Whether a Pulumi CLI that lives on this host changes the state."""
     marks = cli_locks(file)
     for mark in marks.glob("*.json") if marks else ():
-        with suppress(OSError, ValueError, KeyError, TypeError):
+        with ignoring(OSError, ValueError, KeyError, TypeError):
             if Path("/proc", str(json.loads(mark.read_text())["pid"])).exists():
                 return True
     return False

@@ -13,8 +13,8 @@ from rich.text import Text
 from halab.admission import ages
 from halab.admission.known import Condition
 from halab.admission.survey import Row, survey
+from halab.backend.hypervisor.paths import state_folder
 from halab.components.variant.loading import example_files
-from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE
 from halab.host import capacity
 from halab.project import ROOT

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.components.variant.checks.hosts import placement
 from halab.errors import RefusedError
-from halab.stack.record import LEAVING
 from halab.stack.workspace import Workspace
 
 
@@ -17,7 +16,7 @@ def require(workspace: Workspace) -> None:
     if workspace.record() is None or not workspace.description.exists():
         return
     down = f"./halab down --stack {stack}"
-    if (workspace.paths.root / LEAVING).exists():
+    if workspace.paths.leaving.exists():
         raise RefusedError(f"{stack}: it is down except on hosts that were absent; first finish that: {down}")
     lines = [
         f"{line}; undo the change, or first run {down}" for line in moves(workspace.as_deployed().topology, wanted)

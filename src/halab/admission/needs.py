@@ -8,39 +8,42 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby
 from pathlib import Path
 
+from halab import debug, engines
+from halab.backend import libvirt, selection
+from halab.backend.hypervisor.fence import MULTICAST
+from halab.backend.images import ImageFormat
+from halab.backend.kinds import NodeKind
 from halab.components.cluster import fencing
+from halab.components.model.topology import Topology
 from halab.components.services import gateway
-from halab.components.topology import Topology
 from halab.components.variant import Service
-from halab.embedded.hypervisor.fence import MULTICAST
 from halab.errors import RefusedError
 from halab.host import budget, rootless
 from halab.host.doctor import Check, Verdict
-from halab.image import cache, spec
+from halab.image import cache
 from halab.screen.text import counted, duration
-from halab.stack import engines, hypervisors, nodes
+from halab.stack import hypervisors
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
 
 
 def rows(workspace: Workspace) -> list[Check]:
     """Nothing is changed."""
-    domain_type = nodes.expected(workspace)
-    topology = workspace.sized(domain_type).topology
-    emulated, containers = domain_type == nodes.EMULATED, domain_type == nodes.CONTAINERS
-    of_images = list(images(topology, cache.cache_root(), containers=containers, emulated=emulated))
+    kind = hypervisors.expected_kind(workspace)
+    topology = workspace.sized(kind).topology
+    of_images = list(images(topology, cache.cache_root(), kind.images))
     return [
         _described(workspace),
-        Check("engine", Verdict.OK, str(engines.choose("auto", domain_type)).removeprefix("engine: ")),
+        Check("engine", Verdict.OK, str(engines.choose("auto", kind))),
         _kind(workspace),
         _hypervisor(workspace),
         _vms(topology),
-        memory(topology, emulated),
+        memory(topology, kind),
         disk(topology),
-        processors(topology, len(os.sched_getaffinity(0)), emulated),
+        processors(topology, len(os.sched_getaffinity(0)), kind),
         *of_images,
         *_builder(of_images),
-        duration_of_up(workspace, domain_type),
+        duration_of_up(workspace, kind),
         *addresses(topology),
         ports(topology),
     ]
@@ -56,22 +59,22 @@ def _described(workspace: Workspace) -> Check:
 
 def _kind(workspace: Workspace) -> Check:
     try:
-        return Check("nodes", Verdict.OK, str(nodes.foreseen(workspace)).removeprefix("nodes: "))
+        return Check("nodes", Verdict.OK, hypervisors.nodes_in_words(workspace))
     except RefusedError as error:
         return Check("nodes", Verdict.FAIL, str(error), "hypervisor.domain_type: auto")
 
 
 def _hypervisor(workspace: Workspace) -> Check:
     try:
-        choice = hypervisors.choose(workspace)
+        choice = selection.expect(hypervisors.Situation(workspace))
     except RefusedError as error:
         seen, _, fix = str(error).rpartition(": ")
         return Check("hypervisor", Verdict.FAIL, seen, fix)
-    seen = str(choice).removeprefix("hypervisor: ")
-    if choice.embedded or hypervisors.answers(choice.uri):
+    seen = choice.hypervisor
+    if choice.backend.is_isolated or libvirt.answers(choice.backend.uri):  # An isolated one is started on demand.
         return Check("hypervisor", Verdict.OK, seen)
     fix = (
-        f"run virsh -c {choice.uri} version to see why; libvirtd must be running, and users other than root "
+        f"run virsh -c {choice.backend.uri} version to see why; libvirtd must be running, and users other than root "
         "must be in the group libvirt"
     )
     return Check("hypervisor", Verdict.FAIL, f"{seen}: it does not answer", fix)
@@ -88,11 +91,11 @@ def _vms(topology: Topology) -> Check:
     return Check("VMs", Verdict.OK, f"{len(topology.nodes)}: {_each(topology, sizes)}")
 
 
-def memory(topology: Topology, emulated: bool) -> Check:
+def memory(topology: Topology, kind: NodeKind) -> Check:
     """At most, with what qemu needs for each beside its memory; whether there is room is the admission's to say."""
-    takes = {node.name: f"{budget.memory_of(node, emulated)} MiB" for node in topology.nodes}
-    beside = "QEMU and its translation cache" if emulated else "the hypervisor's overhead"
-    total = budget.memory(topology, emulated)
+    takes = {node.name: f"{kind.memory_of(node)} MiB" for node in topology.nodes}
+    beside = kind.paced("the hypervisor's overhead", emulated="QEMU and its translation cache")
+    total = kind.memory(topology)
     return Check("memory of VMs", Verdict.OK, f"up to {total} MiB with {beside}: {_each(topology, takes)}")
 
 
@@ -105,9 +108,9 @@ def disk(topology: Topology) -> Check:
     return Check("disk of VMs", Verdict.OK, seen)
 
 
-def processors(topology: Topology, cores: int, emulated: bool) -> Check:
+def processors(topology: Topology, cores: int, kind: NodeKind) -> Check:
     total = sum(node.vcpus for node in topology.nodes)
-    seen = f"{counted(total, 'virtual CPU')} on {counted(cores, 'core')}{', emulated' if emulated else ''}"
+    seen = f"{counted(total, 'virtual CPU')} on {counted(cores, 'core')}{kind.paced('', emulated=', emulated')}"
     wide = sorted({node.role for node in topology.nodes if node.vcpus > cores})
     if wide:
         fix = f"set roles.{wide[0]}.vcpus to {cores} or fewer: more vCPUs than cores only wait for each other"
@@ -115,12 +118,11 @@ def processors(topology: Topology, cores: int, emulated: bool) -> Check:
     return Check("processors", Verdict.OK, seen)
 
 
-def images(topology: Topology, root: Path, *, containers: bool = False, emulated: bool = False) -> Iterator[Check]:
+def images(topology: Topology, root: Path, image_format: ImageFormat) -> Iterator[Check]:
     """Each image with its place in the cache, or what building it takes."""
     took = cache.seconds(root)
     for name in sorted({node.image for node in topology.nodes}):
-        source = spec.EMULATED.get(name, name) if emulated else name
-        folder, layer = cache.image_directory(source, root), spec.top(source, containers=containers)
+        layer = image_format.layer(name)
         if built := cache.built(layer, root):
             yield Check(f"image {name}", Verdict.OK, f"built, in {built}")
             continue
@@ -131,7 +133,8 @@ def images(topology: Topology, root: Path, *, containers: bool = False, emulated
             if None not in known
             else "its build time on this host is unknown"
         )
-        state = f"damaged: {cache.damage(folder)}" if folder.exists() and not containers else "not built"
+        damage = image_format.damage(name, root)
+        state = f"damaged: {damage}" if damage else "not built"
         fix = f"up builds it ({about}); to build it now: ./halab image build {name}"
         yield Check(f"image {name}", Verdict.WARN, state, fix)
 
@@ -143,10 +146,10 @@ def _builder(images: Iterable[Check]) -> Iterator[Check]:
         yield Check("image build", verdict, lacking[0], f"ask the admin for: {lacking[1]}")
 
 
-def duration_of_up(workspace: Workspace, domain_type: str) -> Check:
+def duration_of_up(workspace: Workspace, kind: NodeKind) -> Check:
     """By what earlier ups took on this host, of this stack, or else of any."""
     names = [step.name for step in workspace.plan.steps]
-    how, emulated = nodes.WORDS[domain_type], domain_type == nodes.EMULATED
+    how = kind.words
     own = History.read(workspace.history).remaining(names, {})
     if own is not None:
         whole = own + _around(workspace.build)
@@ -158,7 +161,7 @@ def duration_of_up(workspace: Workspace, domain_type: str) -> Check:
         return Check(
             "an up takes", Verdict.OK, f"about {duration(whole)} ({how}), estimated from other stacks on this host"
         )
-    usual = "; emulated VMs are about ten times slower than KVM" if emulated else ""
+    usual = kind.paced("", emulated="; emulated VMs are about ten times slower than KVM")
     return Check("an up takes", Verdict.OK, f"unknown until the first up on this host ({how}){usual}")
 
 
@@ -168,6 +171,7 @@ def _around(build: Path) -> float:
         parts = json.loads(build.read_text())["parts"]
         return sum(float(seconds) for name, seconds in parts.items() if name not in ("images", "build"))
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
+        debug.handled()
         return 0.0
 
 

@@ -3,29 +3,32 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 import yaml
 
-from halab.admission import admission, edit, routes, sets
+from halab import debug
+from halab.admission import edit, sets
 from halab.admission.known import known
-from halab.admission.machines import running
+from halab.backend.hypervisor.paths import state_folder
+from halab.backend.kinds import NodeKind
+from halab.backend.machines import running
+from halab.backend.network import claims, neighbourhood, routes
+from halab.backend.network.claims import Claim, Taken
+from halab.components.model.topology import Topology, derive
 from halab.components.own import review
-from halab.components.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, Variant, document, layout, load, parse, schema, stack_file
+from halab.components.variant.hosts import SYSTEM
 from halab.components.variant.loading import described, example_files
 from halab.components.variant.own import key_path
 from halab.components.variant.problems import Odd, did_you_mean, shown
-from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE, RefusedError
-from halab.host import budget, owner
+from halab.host import owner
 from halab.project import ROOT
 from halab.provider import ProviderError
 from halab.screen import text
-from halab.stack import claims, hypervisors
-from halab.stack.claims import Claim, Taken
+from halab.stack import hypervisors
 
 _TOP = ("config", CONFIG_KEY)
 _OF_STACK_INIT = {"encryptionsalt", "secretsprovider", "encryptedkey"}
@@ -92,17 +95,13 @@ def run(
     _refuse_existing(project, name)
     taken = taken_by_others(project, name)
     moved = claims.moved(topology.networks, taken)
-    reasons = [
-        line
-        for line in claims.clashes(Claim.of(topology, hypervisors.SYSTEM), (), taken)
-        if line.startswith("networks.")
-    ]
+    reasons = [clash.text for clash in claims.clashes(Claim.of(topology, SYSTEM), (), taken)]
     for key, network in moved.items():
         written = edit.put(written, (*_TOP, "networks", key), str(network))
     topology = _topology(name, written, source)
-    left = claims.clashes(Claim.of(topology, hypervisors.SYSTEM), (), taken)
+    left = [clash.text for clash in claims.clashes(Claim.of(topology, SYSTEM), (), taken)]
     owner.write(path, schema.MODELINE + pulumis + written.replace(schema.MODELINE, ""), "w" if pulumis else "x")
-    with suppress(PermissionError):  # In a shared folder, another user has written it.
+    with debug.ignoring(PermissionError):  # In a shared folder, another user has written it.
         owner.write(path.with_name(schema.FILE), schema.text())
     _tell(topology, source, topology.stack.variant, [line for line in reasons if line not in left])
     for line in review.warnings(topology):
@@ -118,6 +117,7 @@ def _written_by_pulumi(path: Path) -> str | None:
     try:
         tree = document.tree(path.read_bytes())
     except (OSError, ValueError):
+        debug.handled()
         return None
     return yaml.safe_dump(tree) if tree and tree.keys() <= _OF_STACK_INIT else None
 
@@ -162,17 +162,17 @@ def taken_by_others(project: Path, name: str) -> list[Taken]:
     own = state_folder()
     for stack in known(project, running(), own):
         if stack.topology and (stack.name, stack.state) != (name, own):
-            found += claims.taken_by(Claim.of(stack.topology, hypervisors.SYSTEM))
+            found += claims.taken_by(Claim.of(stack.topology, SYSTEM))
     bridges = {one.bridge for one in found}
     return [*found, *(one for one in _in_use() if one.bridge not in bridges)]
 
 
 def _in_use() -> list[Taken]:
     try:
-        if any(Path(one).exists() for one in hypervisors.SOCKETS) and hypervisors.answers(hypervisors.SYSTEM):
-            return admission.in_use(hypervisors.SYSTEM)
+        if hypervisors.system_libvirtd_answers():
+            return neighbourhood.addresses_in_use(SYSTEM)
     except ProviderError:
-        pass  # it went away meanwhile: up looks again
+        debug.handled()  # it went away meanwhile: up looks again
     return routes.routes()
 
 
@@ -180,7 +180,7 @@ def _tell(topology: Topology, source: str, variant: Variant, reasons: Sequence[s
     console = text.console()
     name = topology.stack.name
     console.print(f"{source}: variant {variant}, {text.counted(len(topology.nodes), 'node')}, up to "
-f"{budget.memory(topology, emulated=False)} MiB of memory")  # fmt: skip
+f"{NodeKind.KVM.memory(topology)} MiB of memory")  # fmt: skip
     for network in topology.networks:
         console.print(f"  {network.key:<6} {network.cidr}")
     for line in reasons:

@@ -10,16 +10,18 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from halab.components import hosts
+from halab import debug
+from halab.backend.hypervisor.fence import MULTICAST
+from halab.backend.interface import Backend
 from halab.components.cluster import fencing
-from halab.components.topology import Topology
+from halab.components.documents import hosts
+from halab.components.model.topology import Topology
 from halab.components.variant import LabHost
-from halab.embedded.hypervisor.fence import MULTICAST, Fence
+from halab.components.variant.hosts import SYSTEM
 from halab.errors import RefusedError
 from halab.host import doctor, firewall
 from halab.host.doctor import Check, Verdict
 from halab.stack import hypervisors
-from halab.stack.workspace import Workspace
 
 
 def traffic(topology: Topology, host: LabHost | None) -> firewall.Traffic:
@@ -31,21 +33,25 @@ def traffic(topology: Topology, host: LabHost | None) -> firewall.Traffic:
     return firewall.Traffic(topology.cloud.bridge, address, source, MULTICAST, port)
 
 
-def checks(workspace: Workspace, uri: str, engine: str) -> Iterator[Check]:
-    """From the host's own network; nothing is changed."""
-    topology = workspace.topology
-    here = traffic(topology, next(iter(hosts.machines(topology)), None))
-    port = here.port
-    yield firewall.check(here)
-    if port and not topology.stack.hosts and _is_bound(port) and not Fence(workspace.paths).listening():
+def checks(backend: Backend, engine: str) -> Iterator[Check]:
+    """It changes nothing, and needs the host's own network."""
+    if backend.is_isolated:
+        return
+    topology = backend.topology
+    this_machine = next(iter(hosts.machines(topology)), None)
+    needed = traffic(topology, this_machine)
+    yield firewall.check(needed)
+    # On lab hosts, admission/hosts.py checks the ports.
+    if needed.port and this_machine is None and _is_bound(needed.port) and not backend.fence.listening():
         fix = "change networks.cloud, which determines the port"
-        yield Check("fence port", Verdict.FAIL, f"UDP {port} is in use (ss -ulpn names the process)", fix)
-    whole, modular = (Path(one).exists() for one in hypervisors.SOCKETS)
-    if engine == "cli" and uri == hypervisors.SYSTEM and modular and not whole:
-        seen = f"virtqemud runs, but Pulumi's plugin connects only to {hypervisors.SOCKETS[0]}"
+        yield Check("fence port", Verdict.FAIL, f"UDP {needed.port} is in use (ss -ulpn names the process)", fix)
+    if engine != "cli":
+        return
+    monolithic, modular = hypervisors.SOCKETS
+    if backend.uri == SYSTEM and Path(modular).exists() and not Path(monolithic).exists():
+        seen = f"virtqemud runs, but Pulumi's plugin connects only to {monolithic}"
         yield Check("libvirt's socket", Verdict.FAIL, seen, "systemctl enable --now virtproxyd.socket")
-    if engine == "cli":
-        yield from plugin_logins(topology)
+    yield from plugin_logins(topology)
 
 
 def plugin_logins(topology: Topology) -> Iterator[Check]:
@@ -56,10 +62,12 @@ def plugin_logins(topology: Topology) -> Iterator[Check]:
             yield Check(f"login to {host.name}", Verdict.FAIL, seen, "change it, or use ./halab up --engine embedded")
 
 
-def require(workspace: Workspace, uri: str, engine: str) -> None:
+def require(backend: Backend, engine: str) -> None:
     """Raises RefusedError with a line for each check that fails."""
-    if bad := doctor.failed(checks(workspace, uri, engine)):
-        raise RefusedError("\n".join(f"{workspace.stack}: {one.seen}; nothing was changed; {one.fix}" for one in bad))
+    if bad := doctor.failed(checks(backend, engine)):
+        raise RefusedError(
+            "\n".join(f"{backend.paths.stack}: {one.seen}; nothing was changed; {one.fix}" for one in bad)
+        )
 
 
 def _is_bound(port: int) -> bool:
@@ -67,5 +75,6 @@ def _is_bound(port: int) -> bool:
         try:
             trial.bind(("", port))
         except OSError:
+            debug.handled()
             return True
     return False

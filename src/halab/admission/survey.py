@@ -3,22 +3,16 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
 from halab.admission import ages
-from halab.admission.admission import pool_folder
 from halab.admission.known import Condition, Known, condition, known
-from halab.admission.machines import running
+from halab.backend import inventory
+from halab.backend.machines import running
 from halab.components.variant import Variant
-from halab.embedded.hypervisor.paths import Paths
-from halab.host import budget
-from halab.host.capacity import occupied
-from halab.provider import ProviderError
-from halab.stack import claims, hypervisors, objects
-from halab.stack.claims import EMBEDDED
 from halab.stack.record import FILE, STOPPED, refuse_newer
 from halab.stack.workspace import Workspace
 
@@ -60,35 +54,17 @@ class Row:
 def survey(project: Path, state: Path) -> list[Row]:
     """Those of this checkout and state folder first, then those of others' state folders that run something."""
     stacks = known(project, running(), state)
-    uris = {one.record.hypervisor for one in stacks if one.record} - {"", EMBEDDED}
-    there = {uri: _owners(uri) for uri in sorted(uris)}
+    counter = inventory.NodeCounter(_ANSWER_LIMIT)
     now = datetime.now(UTC)
-    return [_row(one, there, now) for one in stacks]
+    return [_row(stack, counter, now) for stack in stacks]
 
 
-def _owners(uri: str) -> Mapping[str, Sequence[str]] | None:
-    """The domains at a libvirt by the cloud they are of; None where it does not answer, or is another host's."""
-    if not claims.on_this_host(uri) or not hypervisors.answers(uri, _ANSWER_LIMIT):
-        return None
-    try:
-        return objects.owners(uri)
-    except ProviderError:
-        return None
-
-
-def _row(one: Known, there: Mapping[str, Mapping[str, Sequence[str]] | None], now: datetime) -> Row:
+def _row(one: Known, counter: inventory.NodeCounter, now: datetime) -> Row:
     machines = [machine for machine in one.machines if machine.domain]
     at = one.record.hypervisor if one.record else ""
-    defined: int | None
-    if at in ("", EMBEDDED):
-        defined = len(Paths(one.name, one.root).domains())
-    else:
-        owners = there[at]
-        cloud = one.topology.stack.cloud if one.topology else one.name
-        defined = None if owners is None else len(owners.get(cloud, ()))
-    disk, mark = occupied(one.root), one.root / STOPPED
-    if at not in ("", EMBEDDED) and one.topology and claims.on_this_host(at):
-        disk += occupied(pool_folder(one.topology, at, one.root / "pool"))
+    defined = counter.count(at, one.paths, one.topology.stack.cloud if one.topology else one.name)
+    disk = inventory.disk_usage(at, one.paths, one.topology)
+    mark = one.root / STOPPED
     return Row(
         name=one.name,
         variant=str(one.topology.stack.variant) if one.topology else "",
@@ -101,7 +77,7 @@ def _row(one: Known, there: Mapping[str, Mapping[str, Sequence[str]] | None], no
         running=len(machines),
         defined=defined,
         memory=sum(machine.rss for machine in one.machines),
-        promised=sum(machine.memory + machine.translations + budget.QEMU_OVERHEAD for machine in machines),
+        promised=sum(machine.most_memory for machine in machines),
         disk=disk,
         hypervisor=at,
         file=str(one.file.parent.resolve() / one.file.name) if one.file else "",

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import json
 
-from halab.stack.workspace import Workspace, write_json
+from halab import debug
+from halab.host.files import write_json
+from halab.stack.workspace import Workspace
 
 #: Of the backend's file.
 _VERSION = 1
@@ -19,6 +21,7 @@ def write(workspace: Workspace) -> None:
             noted = json.loads(file.read_bytes())
             known |= noted["tags"]
         except (ValueError, KeyError, TypeError):
+            debug.handled()
             return  # the CLI says what is wrong with it
         if noted["version"] != _VERSION:
             return

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import hmac
-import time
 from collections.abc import Callable
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any, cast
 
 import pymysql
 import yaml
 
-from halab.components import clients
+from halab.components.documents import clients
 from halab.components.services import galera, keystone
 from halab.components.variant import Service
+from halab.debug import ignoring
 from halab.errors import HalabError
+from halab.host.waiting import Wait
 from halab.stack.connection import Connection
 
 if TYPE_CHECKING:
@@ -70,22 +70,23 @@ def mysql(connection: Connection, node: str | None, database: str | None, timeou
         return member
     password = hmac.new(connection.keys.secrets.seed, _ACCOUNT.encode(), "sha256").hexdigest()
     options |= {"user": _ACCOUNT, "password": password, "ssl_ca": str(connection.keys.ca), "ssl_verify_cert": True}
-    vip, deadline = str(connection.topology.vip(Service.GALERA).ip), time.monotonic() + timeout
+    vip = str(connection.topology.vip(Service.GALERA).ip)
+    wait = Wait("the database's writer to know halab's account", timeout, interval=0.2)
     while True:
         try:
             with connection.inside():
                 return pymysql.connect(host=vip, port=galera.PORT, **options)
         except pymysql.OperationalError as error:
-            if error.args[0] != _ACCESS_DENIED or time.monotonic() > deadline:
+            if error.args[0] != _ACCESS_DENIED or wait.elapsed > timeout:
                 raise
         _grant(connection, password, timeout)
-        time.sleep(0.2)  # the writer may not have applied it yet
+        wait.again()
 
 
 def _grant(connection: Connection, password: str, timeout: float) -> None:
     """On the first member that answers and has a quorum."""
     grant = f"GRANT ALL ON *.* TO {_ACCOUNT} IDENTIFIED BY '{password}' REQUIRE SSL WITH GRANT OPTION"
     for node in connection.topology.running(Service.GALERA):
-        with suppress(HalabError, pymysql.MySQLError), mysql(connection, node.name, None, min(timeout, 10)) as member:
+        with ignoring(HalabError, pymysql.MySQLError), mysql(connection, node.name, None, min(timeout, 10)) as member:
             member.query(grant)
             return

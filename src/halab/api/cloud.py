@@ -7,21 +7,23 @@ import shutil
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack
 from uuid import uuid4
 
+from halab import debug
 from halab.api import inputs
 from halab.api.inputs import Folder, translated
 from halab.api.node import Node
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.components.variant import Service, stack_file
 from halab.errors import HalabError, RefusedError
+from halab.host.files import write_text
 from halab.screen.progress import Callback, Progress, Reporter
 from halab.stack.connection import Connection
 from halab.stack.record import CREATOR
-from halab.stack.workspace import DERIVED, Workspace, write_text
+from halab.stack.workspace import DERIVED, Workspace
 from halab.up.options import UpOptions
 
 if TYPE_CHECKING:
@@ -31,8 +33,8 @@ if TYPE_CHECKING:
     from halab.api.clients import OpenStack
     from halab.recover.command import Recovery
     from halab.snapshot.command import SnapshotResult
-    from halab.snapshot.export import ExportResult
     from halab.snapshot.store import Snapshot
+    from halab.snapshot.transfer.export import ExportResult
     from halab.status import Report as Status
     from halab.up.down import DownResult
     from halab.up.report import UpResult
@@ -135,7 +137,8 @@ class Cloud(AbstractContextManager["Cloud"]):
     ) -> Cloud:
         """Import a file of `export_snapshot` as a snapshot of the stack `name`, by default the exported stack's name,
         and restore it. The other arguments are those of `up`."""
-        from halab.snapshot import command, importing
+        from halab.snapshot import command
+        from halab.snapshot.transfer import importing
 
         began, reporter = time.monotonic(), progress if isinstance(progress, Reporter) else Callback(progress)
         offer = importing.read(Path(file), passphrase)
@@ -272,7 +275,7 @@ class Cloud(AbstractContextManager["Cloud"]):
     @translated()
     def logs(self, folder: str | os.PathLike[str]) -> tuple[Path, ...]:
         """Write the logs of the nodes, the hypervisor and halab's runs into a folder, with secrets masked."""
-        from halab.stack import logs
+        from halab.access import logs
 
         files = logs.collect(self._deployed(), self._reporter).files
         for name, content in files.items():
@@ -303,7 +306,8 @@ class Cloud(AbstractContextManager["Cloud"]):
     @translated()
     def export_snapshot(self, name: str, file: str | os.PathLike[str], passphrase: str) -> ExportResult:
         """Write a snapshot, its images and its stack file into a new encrypted file."""
-        from halab.snapshot import command, export
+        from halab.snapshot import command
+        from halab.snapshot.transfer import export
 
         workspace = self._desired() if name == "golden" else self._workspace
         return export.run(workspace, command.find(workspace, name), Path(file), passphrase, self._reporter)
@@ -318,6 +322,7 @@ class Cloud(AbstractContextManager["Cloud"]):
         try:
             snapshot = command.find(workspace, name)
         except store.NoGoldenError:
+            debug.handled()
             from halab.up import rebuild
 
             self.close()
@@ -449,7 +454,7 @@ class Cloud(AbstractContextManager["Cloud"]):
         except BaseException as error:
             if self._owned and isinstance(error, HalabError):
                 shutil.rmtree(folder, ignore_errors=True)
-                with suppress(HalabError):
+                with debug.ignoring(HalabError):
                     self.logs(folder)
                     error.add_note(f"the logs are in {folder}; with keep=True the cloud would have stayed")
             try:

@@ -2,14 +2,14 @@
 
 from halab.api.cloud import Cloud, UpArguments
 from halab.api.node import Node
+from halab.backend.power import PowerState
 from halab.errors import HalabError, RefusedError
 from halab.recover.command import Recovery
 from halab.screen.progress import Progress
 from halab.snapshot.command import SnapshotResult
-from halab.snapshot.export import ExportResult
 from halab.snapshot.store import Snapshot
-from halab.stack.power import PowerState
-from halab.stack.remote import Outcome, RemoteError
+from halab.snapshot.transfer.export import ExportResult
+from halab.stack.connection.remote import Outcome, RemoteError
 from halab.status import Health
 from halab.status import Report as Status
 from halab.up.down import DownError, DownResult

@@ -12,12 +12,12 @@ import yaml
 
 from halab import project as projects
 from halab.admission import edit
-from halab.components.topology import derive
+from halab.backend.hypervisor.paths import HypervisorError, Paths, state_folder
+from halab.components.model.topology import derive
 from halab.components.variant import CONFIG_KEY, StackError, load, stack_file
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.components.variant.loading import described
 from halab.components.variant.own import key_path
-from halab.embedded.hypervisor.paths import HypervisorError, Paths, state_folder
 from halab.errors import HalabError, RefusedError, of_host
 from halab.stack import settings
 from halab.stack.record import refuse_newer

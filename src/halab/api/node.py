@@ -6,11 +6,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from halab.backend.power import PowerState
 from halab.stack.connection import Connection
-from halab.stack.power import PowerState
 
 if TYPE_CHECKING:
-    from halab.stack.remote import Outcome
+    from halab.stack.connection.remote import Outcome
 
 
 @dataclass(frozen=True, slots=True)

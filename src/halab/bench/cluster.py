@@ -8,7 +8,7 @@ from pathlib import Path
 from halab.bench.figures import Figure, Result
 from halab.bench.lab import Lab
 from halab.components.plan import plan
-from halab.components.steps import StepGraph
+from halab.components.recipes.steps import StepGraph
 
 DESCRIPTION = Path(__file__).with_name("cluster.yaml")
 _STAGES = frozenset({"corosync", "pacemaker"})

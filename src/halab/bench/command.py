@@ -16,10 +16,12 @@ from halab.bench.host import describe
 from halab.bench.lab import Lab, described
 from halab.components.variant import stack_file
 from halab.errors import DONE, RefusedError
+from halab.host.files import write_json
 from halab.project import own
 from halab.screen import text
-from halab.stack import nodes
-from halab.stack.workspace import Workspace, now, write_json
+from halab.stack import hypervisors
+from halab.stack.record import now
+from halab.stack.workspace import Workspace
 
 #: The benchmarks in the order in which they run: cheap ones first.
 NAMES = ("preview", "graph", "cluster", "up", "restore", "fork", "requests", "evacuation")
@@ -39,7 +41,7 @@ def run(
     asked = [name for name in NAMES if name in (names or ("preview", "graph"))]
     failover.require(workspace, asked)
     console = text.console(error=True)
-    machine = describe(workspace.state) | {"virtualization": nodes.choose(workspace).domain_type}
+    machine = describe(workspace.state) | {"virtualization": hypervisors.choose(workspace).backend.kind.value}
     results: list[Result] = []
     for part in _parts(asked):
         results += _take(workspace, part, repeat or _REPEAT[part[0]], baseline, console)

@@ -16,7 +16,7 @@ _PLAN = """
 import sys
 from pathlib import Path
 from halab.components.plan import plan
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import load
 plan(derive(load(Path(sys.argv[1]), sys.argv[2])))
 """

@@ -7,8 +7,9 @@ import platform
 from pathlib import Path
 from typing import Any
 
-from halab.host.install import qemu_version
+from halab.backend.kinds import NodeKind
 from halab.host.machine import cpu_model, meminfo
+from halab.host.packages.install import qemu_version
 from halab.host.probe import virt_type
 
 
@@ -24,6 +25,6 @@ def describe(state: Path) -> dict[str, Any]:
         "load": round(os.getloadavg()[0], 2),
         "kernel": platform.release(),
         "qemu": ".".join(map(str, qemu)) if qemu else None,
-        "virtualization": probe.domain_type,
+        "virtualization": NodeKind.of_vms(probe).value,
         "python": platform.python_version(),
     }

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import fcntl
 import json
 import subprocess
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -16,17 +15,19 @@ from typing import Any
 import yaml
 
 from halab import children
-from halab.admission import machines
-from halab.components.topology import Topology, derive
+from halab.backend import machines
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, parse
 from halab.components.variant.document import tree
+from halab.debug import ignoring
 from halab.errors import HalabError, RefusedError
 from halab.host.budget import QEMU_OVERHEAD
+from halab.host.files import write_text
 from halab.host.machine import meminfo
+from halab.host.waiting import Wait
 from halab.project import own
-from halab.stack import account
-from halab.stack.connection import Connection, connected
-from halab.stack.workspace import Workspace, write_text
+from halab.stack.connection import Connection, account, connected
+from halab.stack.workspace import Workspace
 from halab.verify.client import Rejected, get_token
 from halab.verify.context import Context
 
@@ -150,21 +151,20 @@ async def _first_token(connection: Connection) -> float:
     """The monotonic time of the first token."""
     keys, login = connection.keys, account.login(connection.workspace)
     context = Context(connection.topology, connection.remote.run, keys.secrets, keys.ca, timeout=_TOKEN, login=login)
-    deadline = time.monotonic() + _TOKEN
+    wait = Wait("keystone's first token", _TOKEN, interval=0.25)
     while True:
         try:
             await get_token(context, None)
             return time.monotonic()
         except (OSError, ValueError) as error:
-            if isinstance(error, Rejected) or time.monotonic() > deadline:
+            if isinstance(error, Rejected) or not await wait.again_async(error):
                 raise HalabError(f"bench: keystone of {connection.workspace.stack} issued no token: {error}") from None
-        await asyncio.sleep(0.25)
 
 
 def described(path: Path) -> dict[str, Any]:
     """The file's `halab:stack` without networks, which follow from the benchmark's name. Raises RefusedError."""
     document: Any = None
-    with suppress(OSError, ValueError):
+    with ignoring(OSError, ValueError):
         document = tree(path.read_bytes())
     try:
         found = dict(document["config"][CONFIG_KEY])

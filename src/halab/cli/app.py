@@ -4,48 +4,70 @@ from __future__ import annotations
 
 import os
 import sys
+import time
 from importlib import import_module
 from typing import Annotated, Any
 
 import typer
 
+from halab import debug
+from halab.backend.hypervisor.paths import state_folder
 from halab.cli import fault, fence_daemon, image, snapshot
 from halab.components.variant import StackError
 from halab.errors import DONE, FAILED, REFUSED, HalabError, of_host
 from halab.project import VERSION
 from halab.stack import settings
 
-_HELP = ["-h", "--help"]
+#: The commands that users see, in the groups and the order of the help.
+GROUPS = {
+    "Build a cloud, and take it down": ("up", "preview", "new", "stop", "down"),
+    "Break it, and measure": ("fault", "node", "compare", "dashboard"),
+    "Look at it, and use it": ("status", "verify", "env", "open", "ssh", "console", "logs", "graph"),
+    "Repair, save and copy it": ("recover", "replace", "snapshot", "fork"),
+    "Look after this host": ("doctor", "list", "prune", "image"),
+    "Work on halab and its stack files": ("schema", "bench", "test"),
+}
+#: The modules of the commands that only halab's own Pulumi program runs.
+_HIDDEN_MODULES = ("plugin", "upload", "egress", "host", "host_link", "layers")
+_COMMAND_GROUPS = {"fault": fault.app, "snapshot": snapshot.app, "image": image.app}
+_HELP_OPTIONS = ["-h", "--help"]
+#: What typer makes of a KeyboardInterrupt.
+_INTERRUPTED = 130
+
 app = typer.Typer(
     name="halab",
     help="Highly available OpenStack test clouds on libvirt, one stack per architecture.\n\nTo begin, "
-    "[bold]./halab up[/bold] builds and verifies the default stack, collapsed; [bold]./halab down[/bold] "
-    "removes it.",
-    epilog="Exit codes: 0 done, 1 failed, 2 bad input or a missing requirement.",
+    "[bold]./halab up[/bold] builds and verifies the default stack, collapsed. docs/tutorial.md goes on from there.",
+    epilog="[bold]Where data is lost:[/bold] down and prune delete a cloud with all its data. snapshot restore, "
+    "fault run and compare --run put a snapshot in place of the cloud. replace and up --at-once give nodes empty "
+    "disks.\n\nExit codes: 0 done, 1 failed, 2 bad input or a missing requirement.",
     no_args_is_help=True,
     rich_markup_mode="rich",
     pretty_exceptions_enable=False,
     add_completion=False,
-    context_settings={"help_option_names": _HELP},
+    context_settings={"help_option_names": _HELP_OPTIONS},
 )
-#: The modules of the commands, in the order of the help.
-_COMMANDS = (
-    *("up", "stop", "down", "recover", "replace", "fork", "new", "schema", "list", "prune", "preview", "status"),
-    *("dashboard", "verify", "compare", "env", "open", "ssh", "console", "logs", "node", "doctor", "graph", "bench"),
-    *("test", "plugin", "upload", "egress", "host", "host_link", "layers"),
-)
-for name in _COMMANDS:
-    if hasattr(module := import_module(f"halab.cli.{name}"), "register"):
+
+
+def _register(name: str) -> None:
+    """Add the command of the module with that name: by its `register`, or else as its function of the same name."""
+    if name in _COMMAND_GROUPS:
+        app.add_typer(_COMMAND_GROUPS[name], name=name)
+        return
+    module = import_module(f"halab.cli.{name}")
+    if hasattr(module, "register"):
         module.register(app)
     else:
         app.command(name, help=module.HELP, epilog=module.EPILOG)(getattr(module, name))
-app.add_typer(snapshot.app, name="snapshot")
-app.add_typer(fault.app, name="fault")
-app.add_typer(image.app, name="image")
+
+
+for _names in (*GROUPS.values(), _HIDDEN_MODULES):
+    for _name in _names:
+        _register(_name)
 app.add_typer(fence_daemon.app, name="fence-daemon", hidden=True)
 
 
-def _version(asked: bool) -> None:
+def _print_version(asked: bool) -> None:
     if asked:
         print(f"halab {VERSION}")
         raise typer.Exit
@@ -53,65 +75,90 @@ def _version(asked: bool) -> None:
 
 @app.callback()
 def _options(
-    version: Annotated[bool, typer.Option("--version", callback=_version, help="Print halab's version.")] = False,
+    version: Annotated[bool, typer.Option("--version", callback=_print_version, help="Print halab's version.")] = False,
+    write_debug_log: Annotated[
+        bool, typer.Option("--debug", help="Log what halab runs, awaits and ignores. Put it before the command.")
+    ] = False,
 ) -> None:
-    pass
+    if write_debug_log:
+        file = state_folder() / "log" / f"debug-{time.strftime('%Y%m%dT%H%M%S')}-{os.getpid()}.log"
+        debug.start(file)
+        _say(f"debug log: {file}")
+    else:
+        debug.join_parent()
 
 
-#: What typer makes of a KeyboardInterrupt.
-_INTERRUPTED = 130
-
-
-def _say(text: str) -> None:
-    """Print each line after halab's name, with control characters escaped."""
-    for line in text.splitlines() or [""]:
-        plain = "".join(one if one.isprintable() else repr(one)[1:-1] for one in line.expandtabs(4))
-        print(f"halab: {plain}", file=sys.stderr)
-
-
-def _plain_flags(command: Any) -> Any:
-    """Typer's help prints `<bool>` after every flag that has no metavar, as if the flag took a value."""
-    for parameter in command.get_params(typer.Context(command, help_option_names=_HELP)):
-        if getattr(parameter, "is_flag", False):
-            parameter.metavar = ""
-    for subcommand in getattr(command, "commands", {}).values():
-        _plain_flags(subcommand)
-    return command
-
-
-def _usage(error: typer.TyperException) -> str:
-    """A usage error in one line, with the command that prints the help."""
-    told = error.format_message().replace("Value error, ", "").rstrip(".")
-    context = getattr(error, "ctx", None)
-    path = context.command_path if context else "halab"
-    return f"{' '.join(told.split())}; ./{path} --help"
+def command_tree() -> Any:
+    """The root command, with all commands below it as the help shows them."""
+    root: Any = typer.main.get_command(app)
+    _drop_metavars_of_flags(root)
+    for title, names in GROUPS.items():
+        for name in names:
+            root.commands[name] = root.commands.pop(name)  # The help follows the order of this dictionary.
+            root.commands[name].rich_help_panel = title
+    return root
 
 
 def run(arguments: list[str]) -> int:
-    """One command line; its exit code. Only mistakes in halab itself leave as a traceback."""
-    if not {*_HELP} & {*arguments} and (wrong := settings.problems(os.environ)):
-        _say("\n".join(wrong))
+    """Run one command line, and return its exit code. Only mistakes in halab itself leave as a traceback."""
+    asks_for_help = any(argument in _HELP_OPTIONS for argument in arguments)
+    if not asks_for_help and (problems := settings.problems(os.environ)):
+        _say("\n".join(problems))
         return REFUSED
     try:
-        code = _plain_flags(typer.main.get_command(app))(arguments, prog_name="halab", standalone_mode=False)
-        if code == _INTERRUPTED:
-            raise KeyboardInterrupt
-        return code if isinstance(code, int) else DONE
+        return _dispatch(arguments)
     except typer.TyperException as error:
-        # A group without a command shows its help.
-        error.show() if type(error).__name__ == "NoArgsIsHelpError" else _say(_usage(error))  # type: ignore[attr-defined]
+        _report_usage_error(error)
         return REFUSED
     except (typer.Abort, KeyboardInterrupt):
+        debug.handled()
         _say("interrupted: run the command again to continue, or ./halab down")
         return FAILED
     except StackError as error:
         _say(str(error))
         return REFUSED
-    except HalabError as error:
-        _say(str(error))
-        return error.code
     except Exception as error:
-        if not (known := of_host(error)):
+        debug.log.debug("the command has failed", exc_info=True)
+        known = error if isinstance(error, HalabError) else of_host(error)
+        if known is None:
             raise
         _say(str(known))
         return known.code
+
+
+def _dispatch(arguments: list[str]) -> int:
+    code = command_tree()(arguments, prog_name="halab", standalone_mode=False)
+    if code == _INTERRUPTED:
+        raise KeyboardInterrupt
+    return code if isinstance(code, int) else DONE
+
+
+def _say(text: str) -> None:
+    """Print each line after halab's name, with control characters escaped."""
+    for line in text.splitlines() or [""]:
+        characters = (char if char.isprintable() else repr(char)[1:-1] for char in line.expandtabs(4))
+        print(f"halab: {''.join(characters)}", file=sys.stderr)
+
+
+def _drop_metavars_of_flags(command: Any) -> None:
+    """Typer's help prints `<bool>` after every flag that has no metavar, as if the flag took a value."""
+    for parameter in command.get_params(typer.Context(command, help_option_names=_HELP_OPTIONS)):
+        if getattr(parameter, "is_flag", False):
+            parameter.metavar = ""
+    for subcommand in getattr(command, "commands", {}).values():
+        _drop_metavars_of_flags(subcommand)
+
+
+def _report_usage_error(error: typer.TyperException) -> None:
+    """Print the error in one line, with the command that prints the help."""
+    # A group without a command shows its help instead. Typer does not export the class of that error.
+    if type(error).__name__ == "NoArgsIsHelpError":
+        error.show()  # type: ignore[attr-defined]
+        return
+    message = " ".join(error.format_message().replace("Value error, ", "").rstrip(".").split())
+    context = getattr(error, "ctx", None)
+    path = context.command_path if context else "halab"
+    if getattr(error, "option_name", None) == "--debug":
+        _say(f"--debug: it belongs before the command: ./{path.replace('halab', 'halab --debug', 1)}")
+    else:
+        _say(f"{message}; ./{path} --help")

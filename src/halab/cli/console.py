@@ -31,6 +31,6 @@ def console(
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
     found = options.deployed(stack)
-    from halab.stack.console import run
+    from halab.access.console import run
 
     return run(found, node, log=log, lines=lines, force=force)

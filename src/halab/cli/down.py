@@ -16,7 +16,9 @@ if TYPE_CHECKING:
     from halab.up.down import DownResult
 
 HELP = options.prose(
-    """Take a stack down and check that none of its nodes, networks or keys is left.
+    """Delete a stack's cloud with all its data, and check that nothing is left.
+
+It does not ask first. To keep the data, use ./halab stop or ./halab snapshot save instead.
 
 Works on a stack that is up, half up, already down, or whose state is lost. Images and snapshots stay, as do the logs
 and times of runs."""

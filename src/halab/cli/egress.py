@@ -15,6 +15,6 @@ def register(app: typer.Typer) -> None:
 
 def egress(action: Literal["start", "stop"], stack: options.Stack = options.DEFAULT_STACK) -> int:
     """Start or stop a stack's egress router."""
-    from halab.stack.egress import start, stop
+    from halab.backend.network.egress import start, stop
 
     return start(stack) if action == "start" else stop(stack)

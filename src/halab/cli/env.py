@@ -50,6 +50,6 @@ def env(
     if command and format_:
         raise typer.BadParameter("prints a document, and runs no COMMAND", param_hint="--format")
     found = options.deployed(stack)
-    from halab.stack.env import run
+    from halab.access.env import run
 
     return run(found, format_, tuple(command or ()), demo=demo)

@@ -12,7 +12,7 @@ app = typer.Typer(help="Start or stop a stack's fence_virtd.", no_args_is_help=T
 @app.command("start")
 def start(stack: options.Stack = options.DEFAULT_STACK) -> int:
     """Configure and (re)start it: JSON on stdin with uri, bridge, address, key (base64) and groups."""
-    from halab.stack.fence_daemon import start as run
+    from halab.backend.fence_daemon import start as run
 
     return run(stack)
 
@@ -20,6 +20,6 @@ def start(stack: options.Stack = options.DEFAULT_STACK) -> int:
 @app.command("stop")
 def stop(stack: options.Stack = options.DEFAULT_STACK) -> int:
     """End it and delete its key and configuration."""
-    from halab.stack.fence_daemon import stop as run
+    from halab.backend.fence_daemon import stop as run
 
     return run(stack)

@@ -40,6 +40,6 @@ def graph(
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> None:
     found = options.workspace(stack)
-    from halab.up.graph import run
+    from halab.up.views.graph import run
 
     run(found, "constraints" if constraints else kind, format_)

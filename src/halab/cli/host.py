@@ -17,8 +17,8 @@ def register(app: typer.Typer) -> None:
 
 def host(action: Literal["attach", "detach", "test"], stack: options.Stack = options.DEFAULT_STACK) -> int:
     """Attach or detach the lab host that stdin describes, or test the tunnels between all of them."""
-    from halab.embedded.hypervisor.paths import Paths
-    from halab.stack.hosts import attachment
+    from halab.backend.hosts import attachment
+    from halab.backend.hypervisor.paths import Paths
 
     paths = Paths.of(stack)
     if action == "test":

@@ -15,10 +15,10 @@ def register(app: typer.Typer) -> None:
 
 def host_link(action: Literal["start", "stop"], stack: options.Stack = options.DEFAULT_STACK) -> None:
     """Connect this host to a cloud's network, or disconnect it."""
-    from halab.embedded.hypervisor import Hypervisor
-    from halab.stack.host_link import connect
+    from halab.backend.hypervisor import Hypervisor
+    from halab.backend.network.host_link import connect
 
     if action == "start":
-        connect(options.deployed(stack))
+        connect(options.deployed(stack).topology, Hypervisor(stack))
     else:
         Hypervisor(stack).unlink_host()

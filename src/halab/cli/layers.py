@@ -13,11 +13,15 @@ def register(app: typer.Typer) -> None:
 
 def sweep_layers(stack: options.Stack = options.DEFAULT_STACK) -> None:
     """Remove the snapshots' unused layers from a stack's pool, and the AppArmor profiles of its deleted VMs."""
-    from halab.embedded.hypervisor.paths import Paths
-    from halab.snapshot import layers
-    from halab.up import traces
+    from halab.backend import traces
+    from halab.backend.hypervisor.paths import Paths
+    from halab.snapshot.storage import layers
+    from halab.stack import hypervisors
 
-    if Paths.of(stack).root.exists():  # `pulumi destroy` may follow a `halab down`.
-        workspace = options.deployed(stack)
-        layers.sweep(workspace)
-        traces.remove_profiles(workspace)
+    if not Paths.of(stack).root.exists():  # `pulumi destroy` may follow a `halab down`.
+        return
+    workspace = options.deployed(stack)
+    if workspace.record():
+        backend = hypervisors.recorded(workspace)
+        layers.sweep(backend)
+        traces.remove(backend.apparmor_profiles(hypervisors.owner_of(workspace)))

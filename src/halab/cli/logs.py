@@ -52,9 +52,9 @@ def logs(
     if bundle:
         _bundle(found, bundle, lines * 20)
     elif node:
-        from halab.stack import logs, ssh
+        from halab.access import logs, ssh
 
-        name = ssh.node(found, node).name
+        name = ssh.node(found.topology, node).name
         print(logs.of_unit(found, name, unit, lines) if unit else logs.of_node(found, name, lines), end="")
     elif runs := sorted(found.logs.glob("*.log"), key=lambda path: path.stat().st_mtime):
         print("\n".join(runs[-1].read_text(errors="replace").splitlines()[-lines:]))
@@ -64,8 +64,8 @@ def logs(
 
 
 def _bundle(workspace: Workspace, path: Path, lines: int) -> None:
+    from halab.access import logs
     from halab.host import files, owner
-    from halab.stack import logs
 
     reporter, archive = options.reporter(), io.BytesIO()
     found, top = logs.collect(workspace, reporter, lines), f"halab-{workspace.stack}-{time.strftime('%Y%m%dT%H%M%S')}"

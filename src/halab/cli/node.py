@@ -44,9 +44,10 @@ def _verbs(
     stack: str, as_json: bool, names: Sequence[str], others: Sequence[str] = ()
 ) -> Iterator[tuple[Verbs, list[Node], list[Node]]]:
     workspace = options.deployed(stack)
-    from halab.stack import connection, ssh
+    from halab.access import ssh
+    from halab.stack import connection
 
-    near, far = (dict.fromkeys(ssh.node(workspace, name).name for name in side) for side in (names, others))
+    near, far = (dict.fromkeys(ssh.node(workspace.topology, name).name for name in side) for side in (names, others))
     if both := sorted(near.keys() & far.keys()):
         raise RefusedError(f"--from: {', '.join(both)}: a node can be on only one side of a cut")
     connection.running(workspace)

@@ -33,6 +33,6 @@ def open_(
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:
     found = options.deployed(stack)
-    from halab.stack.portal.command import run
+    from halab.access.portal.command import run
 
     return run(found, port)

@@ -56,7 +56,7 @@ def workspace(stack: str, *, deployed: bool = False) -> Workspace:
 
     To be called before an action is imported: bad input is answered without loading what only running needs.
     """
-    from halab.embedded.hypervisor.paths import HypervisorError
+    from halab.backend.hypervisor.paths import HypervisorError
     from halab.errors import RefusedError
     from halab.stack.record import refuse_newer
     from halab.stack.workspace import Workspace

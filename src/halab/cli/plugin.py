@@ -11,6 +11,6 @@ def register(app: typer.Typer) -> None:
 
 def plugin(package: str, arguments: list[str]) -> int:
     """Serve halab's provider of a package to the Pulumi CLI, which passes logging options, and its address last."""
-    from halab.stack.plugins import serve
+    from halab.backend.plugins import serve
 
     return serve(package, arguments[-1])

@@ -10,8 +10,8 @@ import locale
 import os
 import sys
 import threading
-from contextlib import suppress
 
+from halab.debug import ignoring
 from halab.errors import EXHAUSTED, FAILED, is_exhausted
 
 _PLAIN = {"→": "->", "←": "<-", "…": "...", "≤": "<=", "≥": ">=", "·": "-", "█": "#", "─": "-", "│": "|"}
@@ -23,7 +23,7 @@ def prepare() -> None:
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="plain")
-    with suppress(locale.Error):
+    with ignoring(locale.Error):
         locale.setlocale(locale.LC_CTYPE, "C.UTF-8")
     # Providers fork children; gRPC's fork handlers would only print about it.
     os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")

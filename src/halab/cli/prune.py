@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from halab import project
+from halab.backend.hypervisor.paths import state_folder
 from halab.cli import options
 from halab.cli.down import take_down
 from halab.components.variant import StackError
-from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE, FAILED, HalabError
 from halab.screen.text import counted
 

@@ -45,11 +45,11 @@ def replace(
     as_json: options.Json = False,
 ) -> int:
     found = options.workspace(stack)
-    from halab.stack import ssh
+    from halab.access import ssh
     from halab.up import report
 
     for name in node:
-        ssh.node(found, name)
+        ssh.node(found.topology, name)
     several, documents, code = len(node) > 1, [], DONE
     if several and not yes and not _confirmed(", ".join(node)):
         raise RefusedError(f"replace {', '.join(node)}: not confirmed; nothing was done")

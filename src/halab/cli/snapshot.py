@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from halab import project
+from halab.backend.hypervisor.paths import state_folder
 from halab.cli import options
 from halab.components.variant import StackError
-from halab.embedded.hypervisor.paths import state_folder
 from halab.errors import DONE, FAILED
 from halab.screen.text import duration, size
 from halab.snapshot import passphrase
@@ -108,7 +108,7 @@ def export(
     """Write a snapshot, its images and its stack file into one encrypted file, for another host."""
     found = _workspace(stack, name)
     from halab.snapshot import command
-    from halab.snapshot.export import require_new
+    from halab.snapshot.transfer.export import require_new
 
     require_new(file)
     name = command.find(found, name).name

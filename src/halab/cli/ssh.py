@@ -33,6 +33,6 @@ def ssh(
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> None:
     found = options.deployed(stack)
-    from halab.stack.ssh import run
+    from halab.access.ssh import run
 
     run(found, node, tuple(command or ()))

@@ -44,16 +44,20 @@ def status(
 
         return run(found, as_json=as_json)
     from halab.screen import text
-    from halab.stack import nodes
-    from halab.status import advice, display, document, instances
+    from halab.stack import hypervisors
+    from halab.status import advice, display, document
+    from halab.status.assessment import instances
 
     with options.cloud(found) as cloud:
-        report, kind = cloud.status(), nodes.foreseen(found)
+        report = cloud.status()
     command = advice.next_command(found.topology, report)
     if as_json:
-        print(json.dumps({**document.document(report), "domain_type": kind.domain_type, "next": command}, indent=1))
+        domain_type = hypervisors.expected_kind(found).value
+        print(json.dumps({**document.document(report), "domain_type": domain_type, "next": command}, indent=1))
     else:
-        text.console().print(str(kind), *instances.summary(report.virtualization), "", sep="\n")
+        text.console().print(
+            f"nodes: {hypervisors.nodes_in_words(found)}", *instances.summary(report.virtualization), "", sep="\n"
+        )
         text.console().print(display.screen(report))
         if command:
             options.reporter().say(f"next: {command}")

@@ -66,9 +66,10 @@ def up(
     repair: Annotated[
         bool, typer.Option("--repair", help="Undo edits of files, units and the CIB, and restart their services.")
     ] = False,
-    every_step: Annotated[
-        bool, typer.Option("--all-times", help="Show the time of every step, not only the slowest.")
+    times: Annotated[
+        bool, typer.Option("--times", help="End with the times of the stages, the slowest steps and the critical path.")
     ] = False,
+    every_step: Annotated[bool, typer.Option("--all-times", help="Like --times, with every step.")] = False,
     parallel: Annotated[int, typer.Option(min=1, metavar="N", help="Run this many operations at once.")] = 64,
     overcommit: Annotated[bool, typer.Option("--overcommit", help="Continue even if memory or disk is short.")] = False,
     at_once: Annotated[
@@ -104,7 +105,10 @@ def up(
         )
     except (report.UpError, report.UpInterrupt) as error:
         result = error.result
-    report.show(result, options.reporter(as_json).console, every_step=every_step, advice=not as_json)
+    console = options.reporter(as_json).console
+    if times or every_step:
+        report.show_times(result, console, every_step=every_step)
+    report.show(result, console, advice=not as_json)
     if as_json:
         print(json.dumps(report.document(result), indent=1))
     return DONE if result.ok else FAILED

@@ -13,7 +13,7 @@ def register(app: typer.Typer) -> None:
 
 def upload(stack: str, node: str, digests: list[str]) -> None:
     """Copy bundles from the cache to a node."""
-    from halab.stack.own.upload import run
+    from halab.access.upload import run
     from halab.stack.workspace import Workspace
 
     run(Workspace.deployed(project.ROOT, stack), node, digests)

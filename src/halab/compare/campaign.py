@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import cycle, islice
 
-from halab.components.topology import Topology, digest, role_of
-from halab.fault.entry import Entry
+from halab.components.model.topology import Topology, digest, role_of
+from halab.fault.catalog.entry import Entry
 from halab.fault.result import Result
 
 

@@ -14,6 +14,8 @@ from typing import Any
 from rich.console import Console
 from rich.text import Text
 
+from halab import debug
+from halab.access import masking
 from halab.api import inputs
 from halab.api.cloud import Cloud
 from halab.compare import baseline, comparison, display, figures, headline, page, pair, pair_display
@@ -27,14 +29,14 @@ from halab.errors import DONE, FAILED, HalabError, RefusedError
 from halab.fault import display as fault_display
 from halab.fault import experiment, result
 from halab.fault.catalog import FAULTS, find
-from halab.fault.entry import Entry
+from halab.fault.catalog.entry import Entry
 from halab.fault.report.command import require_report_file
 from halab.fault.report.command import write as write_report
 from halab.fault.result import Result
 from halab.host import owner
 from halab.screen import text
 from halab.screen.progress import Reporter
-from halab.stack import masking, nodes, provenance, values
+from halab.stack import hypervisors, provenance, values
 from halab.stack.timing import whole
 from halab.stack.workspace import Workspace
 
@@ -93,7 +95,7 @@ def run_pair(
     stored = {run.fault for run in result.read_all(first.state, [first.stack, second.stack])}
     for name in campaign.faults:
         for workspace in (first, second) if carry_out or name not in stored else ():
-            if why := find(name, "--fault").why_not(workspace.topology, nodes.expected(workspace)):
+            if why := find(name, "--fault").why_not(workspace.topology, hypervisors.expected_kind(workspace)):
                 raise RefusedError(f"--fault: {name!r}: does not apply to stack {workspace.stack}: {why}")
     problems = _all([first, second], replace(campaign, per_role=True), console) if carry_out else []
     sides = _side(first), _side(second)
@@ -146,6 +148,7 @@ def _kept(file: Path, read: Callable[[str], Figures] = figures.read) -> Figures:
     try:
         return read(file.read_text(encoding="utf-8-sig"))
     except FileNotFoundError:
+        debug.handled()
         return Figures()
     except OSError as error:
         raise RefusedError(f"{file}: {error.strerror}") from None
@@ -188,6 +191,7 @@ def _whole_up(workspace: Workspace) -> Mapping[str, Any] | None:
             if whole(found, steps):
                 return {"began": f"{written:%Y-%m-%d}", **found}
         except (OSError, ValueError, KeyError, TypeError):
+            debug.handled()
             continue
     return None
 
@@ -235,7 +239,7 @@ def _has_contents(run: Result, workspace: Workspace) -> bool:
 
 def _under(workspace: Workspace, profile: str) -> Workspace:
     if not profile:
-        return workspace.timed(nodes.expected(workspace))
+        return workspace.timed(hypervisors.expected_kind(workspace))
     stack = workspace.stack
     return inputs.workspace(stack, stack, {"timers.profile": profile}, workspace.project, workspace.state)
 
@@ -281,11 +285,11 @@ def _measure(cloud: Cloud, entry: Entry, options: experiment.Options, reporter: 
 
 def _comparable(workspace: Workspace, faults: Sequence[str], console: Console) -> Iterator[Entry]:
     """The chosen faults that apply to the stack, without those whose results would enter no comparison."""
-    domain_type = nodes.expected(workspace)
+    kind = hypervisors.expected_kind(workspace)
     for entry in FAULTS:
-        if (faults and entry.name not in faults) or entry.why_not(workspace.topology, domain_type):
+        if (faults and entry.name not in faults) or entry.why_not(workspace.topology, kind):
             continue
-        if limitation := entry.limitation(domain_type):
+        if limitation := entry.limitation(kind):
             console.print(f"{workspace.stack}: {entry.name} is left out: {limitation}")
         else:
             yield entry

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from halab.compare.figures import HEALTHY, LOST, OUTAGE, Cost, Figures, RoleFigures, Series
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.fault.catalog import FAULTS
 from halab.fault.result import LONGEST, SPAN, Result
 

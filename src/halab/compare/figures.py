@@ -9,6 +9,7 @@ from typing import Annotated, Final, Literal
 
 from pydantic import ConfigDict, Field, NonNegativeInt, TypeAdapter, ValidationError, with_config
 
+from halab import debug
 from halab.components.variant.problems import shown
 
 Day = Annotated[str, Field(pattern=r"^\d{4}-\d\d-\d\d$")]
@@ -127,6 +128,7 @@ def read_baseline(text: str) -> Figures:
     try:
         document = json.loads(text)
     except (ValueError, RecursionError):
+        debug.handled()
         return read(text)
     if isinstance(document, dict) and "left_out" in document:
         raise ValueError("two stacks side by side give no baseline; ./halab compare --stack NAME --json prints one")

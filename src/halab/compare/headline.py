@@ -7,7 +7,7 @@ from xml.sax.saxutils import escape
 
 from halab.compare.comparison import Comparison
 from halab.compare.figures import MEASURE_WORDS, Series
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.components.variant.timers import Profile
 from halab.fault.catalog import find
 from halab.screen.text import counted, duration

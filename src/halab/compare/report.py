@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from halab import debug
 from halab.compare import pair_display
 from halab.compare.figures import HEALTHY
 from halab.compare.pair import Outages, Pair, Sample
@@ -104,4 +105,5 @@ def _example(runs: Sequence[Result], mask: Callable[[str], str]) -> Example | No
     try:
         return Example(run, charts.timeline(masked(store.load(run.history), mask)))
     except HalabError:
+        debug.handled()
         return None

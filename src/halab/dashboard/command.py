@@ -12,8 +12,9 @@ from typing import Any
 
 from werkzeug.serving import WSGIRequestHandler, make_server
 
+from halab import debug
 from halab.api.cloud import Cloud
-from halab.components import dot
+from halab.components.documents import dot
 from halab.components.variant import StackError
 from halab.dashboard import feed
 from halab.dashboard.site import HOSTS, Site
@@ -21,9 +22,8 @@ from halab.dashboard.watched import Watched
 from halab.errors import DONE, HalabError, RefusedError
 from halab.fault import command as fault
 from halab.fault import experiment
-from halab.stack import nodes
 from halab.stack.workspace import Workspace
-from halab.up import graph
+from halab.up.views import graph
 
 #: Seconds between two attempts to reach a cloud.
 _RETRY = 3.0
@@ -125,7 +125,7 @@ class Board:
             "stack": workspace.stack,
             "variant": workspace.topology.stack.variant,
             "nodes": len(workspace.topology.nodes),
-            "containers": nodes.contained(workspace),
+            "containers": workspace.paths.has_containers,
             "drawing": str(hash(self._drawing)),
             "faults": fault.listing(workspace),
             "injected": injected.document() if injected else None,
@@ -149,4 +149,5 @@ def _draw(workspace: Workspace) -> str:
     try:
         return graph.svg(dot.overview(workspace.topology))
     except HalabError:
+        debug.handled()
         return ""

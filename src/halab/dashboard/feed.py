@@ -12,14 +12,15 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing
 from dataclasses import replace
 from functools import partial
 from queue import SimpleQueue
 from typing import Any
 
 from halab.api.cloud import Cloud
-from halab.embedded.engine.lock import held
+from halab.debug import ignoring
+from halab.embedded.engine.storage.lock import held
 from halab.errors import DONE, HalabError, RefusedError
 from halab.fault import Operation, Workload, workloads
 from halab.fault.catalog import FAULTS
@@ -36,7 +37,7 @@ _CHECKS, _REQUESTS = 10.0, 1.0
 
 def run(workspace: Workspace) -> int:
     """Print the feed until interrupted."""
-    with suppress(BrokenPipeError):
+    with ignoring(BrokenPipeError):
         follow(workspace, lambda line: print(json.dumps(line), flush=True), threading.Event())
     return DONE
 
@@ -70,7 +71,7 @@ def follow(workspace: Workspace, tell: Callable[[Mapping[str, Any]], None], ende
                 name, one = recorded.get()
                 tell({"samples": {name: [(one.start, one.end - one.start, one.error)]}})
             if check and check.done():
-                with suppress(HalabError):  # A busy libvirt may miss one request.
+                with ignoring(HalabError):  # A busy libvirt may miss one request.
                     tell(check.result())
                 check, due = None, time.monotonic() + _CHECKS
             elif not check and time.monotonic() >= due:
@@ -86,8 +87,8 @@ def observe(cloud: Cloud) -> dict[str, Any]:
     measuring = held(cloud.workspace.fault_lock)
     report, targets, hits = cloud.status(gently=measuring), Targets(cloud), {}
     for entry in FAULTS if report.healthy else ():
-        if not entry.why_not(cloud.topology, cloud.connection.domain_type):
-            with suppress(HalabError):
+        if not entry.why_not(cloud.topology, cloud.connection.kind):
+            with ignoring(HalabError):
                 hits[entry.name] = str(entry.plan(targets, random.Random()))
     advice = next_command(cloud.topology, report)
     return {"report": document(report), "troubles": report.troubles, "next": advice, "hits": hits}

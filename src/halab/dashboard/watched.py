@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from halab.fault.history import Operation, Outcome
-from halab.fault.outage import latency, outages
+from halab.fault.measure.outage import latency, outages
 
 #: Seconds that the page looks back.
 WINDOW = 600.0

@@ -5,10 +5,11 @@ from __future__ import annotations
 import os
 import signal
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from typing import Any
 
 import grpc  # type: ignore[import-untyped]
+
+from halab.debug import ignoring
 
 _LIMITS = [(f"grpc.max_{way}_message_length", 400 << 20) for way in ("send", "receive")]
 
@@ -24,7 +25,7 @@ def serve(made: Any) -> None:
     # A shell's background job inherits an ignored SIGINT, and the CLI would wait five seconds for each plugin.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     made.start()
-    with suppress(KeyboardInterrupt):
+    with ignoring(KeyboardInterrupt):
         print(port, flush=True)
         while os.getppid() == parent and made.wait_for_termination(timeout=1):
             pass

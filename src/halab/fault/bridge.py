@@ -13,17 +13,17 @@ import threading
 import time
 from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from functools import partial
 
 from halab import children
 from halab.api.cloud import Cloud
 from halab.api.node import Node
+from halab.backend.hosts import shell
 from halab.components.variant import LabHost
+from halab.debug import ignoring
 from halab.errors import HalabError, RefusedError
 from halab.fault.injection import Injection
-from halab.stack.hosts import shell
-from halab.stack.undo import Action, Undo
+from halab.stack.connection.undo import Action, Undo
 
 #: linux/if_tun.h and linux/if_packet.h. Both ends keep a frame's virtio header, or its checksum would never be made.
 _TUNSETIFF, _TAP_WITH_HEADER = 0x400454CA, 0x0002 | 0x1000 | 0x4000
@@ -114,7 +114,7 @@ def impair(injection: Injection, node: Node, loss: float, delay: float) -> None:
     def follow(run: str) -> None:
         """A node that was fenced comes back with another port, but a bad cable stays bad."""
         while not ended.wait(_FOLLOW):
-            with suppress(HalabError, OSError):  # it is off again
+            with ignoring(HalabError, OSError):  # it is off again
                 if (state := node.power_state()).runs and state.id != run:
                     divert(cloud.connection.power.port(node.name))
                     run = state.id
@@ -133,7 +133,7 @@ def _relay(node: int, tap: int, loss: float, delay: float, chance: random.Random
     late: deque[tuple[float, bytes]] = deque()
     while not ended.is_set():
         ready, _, _ = select.select([node, tap], [], [], max(0.0, late[0][0] - time.monotonic()) if late else 0.1)
-        with suppress(OSError):  # an end that is down loses its frames
+        with ignoring(OSError):  # an end that is down loses its frames
             if tap in ready:
                 os.write(node, os.read(tap, _FRAME))
             if node in ready and (frame := os.read(node, _FRAME)) and chance.random() >= loss:

@@ -14,9 +14,9 @@ from itertools import accumulate, groupby, pairwise
 from typing import Concatenate, ParamSpec
 
 from halab.fault.explain.crashes import crashes
-from halab.fault.freshness import stale_reads
 from halab.fault.history import History, Kind, Operation, Track, UnavailableError
-from halab.fault.outage import ProbeSummary, summary
+from halab.fault.measure.freshness import stale_reads
+from halab.fault.measure.outage import ProbeSummary, summary
 from halab.fault.verdict import Checker, Verdict
 
 _P = ParamSpec("_P")

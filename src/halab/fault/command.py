@@ -12,11 +12,11 @@ from rich.text import Text
 from halab.api.cloud import Cloud
 from halab.errors import DONE, FAILED, HalabError
 from halab.fault import catalog, display, experiment, result
-from halab.fault.entry import Entry
+from halab.fault.catalog.entry import Entry
 from halab.fault.experiment import Options
 from halab.screen import text
 from halab.screen.progress import Reporter
-from halab.stack import nodes
+from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
 
 
@@ -24,21 +24,21 @@ def show(workspace: Workspace, *, as_json: bool) -> int:
     if as_json:
         print(json.dumps({"stack": workspace.stack, "faults": listing(workspace)}, indent=1))
     else:
-        text.console().print(display.listing(workspace.topology, nodes.expected(workspace)))
+        text.console().print(display.listing(workspace.topology, hypervisors.expected_kind(workspace)))
     return DONE
 
 
 def listing(workspace: Workspace) -> list[dict[str, object]]:
     """Every fault, for programs."""
-    topology, domain_type = workspace.topology, nodes.expected(workspace)
+    topology, kind = workspace.topology, hypervisors.expected_kind(workspace)
     return [
         {
             "name": fault.name,
             "does": fault.does,
             "expects": fault.expects,
-            "applies": not fault.why_not(topology, domain_type),
-            "why_not": fault.why_not(topology, domain_type),
-            "limitation": fault.limitation(domain_type),
+            "applies": not fault.why_not(topology, kind),
+            "why_not": fault.why_not(topology, kind),
+            "limitation": fault.limitation(kind),
             "goals": dict(fault.goals(topology)),
             "goal_source": fault.goal_source,
             "goal_text": display.goal_text(fault, topology),

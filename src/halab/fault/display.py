@@ -9,29 +9,29 @@ from rich.console import Console, Group, RenderableType
 from rich.segment import Segment, Segments
 from rich.text import Text
 
-from halab.components.topology import Topology
+from halab.backend.kinds import NodeKind
+from halab.components.model.topology import Topology
 from halab.fault.catalog import FAULTS
-from halab.fault.entry import Entry
+from halab.fault.catalog.entry import Entry
 from halab.fault.explain.phases import Phase, totals
 from halab.fault.history import Event, Kind
 from halab.fault.result import SPAN, Result, label
 from halab.screen.model import table
 from halab.screen.text import duration
-from halab.stack.nodes import WORDS
 
 #: Seconds of lost service below which a probe gets no table of phases.
 _WORTH_EXPLAINING = 0.5
 
 
-def listing(topology: Topology, domain_type: str) -> RenderableType:
+def listing(topology: Topology, kind: NodeKind) -> RenderableType:
     """Every fault, what it does, what is expected, and its goals for this topology."""
     found = table("fault", "does", "expects", "goals")
     for fault in FAULTS:
-        lacking = fault.why_not(topology, domain_type)
+        lacking = fault.why_not(topology, kind)
         goals = goal_text(fault, topology)
         if lacking:
             last = Text(f"does not apply: {lacking}", style="yellow")
-        elif limitation := fault.limitation(domain_type):
+        elif limitation := fault.limitation(kind):
             last = Text.assemble(goals, (f"; inconclusive here: {limitation}", "yellow"))
         else:
             last = Text(goals)
@@ -107,7 +107,7 @@ def _phases(result: Result, probe: str) -> RenderableType:
 
 def facts(result: Result) -> list[str]:
     """What a run showed besides its probes' seconds, a line each."""
-    lines = [f"nodes: {WORDS[result.accelerator]}"]
+    lines = [f"nodes: {NodeKind(result.accelerator).words}"]
     lines += [f"victim: {node}" + _roles(result.held.get(node, ())) for node in result.victims]
     lines += [
         f"{node} was fenced or powered off, and ran again after {duration(seconds)}"
@@ -147,7 +147,7 @@ def last_line(result: Result) -> Text:
     verdict = _verdict(result)
     remarks = ["the host was starved"] if result.starved else []
     if result.missed:
-        emulated = " (guests are emulated on this host)" if result.accelerator == "qemu" else ""
+        emulated = NodeKind(result.accelerator).paced("", emulated=" (guests are emulated on this host)")
         remarks.append(f"goals not met: {', '.join(map(label, result.missed))}{emulated}")
     for remark in remarks:
         verdict.append(f"; {remark}", style="bold yellow")

@@ -6,7 +6,7 @@ import random
 import secrets
 import threading
 from collections.abc import Callable, Generator, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -14,10 +14,11 @@ from halab.admission import admission
 from halab.api.cloud import Cloud
 from halab.components.variant import Service
 from halab.components.variant.problems import shown
+from halab.debug import ignoring
 from halab.errors import HalabError, RefusedError
 from halab.fault import catalog, checkers, display, faults, hosts, result, workloads
+from halab.fault.catalog.entry import Entry
 from halab.fault.checkers import named
-from halab.fault.entry import Entry
 from halab.fault.history import History, Kind
 from halab.fault.injection import Fault
 from halab.fault.result import Result
@@ -27,9 +28,9 @@ from halab.fault.targets import Targets, fencing_cluster
 from halab.fault.verdict import Checker, Report, Verdict, judge
 from halab.fault.workloads.resources import KINDS, lifecycles
 from halab.snapshot import golden
-from halab.stack import nodes, provenance
-from halab.stack.claims import EMBEDDED
-from halab.stack.workspace import Record, Workspace, now
+from halab.stack import hypervisors, provenance
+from halab.stack.record import now
+from halab.stack.workspace import Workspace
 from halab.status import failures
 
 #: Seconds, at least and at most, that clients have to find their way around a fault before an operator repairs it.
@@ -56,7 +57,7 @@ class Options:
 def applicable(workspace: Workspace, name: str, node: str = "") -> Entry:
     """Raises RefusedError for a fault that does not exist, does not apply to the stack, or cannot hit that node."""
     entry = catalog.find(name)
-    if lacking := entry.why_not(workspace.topology, nodes.expected(workspace)):
+    if lacking := entry.why_not(workspace.topology, hypervisors.expected_kind(workspace)):
         raise RefusedError(f"NAME: {name!r}: does not apply to stack {workspace.stack}: {lacking}")
     if node and node not in (victims := entry.victims(workspace.topology)):
         rule = f"one of {', '.join(victims)} is needed" if victims else f"{name} chooses its own victim"
@@ -115,11 +116,11 @@ def _run(
     report = Report((*judged, *observed, *verified(cloud), *healthy))
     if history.of(Kind.RECOVERED) and cloud.topology.clusters:
         # Pacemaker then probes those resources again, which the next fault must wait for.
-        with suppress(HalabError):
+        with ignoring(HalabError):
             cloud.connection.wait(failures.clear_history(cloud.workspace))
             cloud.wait_healthy(_CLEARED)
-    workspace, domain_type = cloud.workspace, cloud.connection.domain_type
-    embedded = (workspace.record() or Record()).hypervisor == EMBEDDED
+    workspace = cloud.workspace
+    kind = cloud.connection.kind
     return Result(
         fault=entry.name,
         stack=cloud.name,
@@ -130,11 +131,11 @@ def _run(
         held=held,
         goals=dict(entry.goals(cloud.topology)),
         probe_limit=load["api"].pace(cloud).timeout,
-        accelerator=domain_type,
+        accelerator=kind.value,
         host=provenance.host(),
         versions=provenance.versions(workspace),
-        key=golden.known_key(workspace, "embedded" if embedded else "system")[:12],
-        limitation=entry.limitation(domain_type),
+        key=golden.known_key(workspace)[:12],
+        limitation=entry.limitation(kind),
         history=str(scenario.path),
         profile=str(cloud.topology.timing.profile),
         **result.deployed(workspace),
@@ -252,9 +253,8 @@ def standard_checkers(entry: Entry, load: Mapping[str, object], victims: Sequenc
 def serves_users(cloud: Cloud) -> Verdict:
     """The health checks of a scenario spare its probes, and so leave out a user's logins and the catalog."""
     name = "status: a user's requests work on every member"
-    emulated = cloud.connection.domain_type == nodes.EMULATED
     try:
-        cloud.wait_healthy(10 * _CLEARED if emulated else _CLEARED)
+        cloud.wait_healthy(cloud.connection.kind.paced(_CLEARED, emulated=10 * _CLEARED))
     except HalabError as error:
         return Verdict(False, " ".join(str(error).split()), name)
     return Verdict(True, "", name)

@@ -9,15 +9,14 @@ from pathlib import Path
 
 from halab.api.node import Node
 from halab.components.cluster import fencing
-from halab.components.recipe import PLAIN_CLIENTS
+from halab.components.recipes.recipe import PLAIN_CLIENTS
 from halab.components.variant import Service, VipManager
 from halab.errors import RefusedError
 from halab.fault import bridge
 from halab.fault.hosts import HostCut, HostOff
 from halab.fault.injection import Fault, Injection, Together
 from halab.fault.targets import fencing_cluster
-from halab.stack.nodes import CONTAINERS
-from halab.stack.undo import Action, Undo
+from halab.stack.connection.undo import Action, Undo
 
 __all__ = [
     "BlockPorts",
@@ -71,8 +70,8 @@ def _call(
     node.run(name + script(*do))
 
 
-def _in_containers(injection: Injection) -> bool:
-    return injection.cloud.connection.domain_type == CONTAINERS
+def _share_hosts_kernel(injection: Injection) -> bool:
+    return not injection.cloud.connection.kind.has_own_kernel
 
 
 def _fencers(injection: Injection, victims: Sequence[Node]) -> list[Node]:
@@ -110,7 +109,7 @@ class Pause(Fault):
     def inject(self, injection: Injection) -> None:
         for node in self.nodes:
             injection.journal(Undo(Action.RESUME, node.name))
-            if _in_containers(injection):  # The host's kernel would go on answering ARP, ping and TCP for it.
+            if _share_hosts_kernel(injection):  # The host's kernel would go on answering ARP, ping and TCP for it.
                 bridge.silence(injection, node)
             node.pause()
 
@@ -160,7 +159,7 @@ class Netem(Fault):
         super().__init__(_several(node), f"{node} loses {loss:.0%} of its packets, delays the rest {delay * 1000:g} ms")
 
     def inject(self, injection: Injection) -> None:
-        if _in_containers(injection):  # Their kernel is the host's, which may lack netem.
+        if _share_hosts_kernel(injection):  # Their kernel is the host's, which may lack netem.
             bridge.impair(injection, self.nodes[0], self._loss, self._delay)
         else:
             add = ["add_netem", f"{self._loss * 100:g}", f"{self._delay * 1000:g}"]
@@ -177,7 +176,7 @@ class _OnNode(Fault):
         self._do, self._undo = do, undo
 
     def inject(self, injection: Injection) -> None:
-        if self.needs_vms and _in_containers(injection):
+        if self.needs_vms and _share_hosts_kernel(injection):
             raise RefusedError(f"{type(self).__name__} needs VMs (hypervisor.domain_type): {self.needs_vms}")
         _call(injection, self.nodes[0], self._do, self._undo, persistent=self.persistent)
 

@@ -5,15 +5,15 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from halab.components import hosts
+from halab.backend.hosts import attachment, ipmi
+from halab.components.documents import hosts
 from halab.components.variant import LabHost
 from halab.errors import HalabError, RefusedError
 from halab.fault.history import Kind
 from halab.fault.injection import Fault, Injection
 from halab.fault.verdict import Verdict
 from halab.recover.host import witness
-from halab.stack.hosts import attachment, ipmi
-from halab.stack.undo import Action, Undo
+from halab.stack.connection.undo import Action, Undo
 
 if TYPE_CHECKING:
     from halab.api.cloud import Cloud

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
-from halab.stack.undo import Action, Held, Journal, Undo
+from halab.stack.connection.undo import Action, Held, Journal, Undo
 
 if TYPE_CHECKING:
     from halab.api.cloud import Cloud

@@ -8,13 +8,15 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any
 
-from halab.components.topology import role_of
-from halab.fault import pressure
+from halab import debug, overlay
+from halab.components.model.topology import role_of
 from halab.fault.explain.phases import SATURATED, phases
 from halab.fault.history import History, Kind
-from halab.fault.outage import summary
-from halab.stack import own, values
-from halab.stack.workspace import Workspace, write_json
+from halab.fault.measure import pressure
+from halab.fault.measure.outage import summary
+from halab.host.files import write_json
+from halab.stack import values
+from halab.stack.workspace import Workspace
 
 #: Raised when the meaning of a key changes.
 VERSION = 1
@@ -120,7 +122,12 @@ class Result:
 
 def deployed(workspace: Workspace) -> dict[str, Any]:
     """The fields of a result that tell which configuration was measured."""
-    return {"changes": own.digests(workspace), "stack_digest": values.digest(workspace.description)}
+    stack = workspace.as_deployed().topology.stack
+    record = workspace.record()
+    changes = overlay.digests(stack)
+    if stack.contents and record and not record.built:
+        changes["unfinished up"] = "some nodes may have other changes"
+    return {"changes": dict(sorted(changes.items())), "stack_digest": values.digest(workspace.description)}
 
 
 def timeline(history: History) -> dict[str, Any]:
@@ -200,6 +207,7 @@ def read(file: Path) -> Result | None:
             return None
         return Result(**{key: found[key] for key in Result.__dataclass_fields__ if key in found})
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
+        debug.handled()
         return None
 
 

@@ -12,8 +12,7 @@ from itertools import count
 from typing import TYPE_CHECKING
 
 from halab.fault.history import Operation, Outcome
-from halab.fault.outage import QUIET
-from halab.stack.nodes import EMULATED
+from halab.fault.measure.outage import QUIET
 
 if TYPE_CHECKING:
     from halab.api.cloud import Cloud
@@ -71,9 +70,9 @@ class Workload:
     def pace(self, cloud: Cloud) -> Pace:
         """Emulated nodes get fewer requests, and more time for each."""
         fast = min(self.interval, self.fast_interval or self.interval)
-        if cloud.connection.domain_type != EMULATED:
-            return Pace(self.interval, fast, self.timeout, self.usual)
-        return Pace(5 * self.interval, 5 * fast, 2.5 * self.timeout, max(2.5 * self.usual, self.timeout / 2))
+        usual = Pace(self.interval, fast, self.timeout, self.usual)
+        slow = Pace(5 * self.interval, 5 * fast, 2.5 * self.timeout, max(2.5 * self.usual, self.timeout / 2))
+        return cloud.connection.kind.paced(usual, emulated=slow)
 
     def setup(self, cloud: Cloud) -> None:
         """Called once, before the first request."""

@@ -8,32 +8,36 @@ import secrets
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from dataclasses import astuple, replace
 from functools import partial
 from pathlib import Path
 from types import TracebackType
 
+from halab import debug
+from halab.access import masking
 from halab.admission import admission
 from halab.api.cloud import Cloud
 from halab.api.node import Node
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.components.variant import effective
 from halab.errors import HalabError, RefusedError
-from halab.fault import observers, pressure, store
-from halab.fault.boots import Boots
+from halab.fault import store
 from halab.fault.explain.collecting import Collector
 from halab.fault.explain.phases import Phase, phases
 from halab.fault.history import Event, History, Kind, Operation, Track
 from halab.fault.injection import Fault, Injection
-from halab.fault.outage import QUIET
+from halab.fault.measure import pressure
+from halab.fault.measure.outage import QUIET
+from halab.fault.nodes import observers
+from halab.fault.nodes.boots import Boots
+from halab.fault.nodes.shares import BootShares
+from halab.fault.nodes.starting import starting
 from halab.fault.result import folder
 from halab.fault.runner import Runner, Workload, reason, stopwatch
-from halab.fault.shares import BootShares
-from halab.fault.starting import starting
 from halab.fault.verdict import Checker, Report, judge
-from halab.stack import masking, undo
-from halab.stack.nodes import CONTAINERS, EMULATED
+from halab.host.waiting import Wait
+from halab.stack.connection import undo
 from halab.status.advice import next_command
 from halab.status.model import Reason
 from halab.status.model import Report as StatusReport
@@ -83,7 +87,8 @@ class Scenario:
         self._boots: Boots | None = None
         self._pauses, self._steady = [0.0], 0.0
         self._injected, self._running, self._cleanup = 0.0, False, ExitStack()
-        self._emulated, workspace = cloud.connection.domain_type == EMULATED, cloud.connection.workspace
+        self._kind = cloud.connection.kind
+        workspace = cloud.connection.workspace
         stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
         self.path: Path = folder(workspace.state, workspace.stack) / f"{stamp}-{secrets.token_hex(2)}.history.jsonl"
 
@@ -158,6 +163,7 @@ class Scenario:
     def wait(self, condition: Callable[[], object], timeout: float) -> bool:
         """Returns whether the condition became true within `timeout` seconds."""
         deadline = self.clock() + timeout
+        debug.log.debug("the scenario waits for up to %g s", timeout, stacklevel=2)
         while not (met := bool(condition())) and self.clock() < deadline:
             self._note_steady()
             if self._cancel.wait(_TICK):
@@ -209,7 +215,7 @@ class Scenario:
                 return True
             if self.clock() >= deadline:
                 break
-            self.sleep(_EMULATED_CHECKS if self._emulated else _CHECKS)
+            self.sleep(self._kind.paced(_CHECKS, emulated=_EMULATED_CHECKS))
         saw = "; ".join(filter(None, (problem, self._errors()))) or "a cloud that may not have noticed the fault yet"
         self.note(Kind.TIMEOUT, f"waited {timeout:.0f} s for a healthy cloud; saw: {saw}")
         return False
@@ -249,7 +255,7 @@ class Scenario:
         return Track(name, probe=workload.probe, usual=workload.pace(self.cloud).usual, needs=workload.needs)
 
     def _baseline(self) -> None:
-        seconds = _EMULATED_BASELINE if self._emulated else _BASELINE
+        seconds = self._kind.paced(_BASELINE, emulated=_EMULATED_BASELINE)
         probes = [runner for _, runner in self._probes()]
 
         def stopped() -> bool:
@@ -281,7 +287,7 @@ class Scenario:
     def _booting(self, node: str) -> None:
         self._pause_checks(_BOOT)
         self._note_restart(node)
-        if self.cloud.connection.domain_type == CONTAINERS:
+        if not self._kind.has_own_kernel:
             self._shares.lower(node)
 
     def _starting(self) -> str:
@@ -346,7 +352,7 @@ class Scenario:
 
     def _tear_down(self, workload: Workload) -> None:
         """A cloud that has not recovered may refuse the teardown. That must not hide the scenario's own result."""
-        with suppress(Exception), self.cloud.network():
+        with debug.ignoring(Exception), self.cloud.network():
             workload.teardown()
 
 
@@ -354,9 +360,9 @@ def prepare(cloud: Cloud) -> None:
     """Undo what an interrupted scenario left. Raises HalabError unless the cloud is healthy."""
     if undo.replay_interrupted(cloud.connection):
         cloud.wait_healthy()
-    report, deadline = cloud.status(), time.monotonic() + _BACKLOG
-    while not report.healthy and _only_busy(report) and time.monotonic() < deadline:
-        time.sleep(_CHECKS)
+    wait = Wait("the cloud to work off its backlog", _BACKLOG, interval=_CHECKS)
+    report = cloud.status()
+    while not report.healthy and _only_busy(report) and wait.again(report.troubles):
         report = cloud.status()
     if not report.healthy:
         raise HalabError(

@@ -11,9 +11,9 @@ from functools import cached_property
 from halab.api.cloud import Cloud
 from halab.api.node import Node
 from halab.components.cluster import fencing
-from halab.components.recipe import PLAIN_CLIENTS
+from halab.components.model.topology import Cluster
+from halab.components.recipes.recipe import PLAIN_CLIENTS
 from halab.components.services import ceph
-from halab.components.topology import Cluster
 from halab.components.variant import Service
 from halab.errors import HalabError, RefusedError
 

@@ -4,22 +4,21 @@ from __future__ import annotations
 
 import os
 import random
-import time
 from collections.abc import Callable, Collection, Sequence
-from contextlib import suppress
 from itertools import product
 
 from halab.api.cloud import Cloud
 from halab.api.node import Node
-from halab.components.topology import Cluster
+from halab.components.model.topology import Cluster
+from halab.debug import ignoring
 from halab.errors import HalabError, RefusedError
 from halab.fault import bridge, faults
 from halab.fault.injection import Injection
 from halab.fault.targets import fencing_cluster
+from halab.host.waiting import Wait
 from halab.screen.text import duration
-from halab.stack import undo
-from halab.stack.nodes import EMULATED
-from halab.stack.undo import Action, Held, Undo
+from halab.stack.connection import undo
+from halab.stack.connection.undo import Action, Held, Undo
 
 _OFF, _FROZEN, _CUT, _FENCING = "off", "frozen", "cut", "fencing"
 #: Seconds for a node to shut down and boot, and to answer one request. Emulated VMs get ten times as long.
@@ -35,7 +34,7 @@ class Verbs:
 
     def __init__(self, cloud: Cloud, say: Callable[[str], None]) -> None:
         self._cloud, self._say = cloud, say
-        self._slower = 10 if cloud.connection.domain_type == EMULATED else 1
+        self._slower = cloud.connection.kind.paced(1, emulated=10)
 
     def off(self, nodes: Sequence[Node]) -> None:
         clusters = [cluster for cluster in self._clusters(nodes) if self._fence_to_off(cluster, nodes)]
@@ -106,7 +105,7 @@ class Verbs:
             self._say(f"{node} is cut off from all nodes and clients{until}")
 
     def join(self, nodes: Sequence[Node]) -> None:
-        cuts = [ends for kind, *ends in undo.held(self._cloud.workspace) if kind == _CUT]
+        cuts = [ends for kind, *ends in undo.held(self._cloud.workspace.paths) if kind == _CUT]
         for node in nodes:
             own = [ends for ends in cuts if node.name in ends]
             for ends in own:
@@ -127,7 +126,7 @@ class Verbs:
 
     def states(self) -> list[dict[str, object]]:
         """Every node's power and cuts, for programs."""
-        cuts = [set(ends) for kind, *ends in undo.held(self._cloud.workspace) if kind == _CUT]
+        cuts = [set(ends) for kind, *ends in undo.held(self._cloud.workspace.paths) if kind == _CUT]
         return [
             {
                 "name": name,
@@ -163,7 +162,7 @@ class Verbs:
     def _members(self, cluster: Cluster) -> list[Node]:
         """Those that may answer. A partitioned member comes last, because its changes may reach nobody."""
         members = [self._cloud.node(member.name) for member in cluster.members]
-        cut = [name for kind, *ends in undo.held(self._cloud.workspace) if kind == _CUT for name in ends]
+        cut = [name for kind, *ends in undo.held(self._cloud.workspace.paths) if kind == _CUT for name in ends]
         running = (node for node in members if node.power_state().runs and not self._held(_CUT, node))
         return sorted(running, key=lambda node: cut.count(node.name))
 
@@ -176,7 +175,7 @@ class Verbs:
             # After an earlier `node off`, only its undo knows the user's own action.
             restore = earlier[0].script if earlier else faults.script("fence_to_reboot")
             held.replace([Undo(Action.PERSISTENT, member.name, restore)])
-            with suppress(HalabError):
+            with ignoring(HalabError):
                 outcome = member.run(faults.script("fence_to_off"), check=False, timeout=_ANSWER * self._slower)
                 if outcome.status == 0:
                     if (former := outcome.stdout.split()) and not earlier:
@@ -193,7 +192,7 @@ class Verbs:
         if not (held := self._held(_FENCING, cluster.name)):
             return True
         for member in self._members(cluster):
-            with suppress(HalabError):
+            with ignoring(HalabError):
                 self._ask(member, held.steps[0].script)
                 held.replace([])
                 return True
@@ -211,7 +210,7 @@ class Verbs:
 
     def _await(self, boots: dict[Node, str], *, power_on: bool) -> None:
         """Until each node answers with another boot id. `power_on`: again, after a fencing that was under way."""
-        began, seen = time.monotonic(), ""
+        wait = Wait("nodes to boot", _BOOT * self._slower, interval=_POLL)
         waiting = [node for node in boots if not self._held(_CUT, node)]
         while waiting:
             node = waiting.pop(0)
@@ -219,13 +218,12 @@ class Verbs:
                 self._start(node)
             try:
                 if self._ask(node, _BOOT_ID) != boots[node]:
-                    self._say(f"{node} answers SSH after {duration(time.monotonic() - began)}")
+                    self._say(f"{node} answers SSH after {duration(wait.elapsed)}")
                     continue
                 seen = "it has not shut down"
             except HalabError as error:
                 seen = str(error)
-            if (waited := time.monotonic() - began) > _BOOT * self._slower:
+            if not wait.again(f"{node}: {seen}"):
                 log = f"./halab console {node} --log --stack {self._cloud.name}"
-                raise HalabError(f"waited {duration(waited)} for {node} to boot; saw: {seen}; run {log}")
+                raise HalabError(f"waited {duration(wait.elapsed)} for {node} to boot; saw: {seen}; run {log}")
             waiting.append(node)
-            time.sleep(_POLL)

@@ -11,19 +11,19 @@ from collections.abc import Sequence
 
 from halab import children
 from halab.api.node import Node
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.components.variant import Service
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.components.variant.problems import did_you_mean, shown
 from halab.errors import HalabError, RefusedError
 from halab.fault.catalog import FAULTS
-from halab.fault.entry import Entry
+from halab.fault.catalog.entry import Entry
 from halab.fault.injection import Fault, Injection
 from halab.fault.result import SPAN, label
 from halab.fault.verbs import Verbs
 from halab.fault.workloads.canary import writes
 from halab.fault.workloads.resources import lifecycles
-from halab.stack import undo
+from halab.stack.connection import undo
 
 UNNAMED = "watch"
 PROBES = ("ping", "api", "token", "login", "listing", "project", "database", "message", "rpc")
@@ -43,10 +43,10 @@ class _Command(Fault):
 
     def inject(self, injection: Injection) -> None:
         cloud = injection.cloud
-        before = undo.held(cloud.workspace)
+        before = undo.held(cloud.workspace.paths)
 
         def left() -> list[tuple[str, ...]]:
-            return [name for name in undo.held(cloud.workspace) if name not in before]
+            return [name for name in undo.held(cloud.workspace.paths) if name not in before]
 
         injection.defer(lambda: Verbs(cloud, injection.repairs.append).undo(left()) if left() else None)
         environment = {**os.environ, "HALAB_STACK": cloud.name}

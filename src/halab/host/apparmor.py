@@ -5,10 +5,10 @@ from __future__ import annotations
 import hashlib
 import shutil
 from collections.abc import Iterable
-from contextlib import suppress
 from pathlib import Path
 
 from halab import children
+from halab.debug import ignoring
 
 _KERNEL = Path("/sys/kernel/security/apparmor")
 #: libvirt writes a profile for each VM here, and leaves it when the VM is undefined.
@@ -34,7 +34,7 @@ def without_profiles(stack_folder: Path) -> list[str]:
 
 
 def remove_namespace(stack_folder: Path) -> None:
-    with suppress(OSError):
+    with ignoring(OSError):
         namespace(stack_folder).rmdir()
 
 
@@ -47,15 +47,15 @@ def unused_profiles(uuids: Iterable[str]) -> list[Path]:
 
 def remove_profile(file: Path) -> None:
     """Delete the file. A profile stays loaded if its QEMU ended while no libvirtd ran, so unload it too."""
-    with suppress(OSError):
+    with ignoring(OSError):
         (_KERNEL / ".remove").write_text(file.stem)
-    with suppress(OSError):
+    with ignoring(OSError):
         file.unlink()
 
 
 def _labels() -> set[str]:
     found = set()
     for file in Path("/proc").glob("[0-9]*/attr/current"):
-        with suppress(OSError):
+        with ignoring(OSError):
             found.add(file.read_text().partition(" ")[0])
     return found

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from halab.components.topology import Node, Topology
+from halab.components.model.topology import Node
 
 #: Bytes that an image is taken to have before it is built, once in the cache and once in each pool.
 IMAGE = 2 * 1024**3
@@ -25,16 +25,6 @@ class Use:
 
     who: str
     amount: int
-
-
-def memory_of(node: Node, emulated: bool) -> int:
-    """MiB that a VM takes of its host at most: its memory, qemu, and under emulation the translated code."""
-    return node.memory + QEMU_OVERHEAD + (node.translations if emulated else 0)
-
-
-def memory(topology: Topology, emulated: bool) -> int:
-    """MiB that all VMs of a stack take of their host at most."""
-    return sum(memory_of(node, emulated) for node in topology.nodes)
 
 
 def memory_of_container(limit: int, used: int) -> int:

@@ -7,6 +7,7 @@ import pwd
 import shutil
 from pathlib import Path
 
+from halab import debug
 from halab.host.machine import meminfo, memory_limit
 
 
@@ -35,6 +36,7 @@ def user() -> str:
     try:
         return pwd.getpwuid(os.geteuid()).pw_name
     except KeyError:
+        debug.handled()
         return str(os.geteuid())
 
 
@@ -47,6 +49,7 @@ def occupied(folder: Path) -> int:
             try:
                 status = os.lstat(os.path.join(where, name))
             except OSError:
+                debug.handled()
                 continue
             if (key := (status.st_dev, status.st_ino)) not in seen:
                 seen.add(key)

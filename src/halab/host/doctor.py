@@ -7,20 +7,19 @@ import os
 import re
 import shutil
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
-from halab import children
+from halab import children, debug
 from halab.errors import RefusedError
 from halab.host import pins, pulumi_cli
 from halab.host.budget import RESERVE
 from halab.host.capacity import existing
-from halab.host.install import exists, find, qemu_version
 from halab.host.machine import meminfo, memory_limit, thread_limit
-from halab.host.probe import virt_type
-from halab.host.requirements import (
+from halab.host.packages.install import exists, find, qemu_version
+from halab.host.packages.requirements import (
     QEMU_MINIMUM,
     QEMU_TESTED,
     Need,
@@ -30,6 +29,7 @@ from halab.host.requirements import (
     release_of,
     wanted,
 )
+from halab.host.probe import virt_type
 
 INSTALL = "./halab doctor --install"
 #: MiB for a stack's checkpoint, its backup and its logs.
@@ -56,17 +56,18 @@ class Check:
 
 @dataclass(frozen=True, slots=True)
 class Demand:
-    """What a stack asks of its host: MiB of memory of all its VMs, GiB of disk, and whether on the embedded hypervisor.
+    """What a stack asks of its host."""
 
-    `state`: the folder of all stacks; `disks`: that of the VMs' disks.
-    """
-
+    #: MiB for all its nodes.
     memory: int
+    #: GiB in the folder `disks`.
     disk: int
-    embedded: bool
+    #: The groups of packages.
+    needs: tuple[Need, ...]
+    #: The folder of all stacks.
     state: Path
+    #: The folder of the nodes' disks.
     disks: Path
-    egress: bool = False
 
 
 def release() -> Release | None:
@@ -78,12 +79,8 @@ def _os_release() -> str:
     try:
         return Path("/etc/os-release").read_text()
     except OSError:
+        debug.handled()
         return ""
-
-
-def needs(embedded: bool, test: bool = False, egress: bool = False) -> list[Need]:
-    applies = {Need.ALWAYS: True, Need.EMBEDDED: embedded, Need.EGRESS: egress or test, Need.TEST: test}
-    return [need for need in applies if applies[need]]
 
 
 def examine(demand: Demand) -> list[Check]:
@@ -91,14 +88,15 @@ def examine(demand: Demand) -> list[Check]:
     system = judge_system(_os_release())
     if system.verdict is Verdict.FAIL:
         return [system]
-    found: list[Check | None] = [system, _privilege(demand.embedded)]
-    requirements = wanted(needs(demand.embedded, egress=demand.egress))
+    makes_namespaces = Need.EMBEDDED in demand.needs
+    found: list[Check | None] = [system, _privilege(needs_root=makes_namespaces)]
+    requirements = wanted(demand.needs)
     versions = _versions(requirements)
     found += [_requirement(one, versions) for one in requirements]
     if exists("qemu-system-x86_64"):
         kvm = virt_type(demand.state)
         found += [_qemu(qemu_version(), kvm.kvm), _kvm(kvm.kvm, f"{kvm.how}: {kvm.seen}")]
-    if demand.embedded:
+    if makes_namespaces:
         found.append(_namespaces())
     found.append(judge_memory(demand.memory, meminfo("MemTotal"), meminfo("MemAvailable")))
     found += [_cgroup_memory(demand.memory), _cores(), _disk(demand)]
@@ -110,9 +108,9 @@ def failed(checks: Iterable[Check]) -> list[Check]:
     return [one for one in checks if one.verdict is Verdict.FAIL]
 
 
-def lacks(embedded: bool, *, test: bool = False, egress: bool = False) -> list[Requirement]:
+def lacks(chosen: Sequence[Need]) -> list[Requirement]:
     """The requirements this host does not meet but could, an old QEMU among them."""
-    chosen, host = needs(embedded, test, egress), release()
+    host = release()
     lacking = [one for one in missing(exists, chosen) if host is None or one.packages_on(host)]
     version = qemu_version()
     if version and version < QEMU_MINIMUM:
@@ -151,10 +149,10 @@ def require_supported_system() -> None:
         raise RefusedError(f"this system is {system.seen}")
 
 
-def _privilege(embedded: bool) -> Check:
+def _privilege(*, needs_root: bool) -> Check:
     if os.geteuid() == 0:
         return Check("privilege", Verdict.OK, "root")
-    if embedded:
+    if needs_root:
         return Check(
             "privilege",
             Verdict.FAIL,
@@ -275,7 +273,11 @@ def _disk(demand: Demand) -> Check:
     free = shutil.disk_usage(folder).free >> 30
     seen = f"{free} GiB free at {folder}; {demand.disk} GiB are needed"
     if free < demand.disk:
-        fix = ", or set HALAB_STATE to a folder on a larger file system" if demand.embedded else ""
+        fix = (
+            ", or set HALAB_STATE to a folder on a larger file system"
+            if demand.disks.is_relative_to(demand.state)
+            else ""
+        )
         return Check("disk", Verdict.FAIL, seen, f"make room{fix}")
     return Check("disk", Verdict.OK, seen)
 

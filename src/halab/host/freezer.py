@@ -5,9 +5,9 @@ A container is named by libvirt's id for it, which is the pid of its libvirt_lxc
 
 from __future__ import annotations
 
-from contextlib import suppress
 from pathlib import Path
 
+from halab.debug import ignoring
 from halab.host.waiting import wait_for
 
 _GROUPS = Path("/sys/fs/cgroup")
@@ -26,13 +26,13 @@ def set_frozen(container: int | str, *, frozen: bool) -> bool:
     if (group := _group(container)) is None:
         return False
     (group / "cgroup.freeze").write_text(f"{frozen:d}")
-    wait_for(lambda: f"frozen {frozen:d}" in (group / "cgroup.events").read_text(), _TIMEOUT)
+    wait_for(lambda: f"frozen {frozen:d}" in (group / "cgroup.events").read_text(), _TIMEOUT, awaited="the freezer")
     return True
 
 
 def is_frozen(container: int | str) -> bool:
     """libvirt reports a container that was frozen here as running."""
-    with suppress(OSError):
+    with ignoring(OSError):
         if group := _group(container):
             return (group / "cgroup.freeze").read_text().strip() == "1"
     return False
@@ -41,5 +41,5 @@ def is_frozen(container: int | str) -> bool:
 def release(container: int | str) -> None:
     """Thaw a container that is about to be killed: in cgroup1, not even SIGKILL ends a frozen process."""
     for state in _GROUPS.glob(f"freezer/machine/lxc-{container}-halab-*.libvirt-lxc/freezer.state"):
-        with suppress(OSError):
+        with ignoring(OSError):
             state.write_text("THAWED")

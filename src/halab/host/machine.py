@@ -5,8 +5,9 @@ from __future__ import annotations
 import os
 import platform
 import resource
-from contextlib import suppress
 from pathlib import Path
+
+from halab import debug
 
 #: MiB of address space for a thread: its stack, and its share of malloc's arenas.
 _THREAD = 24
@@ -30,6 +31,7 @@ def memory_limit() -> tuple[int, str] | None:
         try:
             text = Path(name).read_text().strip()
         except OSError:
+            debug.handled()
             continue
         return (int(text) >> 20, name) if text.isdigit() and int(text) < 1 << 60 else None
     return None
@@ -45,7 +47,7 @@ def thread_limit() -> tuple[int, str] | None:
         _, controller, group = line.split(":", 2)
         for above in (Path(group), *Path(group).parents) if controller in ("", "pids") else ():
             file = Path(f"/sys/fs/cgroup/{controller}{above}/pids.max")
-            with suppress(OSError, ValueError):
+            with debug.ignoring(OSError, ValueError):
                 limits.append((int(file.read_text()), str(file)))
     return min(limits, default=None)
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import os
-from contextlib import suppress
 from pathlib import Path
 
+from halab.debug import ignoring
 from halab.errors import RefusedError
 from halab.host.capacity import existing
 
@@ -33,7 +33,7 @@ def write(path: Path, text: str, mode: str = "w") -> None:
 def hand_back(path: Path) -> None:
     """Give what root has made to the owner of its folder; in root's own folders to who called sudo."""
     # A file system may know no owners.
-    with suppress(OSError, KeyError, ValueError):
+    with ignoring(OSError, KeyError, ValueError):
         if os.geteuid() == 0 == path.lstat().st_uid and (path.is_file() or path.is_dir()) and not path.is_symlink():
             above = path.parent.stat()
             ids = (above.st_uid, above.st_gid) if above.st_uid else (os.environ["SUDO_UID"], os.environ["SUDO_GID"])

@@ -15,14 +15,13 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import asdict, dataclass
 from functools import cache
 from pathlib import Path
 
-from halab import children
+from halab import children, debug
 from halab.host import files
-from halab.host.install import find
+from halab.host.packages.install import find
 
 MARKER = b"halab-probe-guest-lives"
 KERNEL_LIMIT = 8.0
@@ -55,11 +54,6 @@ class Probe:
     how: str
     seen: str
     seconds: float
-
-    @property
-    def domain_type(self) -> str:
-        """libvirt's name for it: "kvm" or "qemu"."""
-        return "kvm" if self.kvm else "qemu"
 
 
 def elf(code: bytes) -> bytes:
@@ -128,9 +122,9 @@ def virt_type(state: Path, candidates: Sequence[Path] | None = None) -> Probe:
         if known["identity"] == identity:
             return Probe(**known["answer"])
     except (OSError, ValueError, KeyError, TypeError):
-        pass
+        debug.handled()
     answer = probe(qemu, found)
-    with suppress(OSError):  # a full disk is for doctor to tell
+    with debug.ignoring(OSError):  # a full disk is for doctor to tell
         state.mkdir(parents=True, exist_ok=True)
         files.write(kept, json.dumps({"identity": identity, "answer": asdict(answer)}).encode(), 0o644)
     return answer
@@ -140,7 +134,7 @@ def last_answer(state: Path) -> Probe:
     """`virt_type` without booting a guest: an old answer stands, and a /dev/kvm that was never tried counts."""
     if not os.access("/dev/kvm", os.R_OK | os.W_OK):
         return virt_type(state)
-    with suppress(OSError, ValueError, KeyError, TypeError):
+    with debug.ignoring(OSError, ValueError, KeyError, TypeError):
         return Probe(**json.loads((state / "probe.json").read_text())["answer"])
     return Probe(True, "no guest booted", "there is a /dev/kvm, which an up tries first", 0.0)
 
@@ -151,7 +145,7 @@ def _without_device() -> Probe:
     if not Path("/dev/kvm").exists():
         return Probe(False, "no guest booted", "no /dev/kvm", 0.0)
     command = ["virsh", "--quiet", "-c", "qemu:///system", "domcapabilities", "--virttype", "kvm"]
-    with suppress(subprocess.TimeoutExpired):
+    with debug.ignoring(subprocess.TimeoutExpired):
         if children.ask(command, timeout=_CAPABILITIES_LIMIT).returncode == 0:
             return Probe(True, "no guest booted", "the system's libvirtd offers it", 0.0)
     return Probe(False, "no guest booted", "/dev/kvm may not be opened by this user, and no libvirtd offers it", 0.0)
@@ -215,6 +209,7 @@ def _boot_sector(qemu: str, work: Path) -> tuple[bool, str, float]:
     try:
         done = children.ask(command, timeout=SECTOR_LIMIT)
     except subprocess.TimeoutExpired:
+        debug.handled()
         return False, f"long mode not reached in {SECTOR_LIMIT:.1f} s", SECTOR_LIMIT
     seconds = round(time.monotonic() - started, 2)
     if done.returncode == _SECTOR_EXIT:

@@ -13,10 +13,12 @@ import select
 import signal
 import time
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from itertools import pairwise
 from pathlib import Path
+
+from halab import debug
 
 _OCTAL = re.compile(r"\\([0-7]{3})")
 _DELETED = "//deleted"
@@ -90,7 +92,7 @@ def stack_processes(run: Path) -> list[Process]:
     mine: dict[int, tuple[bool, bool, str]] = {}
     found = []
     for pid in pids():
-        with suppress(OSError):
+        with debug.ignoring(OSError):
             mntns = os.stat(f"/proc/{pid}/ns/mnt").st_ino
             if mntns not in mine:
                 mounts = parse_mountinfo(Path(f"/proc/{pid}/mountinfo").read_text(errors="replace"))
@@ -123,7 +125,7 @@ def namespace_processes(netns: int) -> list[Process]:
     """Every living process in the network namespace with this inode number."""
     found = []
     for pid in pids():
-        with suppress(OSError):
+        with debug.ignoring(OSError):
             if os.stat(f"/proc/{pid}/ns/net").st_ino == netns:
                 found.append(_process(pid))
     return found
@@ -133,7 +135,7 @@ def processes_with(program: str, argument: str) -> list[Process]:
     """Every living process that is `program` (its argv[0]'s name) with exactly this `argument` on its command line."""
     found = []
     for pid in pids():
-        with suppress(OSError):
+        with debug.ignoring(OSError):
             argv = Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
             if argument.encode() in argv[1:] and Path(argv[0].decode(errors="replace")).name == program:
                 found.append(_process(pid))
@@ -169,6 +171,7 @@ def running(process: Process) -> bool:
     try:
         return _process(process.pid).started == process.started
     except OSError:
+        debug.handled()
         return False
 
 
@@ -207,7 +210,7 @@ def end(find: Callable[[], list[Process]], grace: float, limit: float = 60.0) ->
                 fd = _verified(process, stack)
                 if fd is None:
                     continue
-                with suppress(ProcessLookupError):
+                with debug.ignoring(ProcessLookupError):
                     if now < kill_at:
                         signal.pidfd_send_signal(fd, signal.SIGTERM)
                         # a stopped process sees no SIGTERM until it is continued
@@ -223,7 +226,7 @@ def end(find: Callable[[], list[Process]], grace: float, limit: float = 60.0) ->
 
 
 def _verified(process: Process, stack: ExitStack) -> int | None:
-    with suppress(OSError):
+    with debug.ignoring(OSError):
         fd = os.pidfd_open(process.pid)
         stack.callback(os.close, fd)
         if running(process):

@@ -12,16 +12,15 @@ import os
 import shutil
 import tarfile
 import tempfile
-import urllib.error
-import urllib.request
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 from halab import children
+from halab.debug import ignoring
 from halab.errors import HalabError
 from halab.host import files, pins
-from halab.host.apt import version_tuple
+from halab.host.packages.apt import version_tuple
 
 GITHUB = "https://github.com/pulumi"
 _ALGORITHMS = {40: "sha1", 64: "sha256", 128: "sha512"}
@@ -83,14 +82,22 @@ def lacking(*, plugins: bool = True) -> list[str]:
     path = cli()
     if path is None:
         return ["no pulumi CLI"]
-    done = children.ask([path, "version"], env=children.environment(PULUMI_SKIP_UPDATE_CHECK="true"))
-    version = version_tuple(done.stdout.strip().removeprefix("v"))
-    found = []
-    if version < pins.OLDEST_CLI:
+    problems = []
+    version = _version(path)
+    if _is_too_old(version):
         oldest = ".".join(map(str, pins.OLDEST_CLI))
-        found.append(f"pulumi {done.stdout.strip() or 'of unknown version'}, older than {oldest}")
-    wanted = pins.PLUGINS.items() if plugins else ()
-    return found + [f"no plugin {plugin} {pinned}" for plugin, pinned in wanted if not _has(plugin)]
+        problems.append(f"pulumi {version or 'of unknown version'}, older than {oldest}")
+    if plugins:
+        problems += [f"no plugin {plugin} {pinned}" for plugin, pinned in pins.PLUGINS.items() if not _has(plugin)]
+    return problems
+
+
+def _version(path: Path) -> str:
+    return children.ask([path, "version"], env=children.environment(PULUMI_SKIP_UPDATE_CHECK="true")).stdout.strip()
+
+
+def _is_too_old(version: str) -> bool:
+    return version_tuple(version.removeprefix("v")) < pins.OLDEST_CLI
 
 
 def _has(plugin: str) -> bool:
@@ -111,20 +118,20 @@ def checksum_of(listing: str, name: str) -> tuple[str, str]:
 
 def reachable(base: str = GITHUB) -> bool:
     """Whether the releases can be fetched from here."""
-    try:
-        request = urllib.request.Request(f"{base}/{cli_release().checksums}", method="HEAD")
-        with urllib.request.urlopen(request, timeout=5):
-            return True
-    except (OSError, ValueError):
-        return False
+    from halab.transport import http  # httpx is slow to import.
+
+    with ignoring(OSError, ValueError):
+        list(http.download(f"{base}/{cli_release().checksums}", timeout=5, method="HEAD"))
+        return True
+    return False
 
 
 def install(say: Callable[[str], None], base: str = GITHUB) -> None:
     """Fetch, verify and install what `lacking` lists, into `home()`. Raises PulumiCliError."""
     with tempfile.TemporaryDirectory(prefix="halab-pulumi-") as folder:
         work = Path(folder)
-        problems = lacking()
-        if cli() is None or any(problem.startswith("pulumi ") for problem in problems):
+        installed = cli()
+        if installed is None or _is_too_old(_version(installed)):
             archive = fetch(cli_release(), work, base, say)
             _unpack_cli(archive, home() / "bin")
             say(f"installed {home() / 'bin' / 'pulumi'}")
@@ -153,10 +160,10 @@ def fetch(release: Release, work: Path, base: str, say: Callable[[str], None]) -
 
 
 def _blocks(url: str) -> Iterator[bytes]:
+    from halab.transport import http  # httpx is slow to import.
+
     try:
-        with urllib.request.urlopen(url, timeout=_TIMEOUT) as answer:
-            while block := answer.read(1 << 20):
-                yield block
+        yield from http.download(url, timeout=_TIMEOUT)
     except (OSError, ValueError) as error:
         raise PulumiCliError(f"{url}: {error}; without internet access, use the embedded engine") from None
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import os
 import re
-from contextlib import suppress
 from pathlib import Path
+
+from halab.debug import ignoring
 
 #: Below the lowest load per core at which `fast` raised a false alarm (docs/failover.md).
 _LOAD_PER_CORE = 10
@@ -17,10 +18,10 @@ _PROC = Path("/proc")
 def seen() -> str:
     """What shows that this host is starved, or "". A kernel without pressure files is judged by its load alone."""
     cores, signs = os.cpu_count() or 1, []
-    with suppress(OSError, ValueError, IndexError):
+    with ignoring(OSError, ValueError, IndexError):
         if (load := float((_PROC / "loadavg").read_text().split()[0])) > _LOAD_PER_CORE * cores:
             signs.append(f"the load is {load:.0f} on {cores} cores")
-    with suppress(OSError):
+    with ignoring(OSError):
         stalled = re.search(r"^full .*avg60=([\d.]+)", (_PROC / "pressure" / "memory").read_text(), re.MULTILINE)
         if stalled and float(stalled[1]) >= _THRASHING:
             signs.append(f"all processes waited for memory for {float(stalled[1]):.0f}% of the last minute")

@@ -12,7 +12,7 @@ from pathlib import Path
 from halab import children
 from halab.components.variant.problems import shown
 from halab.errors import RefusedError
-from halab.host import apt
+from halab.host.packages import apt
 from halab.image.spec import SUITE
 
 SECURITY = f"{SUITE}-security"

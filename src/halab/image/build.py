@@ -17,7 +17,7 @@ from pathlib import Path
 from threading import Event
 from typing import TextIO
 
-from halab import children
+from halab import children, debug
 from halab.errors import HalabError, RefusedError
 from halab.host import rootless
 from halab.image import archives, cache, spec
@@ -243,6 +243,7 @@ def _locked(root: Path, on_wait: Callable[[], None]) -> Iterator[None]:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
+            debug.handled()
             on_wait()
             fcntl.flock(lock, fcntl.LOCK_EX)
         yield

@@ -15,10 +15,10 @@ import shutil
 import tempfile
 import time
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from halab import debug
 from halab.image import spec
 from halab.project import cache_root as cache_root
 
@@ -60,6 +60,7 @@ def read_manifest(directory: Path) -> Manifest | None:
         files = {name: Recorded(**document["files"][name]) for name in FILES}
         return Manifest(document["name"], document["key"], files, document["packages"])
     except (OSError, ValueError, KeyError, TypeError):
+        debug.handled()
         return None
 
 
@@ -83,6 +84,7 @@ def damage(directory: Path) -> str | None:
         try:
             status = path.stat()
         except OSError:
+            debug.handled()
             return f"{path} is missing"
         if status.st_size != recorded.size:
             return f"{path} has {status.st_size} bytes, {recorded.size} were written"
@@ -121,6 +123,7 @@ def seconds(root: Path | None = None) -> dict[str, float]:
         found = json.loads(((root or cache_root()) / _SECONDS).read_text())
         return {str(part): float(took) for part, took in found.items()}
     except (OSError, ValueError, AttributeError, TypeError):
+        debug.handled()
         return {}
 
 
@@ -132,7 +135,7 @@ def learn_seconds(took: Mapping[str, float], root: Path) -> None:
 
 def note_use(path: Path) -> None:
     """An image's directory or a layer is in use today: `unused` goes by that."""
-    with suppress(PermissionError):  # a cache of another user's
+    with debug.ignoring(PermissionError):  # a cache of another user's
         os.utime(path)
 
 
@@ -140,7 +143,7 @@ def pin(tree: Path, user: Path) -> None:
     """Keep the layer or image that has this `root/` or file for as long as the path `user` exists. Raises OSError."""
     users = tree.parent / "users"
     users.mkdir(exist_ok=True)
-    with suppress(FileExistsError):
+    with debug.ignoring(FileExistsError):
         (users / hashlib.sha256(bytes(user)).hexdigest()[:16]).symlink_to(user)
 
 
@@ -157,7 +160,7 @@ def for_import(trees: Iterable[Path], user: Path) -> dict[Path, Path]:
 
 def release_imported() -> None:
     """Delete the imported trees that no stack or snapshot needs any more. One without a pin is just being made."""
-    with suppress(PermissionError):  # a cache of another user's
+    with debug.ignoring(PermissionError):  # a cache of another user's
         for folder in (cache_root() / _IMPORTED).glob("*"):
             if (users := list(folder.glob("*/users/*"))) and not any(user.exists() for user in users):
                 for path in (*folder.glob("*/root"), folder):  # the pins go last

@@ -148,11 +148,6 @@ def disk(name: str, sources: Path = SOURCES) -> Layer:
     return Layer(name, "disk.sh", (), {"SIZE": str(ROOT_SIZE)}, below)
 
 
-def top(name: str, *, containers: bool) -> Layer:
-    """The layer that nodes of an image run on."""
-    return root(name) if containers else disk(name)
-
-
 def image_key(name: str, sources: Path = SOURCES) -> str:
     """Key of a bootable image: 64 hex digits. Raises FileNotFoundError."""
     return disk(name, sources).key(sources)

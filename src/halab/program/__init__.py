@@ -10,22 +10,24 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-from halab.components import invocation, sdk
+from halab import debug
+from halab.backend import selection
+from halab.backend.hypervisor.paths import HypervisorError, state_folder
+from halab.backend.images import ImageFormat
+from halab.backend.kinds import NodeKind
 from halab.components.cloud import REPORTED as REPORTED
 from halab.components.cloud import Host
-from halab.components.images import Image, Tree
 from halab.components.lab import Stored
-from halab.components.topology import Topology
+from halab.components.model.images import Image, Tree
+from halab.components.model.topology import Topology
+from halab.components.runtime import invocation
 from halab.components.variant import StackError
-from halab.embedded.hypervisor.paths import HypervisorError, state_folder
+from halab.engines import DOMAIN_TYPE_VARIABLE, URI_VARIABLE
 from halab.errors import HalabError, RefusedError
+from halab.overlay import packages, typed
 from halab.project import ROOT
-from halab.stack import nodes, pinned
-from halab.stack.deployed import Deployed
-from halab.stack.hypervisors import DOMAIN_TYPE, URI
+from halab.stack import hypervisors, pinned
 from halab.stack.keys import Keys
-from halab.stack.nodes import CONTAINERS
-from halab.stack.own import packages, typed
 from halab.stack.workspace import Workspace
 
 #: The errors that end the program without a traceback.
@@ -37,15 +39,16 @@ def prepare(topology: Topology, description: object, preview: bool, *, component
 
     `component` is false for a program from before `halab.pulumi.Cloud`, which cannot wait for a verification.
     """
+    debug.join_parent()
     topology, description = typed.restored(topology, description, _workspace(topology).file)
     workspace = _workspace(topology).with_contents(Path.cwd())
     stored = Stored(workspace.state, workspace.description, description)
-    if os.environ.get(URI):  # ./halab has checked the stack and started its hypervisor
+    if os.environ.get(URI_VARIABLE):  # ./halab has checked the stack and started its hypervisor
         if invocation.prefix(workspace.stack):
             raise RefusedError(f"{workspace.stack}: halab up builds only the cloud named like its stack; use pulumi up")
-        uri, domain_type = _hypervisor(topology, preview)
-        found, timed = _images(workspace, domain_type, preview), workspace.timed(domain_type).topology
-        return Host(uri, domain_type, found, keys(topology, preview), stored, timed)
+        uri, kind = _hypervisor(topology, preview)
+        selected = _images(workspace, kind.images, preview)
+        return Host(uri, kind.value, selected, keys(topology, preview), stored, workspace.timed(kind).topology)
     from halab.program import plain
 
     with _as_refusal(topology):
@@ -56,8 +59,10 @@ def prepare(topology: Topology, description: object, preview: bool, *, component
         else:
             update = update.with_images()
         built = (lambda: None) if preview else update.begin(description, verify=component)
-    timed = update.workspace.topology
-    return Host(update.choice.uri, update.domain_type, update.images, keys(topology, preview), stored, timed, built)
+    backend = update.backend
+    return Host(
+        backend.uri, backend.kind.value, update.images, keys(topology, preview), stored, backend.topology, built
+    )
 
 
 @contextmanager
@@ -73,7 +78,6 @@ def default_cloud(name: str, changes: object, source: str, preview: bool) -> Ite
 
 def take(topology: Topology, described: object, preview: bool) -> Host:
     """`prepare` as the program of halab 0.2.0 expects it."""
-    sdk.speed_up()
     host = prepare(topology, described, preview, component=False)
     _retime(topology, host.topology)
     return host
@@ -98,23 +102,32 @@ def _as_refusal(topology: Topology) -> Iterator[None]:
 
 def hypervisor(topology: Topology, preview: bool) -> tuple[str, str]:
     """The libvirt URI and the domain type that ./halab chose, else those for VMs. Raises RefusedError."""
-    uri, domain_type = _hypervisor(topology, preview)
-    _retime(topology, _workspace(topology).with_contents(Path.cwd()).timed(domain_type).topology)
-    return uri, domain_type
+    uri, kind = _hypervisor(topology, preview)
+    _retime(topology, _workspace(topology).with_contents(Path.cwd()).timed(kind).topology)
+    return uri, kind.value
 
 
-def _hypervisor(topology: Topology, preview: bool) -> tuple[str, str]:
+def _hypervisor(topology: Topology, preview: bool) -> tuple[str, NodeKind]:
+    workspace = _workspace(topology)
     with _as_refusal(topology):
-        domain_type = os.environ.get(DOMAIN_TYPE) or topology.stack.hypervisor.domain_type
-        if not (uri := os.environ.get(URI)):
+        kind = _forced_kind() or NodeKind.named_by(topology.stack)
+        uri = os.environ.get(URI_VARIABLE)
+        if not uri:
             from halab.program import placement
 
-            if domain_type == CONTAINERS:
+            if kind and not kind.has_pulumi_provider:
                 raise placement.no_containers(topology.stack.name, "this copy of __main__.py creates only VMs")
-            uri = placement.for_vms(_workspace(topology), preview).uri
-        if domain_type == "auto":
-            domain_type = nodes.choose(_workspace(topology), containers=False, boot=not preview).domain_type
-        return uri, domain_type
+            uri = placement.for_vms(workspace, preview).uri
+        if kind is None:
+            situation = hypervisors.Situation(workspace)
+            kind, _ = selection.choose_kind(situation, own_providers=False, boot_probe=not preview)
+        return uri, kind
+
+
+def _forced_kind() -> NodeKind | None:
+    """The kind of node that ./halab or the user has put into the environment."""
+    domain_type = os.environ.get(DOMAIN_TYPE_VARIABLE) or "auto"
+    return None if domain_type == "auto" else NodeKind(domain_type)
 
 
 def _workspace(topology: Topology) -> Workspace:
@@ -123,15 +136,17 @@ def _workspace(topology: Topology) -> Workspace:
 
 def images(topology: Topology, preview: bool) -> Mapping[str, Image | Tree]:
     """The nodes' images. Raises RefusedError if an image is not built, except in a preview."""
-    return _images(_workspace(topology), os.environ.get(DOMAIN_TYPE, ""), preview)
+    workspace = _workspace(topology)
+    forced = _forced_kind()
+    return _images(workspace, forced.images if forced else hypervisors.expected_kind(workspace).disks, preview)
 
 
-def _images(workspace: Workspace, domain_type: str, preview: bool) -> Mapping[str, Image | Tree]:
+def _images(workspace: Workspace, image_format: ImageFormat, preview: bool) -> Mapping[str, Image | Tree]:
     with _as_refusal(workspace.topology):
-        found = pinned.select(workspace, Deployed.of(workspace), containers=domain_type == CONTAINERS, preview=preview)
+        found = pinned.select(workspace.topology, workspace.paths, workspace.resources(), image_format, preview=preview)
         if not preview:
             packages.download(workspace.topology, found, invocation.info)
-            pinned.record(workspace, found)
+            pinned.record(workspace.paths, found)
         return found
 
 

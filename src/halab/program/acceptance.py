@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from halab.components import invocation
+from halab.backend.deployed import Deployed
+from halab.components.runtime import invocation
 from halab.errors import HalabError
 from halab.screen.progress import Callback
 from halab.stack.connection import Connection
-from halab.stack.deployed import Deployed
 from halab.stack.workspace import Workspace
 from halab.status import waiting
 from halab.verify import command as verify

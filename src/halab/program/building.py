@@ -3,21 +3,21 @@
 from __future__ import annotations
 
 from halab import image
-from halab.components import invocation
+from halab.backend.deployed import Deployed
+from halab.backend.interface import Backend
+from halab.components.runtime import invocation
 from halab.errors import RefusedError
 from halab.image import cache, spec
 from halab.stack import pinned
-from halab.stack.deployed import Deployed
-from halab.stack.workspace import Workspace
 
 #: A layer's progress is shown in steps of so many percent: without a terminal, each is a line.
 _STEP = 20
 
 
-def missing(workspace: Workspace, deployed: Deployed, *, containers: bool) -> dict[str, spec.Layer]:
-    """By the image's name."""
-    kept = pinned.kept(workspace, deployed, containers=containers)
-    layers = pinned.unpinned_layers(workspace, kept, containers=containers)
+def missing(backend: Backend, deployed: Deployed) -> dict[str, spec.Layer]:
+    """The layers that have to be built for the cloud, by the names of their images."""
+    kept = pinned.kept(backend.topology, backend.paths, deployed, backend.kind.images)
+    layers = pinned.unpinned_layers(backend.topology, kept, backend.kind.images)
     return {name: layer for name, layer in layers.items() if cache.built(layer) is None}
 
 

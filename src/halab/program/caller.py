@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import json
-from contextlib import suppress
 from pathlib import Path
 
 from halab import children, project
-from halab.components import invocation
-from halab.embedded.engine.lock import ancestors
+from halab.components.runtime import invocation
+from halab.debug import ignoring
+from halab.embedded.engine.storage.lock import ancestors
 from halab.host import pulumi_cli
-from halab.stack import backend
+from halab.stack import pulumi_backend
 
 #: The commands that can run the program for real, with their aliases.
 _UPDATES = {"up", "update", "watch"}
@@ -36,15 +36,15 @@ def file_backend(cloud: str) -> Path | None:
         return None
     command = [cli(), "whoami", "--json", "--non-interactive"]
     answer = children.ask(command, env=children.environment(PULUMI_SKIP_UPDATE_CHECK="true"))
-    with suppress(ValueError, KeyError):
-        return backend.folder_of(json.loads(answer.stdout)["url"])
+    with ignoring(ValueError, KeyError):
+        return pulumi_backend.folder_of(json.loads(answer.stdout)["url"])
     return None
 
 
 def _process() -> Path | None:
     """Its folder in /proc."""
     for pid in ancestors():
-        with suppress(OSError):
+        with ignoring(OSError):
             if Path(f"/proc/{pid}/exe").readlink().name == "pulumi":
                 return Path(f"/proc/{pid}")
     return None

@@ -9,22 +9,25 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 
 from halab.admission import admission, hosts, impact, sharing
-from halab.components import definition, invocation, naming
+from halab.backend import libvirt
+from halab.backend.deployed import Deployed
+from halab.backend.interface import Backend
+from halab.backend.selection import Choice
+from halab.components.model import naming
+from halab.components.model.images import Images
+from halab.components.nodes import definition
+from halab.components.runtime import invocation
 from halab.components.variant import load, stack_file
 from halab.embedded.engine.errors import LockedError
-from halab.embedded.hypervisor import Hypervisor
+from halab.engines import config
 from halab.errors import HalabError, RefusedError
+from halab.overlay import ineffective, packages
 from halab.program import building, caller, placement, unconfigured
-from halab.stack import account, consistency, hypervisors, intent, networks, nodes, pinned, startup, undo
-from halab.stack.connection import Connection
-from halab.stack.deployed import Deployed
-from halab.stack.engines import config
-from halab.stack.hypervisors import Choice
+from halab.stack import consistency, intent, pinned
+from halab.stack.connection import Connection, account, undo
 from halab.stack.keys import Keys
-from halab.stack.own import ineffective, packages
-from halab.stack.power import Power
-from halab.stack.record import STOPPED, refuse_newer
-from halab.stack.workspace import Workspace, now
+from halab.stack.record import STOPPED, now, refuse_newer
+from halab.stack.workspace import Workspace
 from halab.status import resume
 
 
@@ -34,9 +37,8 @@ class Update:
 
     workspace: Workspace
     choice: Choice
-    kind: nodes.Kind
     deployed: Deployed
-    images: pinned.Images
+    images: Images
     verifies: bool
 
     @classmethod
@@ -52,56 +54,58 @@ class Update:
         refuse_newer(workspace.state, stack)
         state = Deployed.exported(caller.cli(), invocation.stack_reference())
         deployed = Deployed(naming.resources_of(stack, state.resources))
-        choice, kind = placement.choose(workspace, deployed, preview, add_plugins=add_plugins)
-        if deployed.uri not in ("", choice.uri):
+        choice = placement.choose(workspace, deployed, preview, add_plugins=add_plugins)
+        uri = choice.backend.uri
+        kind = choice.backend.kind
+        if deployed.uri not in ("", uri):
             advice = "nothing was changed; run it as the user, and with the HALAB_STATE, of the first up"
-            raise RefusedError(f"{stack}: the cloud is on {deployed.uri}, but this would use {choice.uri}; {advice}")
-        workspace = workspace.timed(kind.domain_type)
+            raise RefusedError(f"{stack}: the cloud is on {deployed.uri}, but this would use {uri}; {advice}")
+        workspace = workspace.timed(kind)
         for line in ineffective.warnings(workspace.topology):
             invocation.warn(line)
         if not deployed.disks:
-            workspace = workspace.sized(kind.domain_type)
-        images = pinned.select(workspace, deployed, containers=kind.domain_type == nodes.CONTAINERS, preview=True)
-        return cls(workspace, choice, kind, deployed, images, verifies)
+            workspace = workspace.sized(kind)
+        images = pinned.select(workspace.topology, workspace.paths, deployed, kind.images, preview=True)
+        return cls(workspace, choice, deployed, images, verifies)
 
     @property
-    def domain_type(self) -> str:
-        return self.kind.domain_type
+    def backend(self) -> Backend:
+        return replace(self.choice.backend, topology=self.workspace.topology)
 
     def announce(self) -> None:
         """Say where the nodes run, what they are, and why."""
         cloud = f"{self.workspace.stack}: " if invocation.prefix(self.workspace.stack) else ""
-        invocation.info(f"{cloud}{self.choice}")
-        say = invocation.warn if self.domain_type == nodes.EMULATED else invocation.info
-        say(f"{cloud}{self.kind}")
+        invocation.info(f"{cloud}hypervisor: {self.choice.hypervisor}")
+        say = self.backend.kind.paced(invocation.info, emulated=invocation.warn)
+        say(f"{cloud}nodes: {self.choice.nodes}")
 
     def with_images(self) -> Update:
         """The same with the missing images built, and the user's packages downloaded. Raises RefusedError."""
-        containers = self.domain_type == nodes.CONTAINERS
-        if missing := building.missing(self.workspace, self.deployed, containers=containers):
+        backend = self.backend
+        if missing := building.missing(backend, self.deployed):
             if not self.deployed.disks:  # A new cloud need not wait minutes for its refusal.
                 self.check()
             building.build(self.workspace.stack, missing)
-        images = pinned.select(self.workspace, self.deployed, containers=containers)
+        images = pinned.select(backend.topology, backend.paths, self.deployed, backend.kind.images)
         packages.download(self.workspace.topology, images, invocation.info)
         return replace(self, images=images)
 
     def check(self) -> None:
         """Raises RefusedError for a change that ./halab up would refuse. Changes nothing."""
         workspace, stack = self.workspace, self.workspace.stack
-        if self.choice.embedded and not self.deployed.uri and not Hypervisor(stack, workspace.state).is_empty():
+        if not self.deployed.uri and not self.backend.own_hypervisor.is_empty():
             advice = f"choose another name, or delete that cloud with halab down --stack {stack}"
             raise RefusedError(f"{stack}: a cloud of this name exists, but not in this Pulumi stack; {advice}")
         keys = Keys.load(stack, workspace.state)
         if keys is None and self.deployed.domains and invocation.prefix(stack):
             raise RefusedError(f"{stack}: {workspace.paths.keys} is gone; run pulumi refresh, or pulumi destroy")
         consistency.require_keys(workspace, keys, len(self.deployed.domains))
-        if intent.read(workspace) is not None:
+        if intent.read(workspace.paths) is not None:
             raise RefusedError(f"{stack}: a save or restore was interrupted; ./halab up --stack {stack} finishes it")
-        emulated, overcommit = self.domain_type == nodes.EMULATED, invocation.flag("overcommit")
+        overcommit = invocation.flag("overcommit")
         override = f"run {invocation.set_command('overcommit', 'true')}"
         for line in admission.refuse(
-            workspace, self.choice.name, emulated, overcommit=overcommit, deployed=self.deployed, override=override
+            workspace, self.backend, overcommit=overcommit, deployed=self.deployed, override=override
         ):
             invocation.warn(line)
         if keys is not None:
@@ -109,7 +113,7 @@ class Update:
 
     def _refuse_losses(self, keys: Keys) -> None:
         topology, before = self.workspace.topology, self.workspace.as_deployed().topology
-        wanted = definition.epochs(topology, self.images, keys.secrets, self.domain_type)
+        wanted = definition.epochs(topology, self.images, keys.secrets, self.backend.kind.value)
         change = impact.between(self.deployed.epochs, wanted)
         losses, override = impact.losses(before, topology, change), invocation.consent_command(topology, wanted)
         if losses and override and invocation.prefix(topology.stack.name):
@@ -123,13 +127,13 @@ class Update:
     def preview(self) -> None:
         """Check the update, and report those of its effects that no resource shows."""
         self.check()
-        if missing := building.missing(self.workspace, self.deployed, containers=self.domain_type == nodes.CONTAINERS):
+        if missing := building.missing(self.backend, self.deployed):
             invocation.info(f"the update first builds the images {', '.join(missing)}, which takes minutes")
-        for line in pinned.outdated(self.workspace, self.images) if self.deployed.disks else ():
+        for line in pinned.outdated(self.workspace.stack, self.images) if self.deployed.disks else ():
             invocation.info(line)
-        if self.workspace.topology.stack.hosts:
+        if not self.backend.is_local:
             return
-        if self.deployed.domains and not hypervisors.answers(self.choice.uri):
+        if self.deployed.domains and not libvirt.answers(self.backend.uri):
             invocation.warn("the stack's hypervisor is not running; the update starts it, the nodes and fencing")
         elif stopped := self._stopped():
             invocation.warn(f"{', '.join(stopped)}: not running; the update starts them and fencing")
@@ -156,20 +160,20 @@ class Update:
 
                 accept(workspace, self.deployed, booting=bool(stopped or started))
 
-        backend = caller.file_backend(workspace.stack)
+        state_backend = caller.file_backend(workspace.stack)
         try:
-            lock.enter_context(admission.by_hand(workspace, description, self.choice.name, check, backend))
+            lock.enter_context(admission.by_hand(workspace, description, self.backend.name, check, state_backend))
         except LockedError as error:
             raise RefusedError(f"{workspace.stack}: {error}") from None
         atexit.register(lock.close)
-        pinned.record(workspace, self.images)
-        startup.hypervisor(workspace, self.choice, self.domain_type)
-        workspace.note(nodes=self.kind.why, domain_type=self.domain_type)
+        pinned.record(workspace.paths, self.images)
+        self.backend.start()
+        workspace.note(nodes=self.choice.why_nodes, domain_type=self.backend.kind.value)
         if stopped:
-            networks.repair(workspace, self.choice, self.deployed)
-            resume.run(stopped, self.choice.uri, invocation.info)
+            self.backend.repair_networks(self.deployed)
+            resume.run(stopped, self.backend.uri, invocation.info)
         started = self._start_stopped()
-        if undo.pending(workspace):
+        if undo.pending(workspace.paths):
             with Connection(workspace) as connection:
                 for line in undo.replay(connection):
                     invocation.warn(line)
@@ -177,26 +181,26 @@ class Update:
 
     def _require_host(self) -> None:
         """Raises RefusedError for problems that would otherwise show only after the VMs were created."""
-        if self.choice.embedded:
+        if self.backend.is_isolated:
             return
         hosts.require(self.workspace, overcommit=invocation.flag("overcommit"), deployed=self.deployed)
-        sharing.require(self.workspace, self.choice.uri, "cli")
+        sharing.require(self.backend, "cli")
         if (agent := os.environ.get("SSH_AUTH_SOCK")) and not os.path.exists(agent):
             raise RefusedError(f"SSH_AUTH_SOCK: {agent!r}: Pulumi would use this agent, which is gone; unset it")
 
     def _stopped(self) -> dict[str, str]:
         """The deployed nodes that do not run, each with its state in libvirt, or "absent"."""
         domains = self.deployed.domains
-        vms = Power(self.workspace.topology, self.choice.uri).vms() if domains else {}
+        vms = self.backend.power.vms() if domains else {}
         return {node: vm.state for node, vm in vms.items() if node in domains and not vm.runs}
 
     def _start_stopped(self) -> list[str]:
         """Pulumi compares the program with the state, so by itself it would leave a stopped cloud as it is."""
         stack, stopped = self.workspace.stack, self._stopped()
         if any(state != "absent" for state in stopped.values()):
-            for line in networks.repair(self.workspace, self.choice, self.deployed):
+            for line in self.backend.repair_networks(self.deployed):
                 invocation.warn(f"{line}; it was restored")
-        power, started = Power(self.workspace.topology, self.choice.uri), []
+        power, started = self.backend.power, []
         for node, state in stopped.items():
             try:
                 (power.resume if state == "paused" else power.on)(node)

@@ -2,23 +2,24 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import yaml
 
+from halab import debug
 from halab.admission import new
-from halab.components import arguments, invocation
-from halab.components.topology import derive
+from halab.backend.hypervisor.paths import state_folder
+from halab.backend.network import claims
+from halab.components import arguments
+from halab.components.model.topology import derive
+from halab.components.runtime import invocation
 from halab.components.variant import CONFIG_KEY, document, load, parse, stack_file
 from halab.components.variant.loading import PULUMI_KEYS
-from halab.embedded.hypervisor.paths import state_folder
+from halab.engines import config
 from halab.host import owner
 from halab.project import ROOT
-from halab.stack import claims
 from halab.stack.destroyed import destroyed
-from halab.stack.engines import config
 from halab.stack.workspace import DESCRIPTION
 
 
@@ -42,6 +43,7 @@ def is_blank(file: Path) -> bool:
     try:
         tree = _read(file)
     except (OSError, ValueError):
+        debug.handled()
         return False
     settings = tree.get("config") or {}
     if not isinstance(settings, dict) or tree.keys() - set(PULUMI_KEYS) or config.lookalikes(file):
@@ -76,7 +78,7 @@ def _read(file: Path) -> dict[str, Any]:
 
 def _deployed(name: str) -> dict[str, Any]:
     """The description of a cloud that exists although this checkout lacks its file, or {}."""
-    with suppress(OSError, ValueError, KeyError, TypeError):
+    with debug.ignoring(OSError, ValueError, KeyError, TypeError):
         if not destroyed(state_folder(), name, name):
             return dict(_read(state_folder() / "stacks" / name / DESCRIPTION)["config"][CONFIG_KEY])
     return {}

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from halab import debug
 from halab.errors import HalabError
 from halab.pytest_plugin.marker import Wanted, leases_folder, wanted
 
@@ -94,6 +95,7 @@ def _release_unneeded(item: pytest.Item) -> None:
         if user and wanted(user).key == lease.key:
             return
     except HalabError:
+        debug.handled()
         return  # that test reports its marker, and then decides
     _release(item.config)
 

@@ -9,21 +9,23 @@ import signal
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
-from halab import children, project
+from halab import children, debug, project
+from halab.access.masking import Mask
 from halab.api import inputs
 from halab.api.cloud import Cloud
+from halab.backend.hypervisor.paths import state_folder
 from halab.embedded.engine.errors import LockedError
-from halab.embedded.engine.lock import Lock, held
-from halab.embedded.hypervisor.paths import state_folder
-from halab.errors import HalabError, RefusedError
+from halab.embedded.engine.storage.lock import Lock, held
+from halab.errors import HalabError, NoRoomError, RefusedError
 from halab.fault import result
+from halab.host.files import write_json
+from halab.host.waiting import Wait
 from halab.pytest_plugin.marker import Wanted, digest, leases_folder
-from halab.stack.masking import Mask
-from halab.stack.workspace import Workspace, write_json
+from halab.stack.workspace import Workspace
 from halab.status.document import document
 
 
@@ -136,6 +138,7 @@ class Lease:
         try:
             return self.cloud.status().healthy
         except HalabError:
+            debug.handled()
             return False
 
     def _histories(self) -> set[Path]:
@@ -158,13 +161,14 @@ def acquire(asked: Wanted, root: Path, *, keep: bool) -> Lease:
         try:
             lease.start(asked)
             return lease
-        except RefusedError as error:
+        except NoRoomError:
             others |= _in_use()
-            if not (others and "--overcommit" in str(error)):
+            if not others:
                 raise
         print(f"no room for {asked.stack}: waiting until another test's cloud is down")
+        wait = Wait("another test's cloud to go down", interval=0.5)
         while others <= _in_use():
-            time.sleep(0.5)
+            wait.again()
 
 
 def _free(asked: Wanted, root: Path, keep: bool) -> Lease:
@@ -178,14 +182,14 @@ def _free(asked: Wanted, root: Path, keep: bool) -> Lease:
     files = {leases_folder(root) / f"{digest(str(state), name)}.json": name for name in names}
     for file in sorted(files, key=lambda file: not file.exists()):
         record = _Record(files[file], str(folder), str(state))
-        with suppress(LockedError):
+        with debug.ignoring(LockedError):
             if not record.exists or file.exists():
                 return Lease(file, record, asked.key, keep=keep)
     raise RefusedError(f"marker: name: {names[0]!r}: that cloud is up, and another process or user owns it")
 
 
 def _read(file: Path) -> _Record | None:
-    with suppress(OSError, ValueError, TypeError):
+    with debug.ignoring(OSError, ValueError, TypeError):
         return _Record(**json.loads(file.read_text()))
     return None
 
@@ -211,6 +215,7 @@ def _remove_abandoned(pattern: str = "*") -> list[str]:
                 if existed and not lease.keep:
                     lines.append(f"{record.name} was left by a killed process and is now down")
         except LockedError:
+            debug.handled()
             continue
         except HalabError as error:
             lines.append(f"{error}; to remove it: {_command('down', record)}")

@@ -11,7 +11,8 @@ from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
-from halab.components.recipe import Recipe
+from halab import debug
+from halab.components.recipes.recipe import Recipe
 from halab.components.services.galera import MEMBER
 
 RECIPE = Recipe(Path(__file__).with_name("recover.sh"), (MEMBER,))
@@ -122,6 +123,7 @@ def _number(text: str | None) -> int:
     try:
         return int(text or "")
     except ValueError:
+        debug.handled()
         return -1
 
 

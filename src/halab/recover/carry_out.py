@@ -6,7 +6,8 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass, replace
 
-from halab.components.topology import Topology
+from halab import debug
+from halab.components.model.topology import Topology
 from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.recover import RECIPE, Database, Decision, Queue, What, database, facts, queue
@@ -70,6 +71,7 @@ async def positions(run: Run, found: Iterable[Database]) -> tuple[Database, ...]
         try:
             answer = facts(await run(member.node, script("position")))
         except _ERRORS:
+            debug.handled()
             return member
         read = database(member.node, answer)
         return replace(member, uuid=read.uuid or member.uuid, position=read.position, stateless=not member.uuid)

@@ -6,7 +6,7 @@ from rich.console import Group, RenderableType
 from rich.table import Table
 from rich.text import Text
 
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.components.variant import Service
 from halab.recover import Database, Decision, Queue, What
 from halab.recover.carry_out import Seen

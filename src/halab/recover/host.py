@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import shlex
-from contextlib import suppress
 
-from halab.components.topology import Cluster, Topology
+from halab.components.model.topology import Cluster, Topology
 from halab.components.variant import LabHost
 from halab.components.variant.problems import shown
+from halab.debug import ignoring
 from halab.errors import HalabError, RefusedError
 from halab.stack.connection import Connection
-from halab.stack.remote import RemoteError
-from halab.status import crm
+from halab.stack.connection.remote import RemoteError
+from halab.status.assessment import crm
 
 #: Seconds for a node's login, and for a member's command.
 _LOGIN, _COMMAND = 10.0, 180.0
@@ -32,7 +32,7 @@ async def require_silence(connection: Connection, host: LabHost) -> None:
     vms, names = await asyncio.to_thread(connection.power.vms), [node.name for node in connection.topology.on(host)]
 
     async def answers(node: str) -> bool:
-        with suppress(RemoteError):
+        with ignoring(RemoteError):
             await connection.remote.execute(node, ":", timeout=_LOGIN)
             return True
         return False
@@ -59,7 +59,7 @@ async def witness(connection: Connection, cluster: Cluster, host: LabHost) -> tu
     """A member on another host, and the cluster as it sees it. Raises HalabError if none answers."""
     topology = connection.topology
     for member in (node.name for node in cluster.members if topology.placement[node.name] != host.name):
-        with suppress(RemoteError, ValueError):
+        with ignoring(RemoteError, ValueError):
             return member, crm.parse(await connection.remote.run(member, crm.COMMAND, timeout=_COMMAND))
     raise HalabError(
         f"no member of cluster {cluster.name} answers outside of host {host.name}; "

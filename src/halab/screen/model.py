@@ -9,9 +9,9 @@ from rich.table import Table
 from rich.text import Text
 
 from halab.components.cluster.constraints import Constraints
-from halab.components.dot import NO_CLUSTER
-from halab.components.steps import StepGraph
-from halab.components.topology import Topology
+from halab.components.documents.dot import NO_CLUSTER
+from halab.components.model.topology import Topology
+from halab.components.recipes.steps import StepGraph
 from halab.components.variant import Membership
 from halab.screen.text import counted, duration
 

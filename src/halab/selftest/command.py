@@ -8,8 +8,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from halab.errors import DONE, FAILED, RefusedError
-from halab.host import doctor, install
-from halab.host.requirements import Need, Packages, missing, packages_for
+from halab.host import doctor
+from halab.host.packages import install
+from halab.host.packages.requirements import Need, Packages, missing, packages_for
 from halab.project import INSTALLED
 from halab.screen.text import duration
 from halab.selftest import CHOICE, durations, levels, parts, variants
@@ -86,7 +87,7 @@ def _counts(done: Sequence[Tier]) -> str:
 
 def _prepare(workspace: Workspace, level: Level, asked: Asked) -> None:
     """Say what the run does, then install the programs that its tests use, where that is allowed."""
-    lacking, host = doctor.lacks(embedded=True, test=True), doctor.release()
+    lacking, host = doctor.lacks((Need.ALWAYS, Need.EMBEDDED, Need.EGRESS, Need.TEST)), doctor.release()
     if level.markers != levels.FAST.markers:
         lacking += missing(install.exists, [Need.ALL_TESTS])
     wanted = packages_for(lacking, host) if host and asked.install and os.geteuid() == 0 else Packages((), ())

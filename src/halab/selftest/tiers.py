@@ -10,11 +10,11 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from halab import children
+from halab.debug import ignoring
 from halab.host import capacity, owner
 from halab.selftest.checkout import tracked
 from halab.selftest.levels import Level
@@ -102,7 +102,7 @@ def _lint(project: Path) -> Tier:
 def linters(project: Path) -> Iterator[tuple[str, list[str]]]:
     """Name and command of every linter, all from this Python's own environment."""
     tools = Path(sys.executable).parent
-    with suppress(FileExistsError):  # see src/halab/components.py
+    with ignoring(FileExistsError):  # see src/halab/components.py
         (project / "src/halab/components").symlink_to("../../components")
     files = tracked(project)
     shell = [name for name in files if name.endswith(".sh") or name in ("halab", ".ci/run")]

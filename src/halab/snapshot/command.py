@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from halab.admission import admission
-from halab.components.topology import derive
+from halab.backend import selection
+from halab.components.model.topology import derive
 from halab.components.variant import load_deployed
 from halab.errors import RefusedError
 from halab.screen.progress import Reporter
@@ -18,7 +19,7 @@ from halab.snapshot.restore import restore as restore_cloud
 from halab.snapshot.save import save as save_cloud
 from halab.snapshot.site import Site, refuse_hosts
 from halab.snapshot.store import Snapshot
-from halab.stack import backend, consistency, hypervisors, nodes
+from halab.stack import consistency, hypervisors, pulumi_backend
 from halab.stack.connection import refuse_stopped
 from halab.stack.workspace import DERIVED, DESCRIPTION, Workspace
 
@@ -36,13 +37,13 @@ class SnapshotResult:
 
 
 def save(workspace: Workspace, name: str, reporter: Reporter, *, as_it_is: bool) -> SnapshotResult:
-    refuse_hosts(workspace)
+    refuse_hosts(workspace.topology)
     began, snapshot = time.monotonic(), store.named(workspace.state, workspace.stack, name)
     if workspace.record() is None:
         raise RefusedError(f"{workspace.stack}: not up; ./halab up --stack {workspace.stack}")
     workspace.require_state()
-    refuse_stopped(workspace)
-    site = Site(workspace, hypervisors.choose(workspace), reporter)
+    refuse_stopped(workspace.paths)
+    site = Site(workspace, hypervisors.expected(workspace), reporter)
     with admission.locked(workspace):
         site.start()
         settle(site)
@@ -54,9 +55,8 @@ def save(workspace: Workspace, name: str, reporter: Reporter, *, as_it_is: bool)
 
 def find(workspace: Workspace, name: str) -> Snapshot:
     """The stack's snapshot of that name; "golden" is the one that `up` would restore. Raises RefusedError."""
-    refuse_hosts(workspace)
-    kind = "embedded" if name == store.GOLDEN and hypervisors.choose(workspace).embedded else "system"
-    key = golden.known_key(workspace, kind) if name == store.GOLDEN else ""
+    refuse_hosts(workspace.topology)
+    key = golden.known_key(workspace) if name == store.GOLDEN else ""
     return store.find(workspace.state, workspace.stack, name, key)
 
 
@@ -77,19 +77,18 @@ def restore(
     first: Callable[[], None] = lambda: None,
 ) -> SnapshotResult:
     """`first` is called when the stack has been admitted, before anything is changed."""
-    began, saved = time.monotonic(), store.read(snapshot)
-    kind, engine = saved.host.domain_type, str(saved.record["engine"])
-    if backend.noted(workspace.state, workspace.stack):
+    began = time.monotonic()
+    saved = store.read(snapshot)
+    if pulumi_backend.noted(workspace.state, workspace.stack):
         workspace.require_state()
         consistency.require_passphrase(workspace)  # With another, Pulumi could not read the restored state.
-    nodes.refuse_other(workspace, kind, f"snapshot {saved.name} is of {nodes.WORDS[kind]}")
-    choice = hypervisors.choose(workspace, containers=saved.containers)
-    if workspace.record() is None and (saved.imported or saved.containers):
-        choice = hypervisors.Choice(True, workspace.paths.uri, "the snapshot needs it")
-    site, emulated = Site(workspace, choice, reporter, containers=saved.containers), kind == nodes.EMULATED
-    admission.refuse(workspace, site.name, emulated, overcommit=overcommit)  # early: the checksums take a while
+    situation = hypervisors.Situation(workspace)
+    selection.require_compatible(situation, saved.kind, f"snapshot {saved.name} is of {saved.kind.words}")
+    backend = selection.for_snapshot(situation, saved.kind, is_imported=saved.imported)
+    site = Site(workspace, backend, reporter)
+    admission.refuse(workspace, backend, overcommit=overcommit)  # Early, because the checksums take a while.
     found = checked(site, snapshot)
-    with admission.admitted(workspace, site.name, engine, emulated, overcommit=overcommit, first=first):
+    with admission.admitted(workspace, backend, str(saved.record["engine"]), overcommit=overcommit, first=first):
         restore_cloud(site, snapshot, found)
     workspace.hand_over()
     seconds = time.monotonic() - began

@@ -12,9 +12,10 @@ from rich.text import Text
 
 from halab.admission import ages
 from halab.screen import text
-from halab.snapshot import folders, store
+from halab.snapshot import store
 from halab.snapshot.command import SnapshotResult
 from halab.snapshot.manifest import DamagedError
+from halab.snapshot.methods import method_of
 from halab.snapshot.store import Snapshot
 
 
@@ -97,15 +98,8 @@ def show(snapshot: Snapshot, *, as_json: bool) -> bool:
         f"{'' if found.well else ', saved without a health check'}"
     )
     console.print(f"  {snapshot.folder}")
-    where = f"{found.host.domain_type}, QEMU {found.host.qemu}, {found.host.hypervisor} hypervisor"
-    if found.containers:
-        console.print(f"  containers, to be booted on {', '.join(sorted(map(str, folders.images(found))))}")
-    else:
-        console.print(f"  to be resumed under {where}{found.host.cpu and ', ' + found.host.cpu}")
-    for node, guest in () if found.containers else found.guests.items():
-        layers = ", ".join(found.layers[disk] for disk in guest.disks)
-        ram = found.files.get(f"ram/{node}.save")
-        console.print(f"  {node:<14} {guest.ip:<15} RAM {text.size(ram.size) if ram else 'off':>7}  {layers}")
+    for line in method_of(found.kind).describe(found):
+        console.print(f"  {line}")
     for path, one in found.files.items():
         console.print(f"  {one.sha256[:16]}  {text.size(one.size):>8}  {path}")
     console.print(Text(problem, style="bold red") if problem else Text("checksums: all files ok", style="green"))

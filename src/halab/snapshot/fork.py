@@ -8,13 +8,14 @@ from pathlib import Path
 
 import yaml
 
-from halab.components.topology import derive
+from halab.components.model.topology import derive
 from halab.components.variant import CONFIG_KEY, load_deployed, parse, stack_file
 from halab.components.variant.document import tree
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.components.variant.loading import noting_defaults
 from halab.errors import RefusedError
 from halab.host import owner
+from halab.host.files import write_text
 from halab.screen.progress import Reporter
 from halab.snapshot import command, store
 from halab.snapshot.command import SnapshotResult
@@ -22,7 +23,7 @@ from halab.snapshot.site import refuse_hosts
 from halab.snapshot.store import Snapshot
 from halab.stack import hypervisors, intent
 from halab.stack.intent import Intent, Phase
-from halab.stack.workspace import DERIVED, DESCRIPTION, Workspace, write_text
+from halab.stack.workspace import DERIVED, DESCRIPTION, Workspace
 
 
 def run(
@@ -35,7 +36,7 @@ def run(
         """In this order, `down` can remove an interrupted fork, then `fork` can repeat it, then `up` can finish it."""
         write_text(workspace.description, noting_defaults(workspace.text, workspace.topology.stack))
         layers, made = store.read(snapshot).layers, str(path) if file else ""
-        intent.note(workspace, Intent("restore", str(snapshot.folder), Phase.RETURNING, layers, made))
+        intent.note(workspace.paths, Intent("restore", str(snapshot.folder), Phase.RETURNING, layers, made))
         if file:
             owner.write(path, workspace.text)
         began()
@@ -47,10 +48,11 @@ def plan(origin: Workspace, name: str, source: str, *, file: bool) -> tuple[Work
     """The fork `name` of the snapshot `source`; `file` gives it a stack file in the project. Raises RefusedError."""
     if STACK_NAME.fullmatch(name) is None:
         raise RefusedError(f"stack: {name!r}: {STACK_NAME_RULE}")
-    refuse_hosts(origin)
-    if not (choice := hypervisors.choose(origin)).embedded:
+    refuse_hosts(origin.topology)
+    backend = hypervisors.expected(origin)
+    if not backend.is_isolated:
         raise RefusedError(
-            f"{origin.stack}: on {choice.uri} the addresses of a fork would clash with the original's; "
+            f"{origin.stack}: on {backend.uri} the addresses of a fork would clash with the original's; "
             f"./halab new {name} --variant {origin.topology.stack.variant} makes a stack with addresses of its own"
         )
     snapshot, path = command.find(origin, source), stack_file(origin.project, name, examples=False)
@@ -67,7 +69,7 @@ def plan(origin: Workspace, name: str, source: str, *, file: bool) -> tuple[Work
 
 def _refuse_taken(workspace: Workspace, path: Path, snapshot: Snapshot) -> None:
     """Raises RefusedError if a stack has that name, unless it is an interrupted attempt at this fork."""
-    cut, stack = intent.read(workspace), workspace.stack
+    cut, stack = intent.read(workspace.paths), workspace.stack
     if cut is not None and (cut.made, cut.folder) == (str(path), str(snapshot.folder)):
         return
     if path.exists():

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from halab import debug
+from halab.backend.interface import Backend
 from halab.embedded.engine.errors import PassphraseError
 from halab.errors import HalabError, RefusedError
 from halab.screen import text
@@ -14,40 +16,38 @@ from halab.snapshot.key import key as compute
 from halab.snapshot.manifest import DamagedError, NewerSnapshotError
 from halab.snapshot.site import Site
 from halab.snapshot.store import Snapshot
-from halab.stack import intent, nodes, pinned
-from halab.stack.deployed import Deployed
-from halab.stack.hypervisors import Choice
+from halab.stack import hypervisors, intent, pinned
 from halab.stack.workspace import Workspace
 
 
-def key(workspace: Workspace, kind: str, domain_type: str = "") -> str:
-    """The key of the stack's golden snapshot as of today. `kind`: embedded or system. Raises RefusedError."""
-    domain_type = domain_type or nodes.choose(workspace).domain_type
-    images = pinned.select(workspace, Deployed.of(workspace), containers=domain_type == nodes.CONTAINERS)
-    return compute(workspace.timed(domain_type).sized(domain_type).topology.stack, images, host.here(kind, domain_type))
+def key(workspace: Workspace, backend: Backend) -> str:
+    """The key of the golden snapshot of the cloud that `up` would build today. Raises RefusedError."""
+    kind = backend.kind
+    images = pinned.select(workspace.topology, workspace.paths, workspace.resources(), kind.images)
+    return compute(workspace.timed(kind).sized(kind).topology.stack, images, host.here(backend.family, kind))
 
 
-def known_key(workspace: Workspace, kind: str) -> str:
-    """The same, or "" if the images are not built."""
-    try:
-        return key(workspace, kind)
-    except RefusedError:
-        return ""
+def known_key(workspace: Workspace) -> str:
+    """`key` on the backend that `up` would choose, or "" if there is none, or the images are not built."""
+    with debug.ignoring(RefusedError):
+        return key(workspace, hypervisors.choose(workspace).backend)
+    return ""
 
 
-def settle(workspace: Workspace, choice: Choice, reporter: Reporter) -> Snapshot | None:
+def settle(workspace: Workspace, backend: Backend, reporter: Reporter) -> Snapshot | None:
     """Deal with an interrupted save or restore. Returns the golden snapshot if that was restored by it."""
-    restored = restore.settle(Site(workspace, choice, reporter)) if intent.read(workspace) else None
+    restored = restore.settle(Site(workspace, backend, reporter)) if intent.read(workspace.paths) else None
     return restored if restored and restored.golden else None
 
 
-def use(workspace: Workspace, choice: Choice, domain_type: str, reporter: Reporter) -> Snapshot | None:
+def use(workspace: Workspace, backend: Backend, reporter: Reporter) -> Snapshot | None:
     """Restore the golden snapshot of the cloud that `up` would build. None if there is no intact one."""
     try:
-        site = Site(workspace, choice, reporter)
+        site = Site(workspace, backend, reporter)
     except RefusedError:
+        debug.handled()
         return None
-    snapshot = store.golden(workspace.state, key(workspace, site.kind, domain_type))
+    snapshot = store.golden(workspace.state, key(workspace, backend))
     if not snapshot.exists():
         return None
     reporter.say(f"restoring {snapshot.name}, a snapshot of the same cloud (--fresh builds it instead)")
@@ -60,7 +60,7 @@ def use(workspace: Workspace, choice: Choice, domain_type: str, reporter: Report
     return snapshot
 
 
-def keep(workspace: Workspace, choice: Choice, reporter: Reporter, *, anew: bool) -> Snapshot | None:
+def keep(workspace: Workspace, backend: Backend, reporter: Reporter, *, anew: bool) -> Snapshot | None:
     """Save a verified cloud as the golden snapshot. An intact one is only replaced with `anew`.
 
     A cloud that may have been changed is never saved. A failure only raises if the cloud does not run afterwards.
@@ -68,10 +68,11 @@ def keep(workspace: Workspace, choice: Choice, reporter: Reporter, *, anew: bool
     if store.quota() == 0:
         return None
     try:
-        site = Site(workspace, choice, reporter)
+        site = Site(workspace, backend, reporter)
     except RefusedError:
+        debug.handled()
         return None
-    snapshot = store.golden(workspace.state, key(workspace, site.kind))
+    snapshot = store.golden(workspace.state, key(workspace, backend))
     if not workspace.untouched:
         if anew or not snapshot.exists():
             reporter.say("no golden snapshot is saved, since this cloud may have been used; fault run builds one")
@@ -84,7 +85,7 @@ def keep(workspace: Workspace, choice: Choice, reporter: Reporter, *, anew: bool
     try:
         save.save(site, snapshot)
     except (HalabError, OSError) as error:
-        if intent.read(workspace) is not None:
+        if intent.read(workspace.paths) is not None:
             raise
         reporter.warn(f"not saved: {error}")
         return None
@@ -99,9 +100,9 @@ def keep(workspace: Workspace, choice: Choice, reporter: Reporter, *, anew: bool
 
 
 @contextmanager
-def returning(workspace: Workspace, choice: Choice, snapshot: Snapshot, reporter: Reporter) -> Iterator[None]:
+def returning(workspace: Workspace, backend: Backend, snapshot: Snapshot, reporter: Reporter) -> Iterator[None]:
     """Restore the snapshot, which this `up` has saved or restored, after the block, however that ends."""
-    with restore.returning(Site(workspace, choice, reporter), snapshot, store.read(snapshot)):
+    with restore.returning(Site(workspace, backend, reporter), snapshot, store.read(snapshot)):
         yield
 
 

@@ -6,13 +6,14 @@ import asyncio
 import time
 from collections.abc import Collection
 
-from halab.components.topology import Cluster
+from halab import debug
+from halab.components.model.topology import Cluster
 from halab.components.variant import Service
 from halab.errors import HalabError
+from halab.host.waiting import Wait
 from halab.stack.connection import Connection
-from halab.stack.nodes import CONTAINERS
-from halab.stack.remote import Remote, RemoteError
-from halab.status import crm
+from halab.stack.connection.remote import Remote, RemoteError
+from halab.status.assessment import crm
 
 #: Seconds for one answer of a node that runs.
 _ANSWER = 45.0
@@ -38,15 +39,16 @@ async def checkpoint(connection: Connection) -> None:
     """Bring the files of the database members that answer up to date, since containers are restored by a boot."""
     members = connection.topology.running(Service.GALERA)
     requests = (connection.remote.execute(node.name, _CHECKPOINT, timeout=10.0) for node in members)
-    await asyncio.gather(*requests, return_exceptions=True)
+    debug.handled_among(await asyncio.gather(*requests, return_exceptions=True))
 
 
 async def sync(connection: Connection, nodes: Collection[str]) -> list[str]:
     """Have VMs write their caches to their disks. Returns those that did not. Containers use the host's cache."""
-    if connection.domain_type == CONTAINERS:
+    if not connection.kind.has_own_kernel:
         return []
     requests = (connection.remote.run(node, "sync", timeout=_ANSWER) for node in nodes)
     ends = await asyncio.gather(*requests, return_exceptions=True)
+    debug.handled_among(ends)
     return [node for node, end in zip(nodes, ends, strict=True) if isinstance(end, BaseException)]
 
 
@@ -60,6 +62,7 @@ async def _problem(cluster: Cluster, remote: Remote) -> str | None:
         except RemoteError as error:
             reasons.append(str(error))
         except ValueError:
+            debug.handled()
             reasons.append(f"{member.name}: its Pacemaker does not run")
     return f"cluster {cluster.name}: no member answers ({'; '.join(reasons)})"
 
@@ -79,14 +82,13 @@ def _wrong(cluster: Cluster, state: crm.ClusterState) -> str | None:
 async def wait_for_quorum(connection: Connection) -> None:
     """Until every cluster is quorate with all its nodes online. Raises HalabError with what was seen last."""
     timeout = _timeout(len(connection.topology.nodes))
-    deadline = time.monotonic() + timeout
+    wait = Wait("all nodes to be online in a quorate cluster", timeout, interval=0.5)
     while wrong := await problems(connection):
-        if time.monotonic() > deadline:
+        if not await wait.again_async(wrong):
             raise HalabError(
                 f"waited {timeout:.0f} s for all nodes to be online in a quorate cluster, saw: "
                 f"{'; '.join(wrong)}; see ./halab logs NODE"
             )
-        await asyncio.sleep(0.5)
 
 
 async def set_clocks(connection: Connection, nodes: Collection[str]) -> list[str]:

@@ -6,9 +6,8 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import astuple
 
-from halab.stack import undo
-from halab.stack.connection import Connection
-from halab.stack.undo import Action, Held, Undo
+from halab.stack.connection import Connection, undo
+from halab.stack.connection.undo import Action, Held, Undo
 from halab.stack.workspace import Workspace
 
 Steps = Mapping[str, Sequence[Sequence[str]]]
@@ -18,7 +17,7 @@ _KEPT = (Action.POWER_ON, Action.RESUME, Action.PERSISTENT)
 
 def of(workspace: Workspace) -> Steps:
     with Connection(workspace) as connection:
-        return {".".join(name): list(map(astuple, Held(connection, name).steps)) for name in undo.held(workspace)}
+        return {".".join(name): list(map(astuple, Held(connection, name).steps)) for name in undo.held(workspace.paths)}
 
 
 def put_back(workspace: Workspace, saved: Steps) -> None:

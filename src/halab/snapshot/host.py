@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-import hashlib
-import re
 from collections.abc import Mapping
 from dataclasses import fields
-from pathlib import Path
 
-from halab import children
-from halab.errors import RefusedError
+from halab.backend.kinds import NodeKind
 from halab.snapshot.manifest import Host
 
-_EMULATOR = "qemu-system-x86_64"
 _WORDS: Mapping[str, str] = {
     "hypervisor": "hypervisor",
     "domain_type": "kind of VM",
@@ -21,24 +16,9 @@ _WORDS: Mapping[str, str] = {
 }
 
 
-def here(hypervisor: str, domain_type: str) -> Host:
-    """This host. `hypervisor`: "embedded" or "system". Raises RefusedError without an emulator."""
-    if domain_type == "lxc":  # containers come back by a boot, on any host
-        return Host(hypervisor, domain_type, "", "")
-    try:
-        said = children.ask([_EMULATOR, "--version"]).stdout
-    except FileNotFoundError:
-        raise RefusedError(f"{_EMULATOR} is not installed; run ./halab doctor") from None
-    qemu = (said.splitlines() or ["unknown"])[0].removeprefix("QEMU emulator version ")
-    # an emulated processor is the same on every host; what KVM passes through is the host's own
-    return Host(hypervisor, domain_type, qemu, _cpu(Path("/proc/cpuinfo").read_text()) if domain_type == "kvm" else "")
-
-
-def _cpu(cpuinfo: str) -> str:
-    model = re.search(r"^model name\s*: (.*)$", cpuinfo, re.MULTILINE)
-    flags = re.search(r"^flags\s*: (.*)$", cpuinfo, re.MULTILINE)
-    digest = hashlib.sha256(" ".join(sorted(flags[1].split() if flags else [])).encode()).hexdigest()
-    return f"{model[1] if model else 'unknown'} ({digest[:12]})"
+def here(hypervisor: str, kind: NodeKind) -> Host:
+    """This host, for nodes of that kind. `hypervisor` is a backend's family. Raises RefusedError without QEMU."""
+    return Host(hypervisor, kind.value, *kind.virtual_hardware())
 
 
 def differs(saved: Host, now: Host) -> str | None:

@@ -15,13 +15,13 @@ from pathlib import Path
 from typing import Any
 
 from halab import components
-from halab.components.cmdline import EMULATED, GUEST
-from halab.components.images import Image, Tree
+from halab.components.model.images import Image, Tree
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology, derive
+from halab.components.nodes.cmdline import EMULATED, GUEST
+from halab.components.nodes.seed import seed
 from halab.components.plan import plan
-from halab.components.secrets import Secrets
-from halab.components.seed import seed
-from halab.components.steps import Step
-from halab.components.topology import Topology, derive
+from halab.components.recipes.steps import Step
 from halab.components.variant import Stack
 from halab.components.variant.own import Contents
 from halab.snapshot.manifest import FORMAT, Host

@@ -16,16 +16,16 @@ from typing import Any, TypeVar
 from lxml import etree
 
 from halab import children
+from halab.backend.hypervisor import INSIDE_POOL
+from halab.backend.hypervisor.links import links
 from halab.components.variant import Role
-from halab.embedded.hypervisor import INSIDE_POOL, Paths
-from halab.embedded.hypervisor.links import links
 from halab.embedded.providers.libvirt.domain import remove, switch_off
 from halab.embedded.providers.libvirt.domain_live import paused, set_paused
 from halab.embedded.providers.libvirt.host import Host, api, define, find
 from halab.embedded.providers.libvirt.network import stop_bridgeless
 from halab.errors import HalabError, again
 from halab.host.waiting import wait_for
-from halab.snapshot import ram
+from halab.snapshot.storage import ram
 
 T = TypeVar("T")
 #: What libvirt calls a file that it has qemu write RAM into.
@@ -37,16 +37,17 @@ _FORMAT = "image_format"
 
 
 class Live:
-    """`prefix`: of the names of the cloud's libvirt objects. `paths`: the stack's folders on the embedded hypervisor,
-    whose pool has another path inside its namespace; None on a system libvirtd.
-    """
+    """The objects whose names begin with `prefix`. `pools` is where this process finds libvirt's pools."""
 
-    def __init__(self, host: Host, prefix: str, paths: Paths | None) -> None:
-        self._libvirt, self._connection, self._prefix, self._paths = api(), host.connection(), prefix, paths
+    def __init__(self, host: Host, prefix: str, pools: Path) -> None:
+        self._libvirt = api()
+        self._connection = host.connection()
+        self._prefix = prefix
+        self._pools = pools
 
     def here(self, seen: Path) -> Path:
         """A path in the hypervisor's pools as this process sees it."""
-        return self._paths.pool / seen.relative_to(INSIDE_POOL) if self._paths else seen
+        return self._pools / seen.relative_to(INSIDE_POOL)
 
     # What there is.
 
@@ -170,7 +171,7 @@ class Live:
             return True
 
         for node, domain in self.domains().items():
-            if not wait_for(lambda domain=domain: idle(domain), _JOB_TIMEOUT):  # type: ignore[misc]
+            if not wait_for(partial(idle, domain), _JOB_TIMEOUT, awaited=f"the end of a job of {domain.name()}"):
                 raise HalabError(
                     f"{node}: libvirt is still saving it after {_JOB_TIMEOUT:.0f} s; run the command again"
                 )

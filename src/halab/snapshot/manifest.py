@@ -7,15 +7,17 @@ import json
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any, BinaryIO
 
+from halab.backend.kinds import NodeKind
+from halab.debug import ignoring
 from halab.embedded.providers.libvirt.upload import data_sections
 from halab.errors import HalabError, NewerError
-from halab.stack.workspace import write_text
+from halab.host.files import write_text
 
 #: The newest format: that of containers, with an archive of each node's files where VMs, in 2, have RAM and disks.
 FORMAT, VM_FORMAT = 3, 2
@@ -88,8 +90,8 @@ class Manifest:
     files: Mapping[str, File] = field(default_factory=dict)
 
     @property
-    def containers(self) -> bool:
-        return self.host.domain_type == "lxc"
+    def kind(self) -> NodeKind:
+        return NodeKind(self.host.domain_type)
 
     @property
     def power(self) -> Mapping[str, str]:
@@ -112,7 +114,8 @@ class Manifest:
 
 def write(folder: Path, manifest: Manifest) -> None:
     body = asdict(manifest)
-    document = {"format": FORMAT if manifest.containers else VM_FORMAT, "sha256": _digest(body), "snapshot": body}
+    version = VM_FORMAT if manifest.kind.has_own_kernel else FORMAT
+    document = {"format": version, "sha256": _digest(body), "snapshot": body}
     write_text(folder / NAME, json.dumps(document, indent=1) + "\n")
 
 
@@ -200,16 +203,16 @@ def _before_others() -> Iterator[None]:
     Where the kernel groups processes by session (sched(7), autogroup), a process's own priority counts for nothing.
     """
     priority, group = os.getpriority(os.PRIO_PROCESS, 0), Path("/proc/self/autogroup")
-    with suppress(OSError):
+    with ignoring(OSError):
         os.setpriority(os.PRIO_PROCESS, 0, _PRIORITY)
-    with suppress(OSError):
+    with ignoring(OSError):
         group.write_text(str(_PRIORITY))
     try:
         yield
     finally:
-        with suppress(OSError):
+        with ignoring(OSError):
             os.setpriority(os.PRIO_PROCESS, 0, priority)
-        with suppress(OSError):
+        with ignoring(OSError):
             group.write_text("0")
 
 

@@ -7,6 +7,7 @@ import os
 import sys
 from pathlib import Path
 
+from halab import debug
 from halab.errors import RefusedError
 
 VARIABLE = "HALAB_EXPORT_PASSPHRASE"
@@ -21,6 +22,7 @@ def obtain(file: Path | None, *, confirm: bool) -> str:
             with file.open(encoding="utf-8") as lines:
                 given = lines.readline(4096).rstrip("\n")
         except (OSError, ValueError):
+            debug.handled()
             given = ""
         if not given:
             raise RefusedError(f"--passphrase-file: {str(file)!r}: a readable file with a line of text is needed")

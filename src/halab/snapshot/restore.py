@@ -14,16 +14,19 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from halab.embedded.engine.lock import locked
-from halab.embedded.hypervisor import FenceConfig
+from halab.backend import fence_daemon
+from halab.backend.hypervisor import FenceConfig
+from halab.embedded.engine.storage.lock import locked
 from halab.errors import HalabError, RefusedError
-from halab.snapshot import disks, folders, guests, held, host, save, state, store
+from halab.snapshot import guests, held, host, resuming, state, store
 from halab.snapshot.live import Live, pool_folder, uuid_of
 from halab.snapshot.manifest import DamagedError, Manifest
+from halab.snapshot.methods import method_of
 from halab.snapshot.site import Site
+from halab.snapshot.storage import folders
 from halab.snapshot.store import Snapshot
-from halab.stack import egress, fence_daemon, host_link, intent, pinned, undo
-from halab.stack.connection import Connection, connected
+from halab.stack import intent, pinned
+from halab.stack.connection import Connection, connected, undo
 from halab.stack.intent import Intent, Phase
 from halab.stack.keys import read_seed
 from halab.stack.record import STOPPED
@@ -40,8 +43,10 @@ def restore(site: Site, snapshot: Snapshot, found: Manifest) -> None:
 def returning(site: Site, snapshot: Snapshot, found: Manifest) -> Iterator[None]:
     """A restore at the end of the block, however that ends. Meanwhile the snapshot cannot be evicted."""
     with locked(site.workspace.checkpoint, site.warn):
-        store.need(snapshot.folder, intent.file(site.workspace))
-        intent.begin(site.workspace, Intent("restore", str(snapshot.folder), Phase.RETURNING, found.layers))
+        store.need(snapshot.folder, intent.file(site.workspace.paths))
+        intent.begin_restore(
+            site.workspace.paths, Intent("restore", str(snapshot.folder), Phase.RETURNING, found.layers)
+        )
         try:
             yield
         finally:
@@ -57,7 +62,7 @@ def checked(site: Site, snapshot: Snapshot) -> Manifest:
             f"snapshot {snapshot.name} is of the cloud {found.cloud}, whose names its nodes have, not of "
             f"{workspace.topology.stack.cloud}; ./halab fork {found.cloud} NAME makes a second one"
         )
-    if found.imported and not site.embedded:
+    if found.imported and not site.backend.is_isolated:
         raise RefusedError(
             f"snapshot {snapshot.name} was imported, and needs the embedded hypervisor: first ./halab down --stack "
             f"{workspace.stack}"
@@ -79,7 +84,7 @@ def checked(site: Site, snapshot: Snapshot) -> Manifest:
 
 
 def _unresumable(site: Site, found: Manifest) -> str | None:
-    return host.differs(found.host, host.here(site.kind, found.host.domain_type))
+    return host.differs(found.host, host.here(site.backend.family, found.kind))
 
 
 def _for_boot(found: Manifest) -> Manifest:
@@ -95,10 +100,11 @@ def _apply(site: Site, snapshot: Snapshot, found: Manifest) -> None:
     if reason := found.imported and _unresumable(site, found):
         site.warn(f"{snapshot.name}: {reason}; its VMs boot from their disks, as after a power loss")
         found = _for_boot(found)
-    boots = found.containers or bool(reason)
+    method = method_of(found.kind)
+    boots = not method.resumes or bool(reason)
     workspace.mark_touched()
     (workspace.paths.root / STOPPED).unlink(missing_ok=True)
-    site.fence.hold()
+    site.backend.fence.hold()
     site.start()
     with site.live() as live:
         with site.step("disks and definitions put in place"):
@@ -107,13 +113,11 @@ def _apply(site: Site, snapshot: Snapshot, found: Manifest) -> None:
             workspace.note(cloud_id=uuid_of(found.pool))
             _objects(site, live, snapshot.folder, found)
             config = _state(site, snapshot.folder, found)
-            # as it was saved, which its file may not say any more
-            site.workspace = workspace.as_deployed()
-            egress.converge(site.workspace, site.uri)
-            host_link.converge(site.workspace, site.uri)
+            site.follow_description()
+            site.backend.connect_outside()
             held.put_back(site.workspace, found.record.get("held", {}))
         if boots:
-            with site.step(f"{len(nodes)} {'containers' if found.containers else 'VMs'} started"):
+            with site.step(f"{len(nodes)} {method.nodes_noun} started"):
                 live.start(nodes)
                 live.suspend(found.nodes("paused"))
         else:
@@ -126,9 +130,9 @@ def _apply(site: Site, snapshot: Snapshot, found: Manifest) -> None:
     # Clusters that boot start their fence devices first of all.
     with site.step("fencing on"):
         if config is not None:
-            site.fence.configure(config)
-        site.fence.release(site.prefix)
-    intent.forget(workspace)
+            site.backend.fence.configure(config)
+        site.release_fence()
+    intent.forget(workspace.paths)
     snapshot.touch()
     if boots and found.well:
         with site.step("services started"):
@@ -141,15 +145,12 @@ def _apply(site: Site, snapshot: Snapshot, found: Manifest) -> None:
 
 def _objects(site: Site, live: Live, folder: Path, found: Manifest) -> None:
     """Disks, networks, pool and domains as they were defined."""
-    seen = pool_folder(found.pool)
-    pool = live.here(seen)
+    pool = live.here(pool_folder(found.pool))
     fresh = not pool.exists()
     with ThreadPoolExecutor() as at_once:
         begun = [
-            at_once.submit(folders.fill, pool, folder / "pool")
-            if found.containers
-            else at_once.submit(disks.fill, pool, seen, folder / "pool", found.layers),
-            at_once.submit(live.define_networks, found.networks, site.prefix),
+            at_once.submit(method_of(found.kind).fill_pool, found, folder, pool),
+            at_once.submit(live.define_networks, found.networks, site.backend.command_prefix()),
             at_once.submit(live.define_domains, {node: guest.xml for node, guest in found.guests.items()}),
         ]
     for future in begun:
@@ -164,11 +165,11 @@ def _state(site: Site, folder: Path, found: Manifest) -> FenceConfig | None:
     """Restore the stack's state, keys and record. Returns the configuration of its fence daemon."""
     workspace = site.workspace
     loaded = state.put_back(workspace, folder, state.Names(found.stack, found.root))
-    pinned.adopt(workspace.as_deployed(), containers=found.containers)
+    pinned.adopt(workspace.as_deployed().topology, workspace.paths, workspace.resources(), found.kind.images)
     saved = {
         key: value for key, value in found.record.items() if key in ("engine", "fenced", "verified", "built", "nodes")
     }
-    workspace.note(hypervisor=site.name, **saved)
+    workspace.note(hypervisor=site.backend.name, **saved)
     given = state.fencing(loaded)
     return fence_daemon.parse(given)[1] if given else None
 
@@ -191,10 +192,10 @@ def settle(site: Site) -> Snapshot | None:
 
     Raises LockedError while the command that began it is alive.
     """
-    if intent.read(site.workspace) is None:
+    if intent.read(site.workspace.paths) is None:
         return None
     with locked(site.workspace.checkpoint, site.warn):
-        found = intent.read(site.workspace)
+        found = intent.read(site.workspace.paths)
         if found and found.op == "restore":
             snapshot = store.at(site.workspace.state, Path(found.folder))
             site.warn(f"a restore of {snapshot.folder.name} was interrupted: repeating it")
@@ -202,8 +203,8 @@ def settle(site: Site) -> Snapshot | None:
             return snapshot
         if found:
             site.warn("a save was interrupted: resuming the cloud, and deleting the partial snapshot")
-            site.fence.hold()
+            site.backend.fence.hold()
             site.start()
             with site.live() as live:
-                save.undo(site, live)
+                resuming.undo(site, live)
     return None

@@ -1,58 +1,50 @@
-"""What saving and restoring need of a stack: its hypervisor, its fence daemon and its nodes."""
+"""The place where a cloud is saved or restored: its stack, its backend, and the display of the work's steps."""
 
 from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from urllib.parse import urlsplit
 
-from halab.embedded.hypervisor import Fence, Hypervisor
+from halab.backend import libvirt
+from halab.backend.interface import Backend
+from halab.components.model.topology import Topology
+from halab.components.variant.hosts import SYSTEM
 from halab.errors import RefusedError
 from halab.screen.progress import Reporter
 from halab.screen.text import duration
 from halab.snapshot.live import Live
-from halab.stack import hypervisors, nodes
 from halab.stack.workspace import Workspace
 
 
-def refuse_hosts(workspace: Workspace) -> None:
-    if workspace.topology.stack.hosts:
+def refuse_hosts(topology: Topology) -> None:
+    if topology.stack.hosts:
         raise RefusedError(
-            f"{workspace.stack}: it has nodes on other hosts; snapshots and forks need all on this machine"
+            f"{topology.stack.name}: it has nodes on other hosts; snapshots and forks need all on this machine"
         )
 
 
 class Site:
-    """Raises RefusedError for a hypervisor whose RAM and disks are out of reach. `seconds`: by finished step."""
-
-    def __init__(
-        self, workspace: Workspace, choice: hypervisors.Choice, reporter: Reporter, *, containers: bool = False
-    ) -> None:
-        """`containers`: whether a stack that is down will get containers."""
-        refuse_hosts(workspace)
-        self.workspace, self.name, self.kind = workspace, choice.name, "embedded" if choice.embedded else "system"
-        self._reporter, self.warn, self.seconds = reporter, reporter.warn, dict[str, float]()
-        self.containers = containers or nodes.contained(workspace)
-        forced = workspace.topology.stack.hypervisor.domain_type
-        kvm = None if forced == "auto" and not self.containers else forced == "kvm"
-        own = Hypervisor(workspace.stack, workspace.state, kvm, containers=self.containers)
-        self.embedded = own if choice.embedded else None
-        self.uri = own.uri if choice.embedded else choice.uri
-        self.fence = own.fence if choice.embedded else Fence(workspace.paths, choice.uri)
+    def __init__(self, workspace: Workspace, backend: Backend, reporter: Reporter) -> None:
+        """Raises RefusedError if the nodes' RAM and disks are out of this process's reach."""
+        refuse_hosts(workspace.topology)
         if os.geteuid() != 0:
             raise RefusedError(f"{workspace.stack}: snapshots need root, who owns the nodes' RAM and disks")
-        if not choice.embedded and (urlsplit(choice.uri).hostname or urlsplit(choice.uri).path != "/system"):
+        address = urlsplit(backend.uri)
+        if address.hostname or address.path != "/system":
             raise RefusedError(
-                f"{workspace.stack}: it runs on {choice.uri}; snapshots need the embedded hypervisor, or "
-                f"{hypervisors.SYSTEM} on this host"
+                f"{workspace.stack}: it runs on {backend.uri}; snapshots need the embedded hypervisor, or "
+                f"{SYSTEM} on this host"
             )
-
-    @property
-    def prefix(self) -> Sequence[str]:
-        """The prefix that runs a command in the namespaces of the stack's libvirtd."""
-        return self.embedded.inside() if self.embedded else ()
+        self.workspace = workspace
+        self.backend = backend
+        self.warn = reporter.warn
+        #: The duration of each finished step.
+        self.seconds: dict[str, float] = {}
+        self._reporter = reporter
 
     @contextmanager
     def step(self, name: str) -> Iterator[None]:
@@ -64,14 +56,21 @@ class Site:
         self._reporter.say(f"  {name:<48} {duration(self.seconds[name])}")
 
     def start(self) -> None:
-        """Start the embedded hypervisor, if the stack has one."""
-        if self.embedded:
-            if self.workspace.topology.stack.cloud != self.workspace.stack:
-                self.embedded.leave_unconfined()
-            self.embedded.start()
+        """Make the cloud's libvirtd run."""
+        is_fork = self.workspace.topology.stack.cloud != self.workspace.stack
+        self.backend.start_libvirt(shares_uuids=is_fork)
+
+    def follow_description(self) -> None:
+        """From now on, use the stack as it is deployed. After a restore, that is as it was saved."""
+        self.workspace = self.workspace.as_deployed()
+        self.backend = replace(self.backend, topology=self.workspace.topology)
+
+    def release_fence(self) -> None:
+        """End the hold on the fence daemon, and start it."""
+        self.backend.fence.release(self.backend.command_prefix())
 
     @contextmanager
     def live(self) -> Iterator[Live]:
-        """The stack's libvirt objects. An error of libvirt within the block becomes a HalabError."""
-        with hypervisors.opened(self.uri) as host:
-            yield Live(host, self.workspace.topology.prefix, self.workspace.paths if self.embedded else None)
+        """The cloud's libvirt objects. An error of libvirt within the block becomes a HalabError."""
+        with libvirt.opened(self.backend.uri) as host:
+            yield Live(host, self.workspace.topology.prefix, self.backend.pool_folder.parent)

@@ -13,15 +13,17 @@ from typing import Any
 
 from halab.components.variant import load_deployed
 from halab.components.variant.own import Contents
-from halab.embedded.engine import checkpoint, values
-from halab.embedded.engine.checkpoint import Loaded, Sealer, Store
-from halab.embedded.engine.cipher import Cipher
+from halab.embedded.engine import values
 from halab.embedded.engine.state import STACK_TYPE, Resource, parse_ref, qualified_type, urn_name, urn_type
+from halab.embedded.engine.storage import checkpoint
+from halab.embedded.engine.storage.checkpoint import Loaded, Sealer, Store
+from halab.embedded.engine.storage.cipher import Cipher
 from halab.errors import HalabError, again
+from halab.host.files import write_text
+from halab.overlay import note
 from halab.project import NAME
 from halab.provider import Secret, unwrap
-from halab.stack.own import note
-from halab.stack.workspace import DESCRIPTION, Workspace, write_text
+from halab.stack.workspace import DESCRIPTION, Workspace
 
 STATE, PASSPHRASE, SEED = "state.json", "passphrase", "keys/seed.json"
 _LAB, _FENCING = "halab:lab:Lab", "fencing"

@@ -12,10 +12,11 @@ import re
 import shutil
 import time
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from halab import debug
 from halab.errors import RefusedError
 from halab.image import cache
 from halab.snapshot import manifest
@@ -99,7 +100,7 @@ def of_stack(state: Path, stack: str, cloud: str) -> tuple[Snapshot, ...]:
     """The stack's named snapshots, and the golden ones of its cloud."""
     found = []
     for snapshot in every(state):
-        with suppress(DamagedError):
+        with debug.ignoring(DamagedError):
             if read(snapshot).cloud == cloud if snapshot.golden else snapshot.stack == stack:
                 found.append(snapshot)
     return tuple(found)
@@ -168,9 +169,9 @@ def sums(state: Path) -> dict[manifest.Inode, manifest.File]:
     """The files of all snapshots that can be read, by (device, inode)."""
     found = {}
     for snapshot in every(state):
-        with suppress(DamagedError):
+        with debug.ignoring(DamagedError):
             for name, file in manifest.read(snapshot.folder).files.items():
-                with suppress(OSError):
+                with debug.ignoring(OSError):
                     status = (snapshot.folder / name).stat()
                     found[status.st_dev, status.st_ino] = file
     return found
@@ -232,6 +233,7 @@ def is_needed(folder: Path) -> bool:
     try:
         return str(folder) in Path((folder / _NEEDED).read_text()).read_text()
     except OSError:
+        debug.handled()
         return False
 
 
@@ -258,10 +260,12 @@ def _locked(lock: Path) -> bool:
     try:
         fd = os.open(lock, os.O_RDWR | os.O_CLOEXEC)
     except FileNotFoundError:
+        debug.handled()
         return False
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
+        debug.handled()
         return True
     finally:
         os.close(fd)

@@ -6,34 +6,36 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from halab.embedded.engine.checkpoint import Store, salt_of
-from halab.embedded.engine.cipher import Cipher
-from halab.embedded.hypervisor import Hypervisor
-from halab.embedded.providers.libvirt.host import api, find
+from halab.backend import libvirt
+from halab.backend.deployed import DOMAIN, VOLUME
+from halab.backend.interface import Backend
+from halab.embedded.engine.storage.checkpoint import Store, salt_of
+from halab.embedded.engine.storage.cipher import Cipher
 from halab.errors import HalabError, RefusedError
 from halab.image import cache
 from halab.project import NAME
 from halab.stack import intent, pinned
-from halab.stack.deployed import DOMAIN, VOLUME
-from halab.stack.hypervisors import every, opened
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 
-_VOLUMES = (VOLUME, "libvirt:index/cloudInitDisk:CloudInitDisk")
-_LEFT = ("domain", "network /", "pool", "volume")
+_SEED_DISK = "libvirt:index/cloudInitDisk:CloudInitDisk"
+_RUNNING = ("running", "idle", "in shutdown")
+#: What the volume of an image's file is called, and its format. The disk's volume has the image's own name.
+_BOOT_VOLUMES = {"vmlinux": ("kernel", "raw"), "initrd": ("initrd", "raw")}
 
 
 @dataclass(frozen=True, slots=True)
 class Expected:
-    """The names of the objects in the state. `unfinished`: whether a run was interrupted."""
+    """What the state says that libvirt has, by libvirt's names."""
 
     domains: frozenset[str]
     volumes: frozenset[str]
+    #: Whether a run of the engine was interrupted in the middle of an operation.
     unfinished: bool
 
 
 def deployment(workspace: Workspace) -> dict[str, Any] | None:
-    """The stack's state, None if it has none. Raises StateError if it is damaged."""
+    """The stack's state, or None if it has none. Raises StateError if it is damaged."""
     return Store(workspace.checkpoint, workspace.stack).read()
 
 
@@ -43,41 +45,38 @@ def empty(workspace: Workspace) -> None:
 
 
 def expected(workspace: Workspace) -> Expected | None:
-    """None without a state. Raises StateError when it is damaged."""
-    found = deployment(workspace)
-    if found is None:
+    """What the state lists, or None without a state. Raises StateError if it is damaged."""
+    state = deployment(workspace)
+    if state is None:
         return None
-    there = [resource for resource in found.get("resources") or [] if isinstance(resource, dict)]
+    resources = [resource for resource in state.get("resources") or [] if isinstance(resource, dict)]
 
     def names(*types: str) -> frozenset[str]:
-        return frozenset(_name(resource) for resource in there if resource.get("type") in types)
+        outputs = (resource.get("outputs") or {} for resource in resources if resource.get("type") in types)
+        return frozenset(str(output.get("name", "")) for output in outputs)
 
-    return Expected(names(DOMAIN), names(*_VOLUMES), bool(found.get("pending_operations")))
-
-
-def _name(resource: Mapping[str, Any]) -> str:
-    return str((resource.get("outputs") or {}).get("name", ""))
+    return Expected(names(DOMAIN), names(VOLUME, _SEED_DISK), bool(state.get("pending_operations")))
 
 
 def unfinished(workspace: Workspace) -> bool:
     """Whether the state has pending operations. Raises StateError if it is damaged."""
-    found = expected(workspace)
-    return found is not None and found.unfinished
+    state = expected(workspace)
+    return state is not None and state.unfinished
 
 
-def require(workspace: Workspace, *, embedded: bool) -> None:
+def require(workspace: Workspace, backend: Backend) -> None:
     """Raises a HalabError for a state or keys that `up` must not build on. Changes nothing."""
     require_passphrase(workspace)
-    found, keys = expected(workspace), Keys.load(workspace.stack, workspace.state)
-    if found is not None:
-        require_keys(workspace, keys, len(found.domains))
-    if found is None and embedded and intent.read(workspace) is None:
-        left = [line for line in Hypervisor(workspace.stack, workspace.state).leftovers() if line.startswith(_LEFT)]
-        if left:
-            raise RefusedError(
-                f"{workspace.stack}: its state is lost, or a down was interrupted: there is still {left[0]}"
-                f"{f' and {len(left) - 1} more' if left[1:] else ''}: {_start_over(workspace)}"
-            )
+    state = expected(workspace)
+    keys = Keys.load(workspace.stack, workspace.state)
+    if state is not None:
+        require_keys(workspace, keys, len(state.domains))
+    elif intent.read(workspace.paths) is None and (orphans := backend.stored_objects()):
+        more = f" and {len(orphans) - 1} more" if len(orphans) > 1 else ""
+        raise RefusedError(
+            f"{workspace.stack}: its state is lost, or a down was interrupted: there is still {orphans[0]}{more}: "
+            f"{_start_over(workspace.stack)}"
+        )
 
 
 def require_keys(workspace: Workspace, keys: Keys | None, nodes: int) -> None:
@@ -86,66 +85,57 @@ def require_keys(workspace: Workspace, keys: Keys | None, nodes: int) -> None:
         raise RefusedError(
             f"{workspace.stack}: its keys are gone from {workspace.paths.keys}: nobody can log in to its "
             f"{nodes} nodes, and an up would rebuild them all with empty disks; "
-            f"restore the folder or the earlier HALAB_STATE, or: {_start_over(workspace)}"
+            f"restore the folder or the earlier HALAB_STATE, or: {_start_over(workspace.stack)}"
         )
 
 
-def _start_over(workspace: Workspace) -> str:
-    return f"./halab down --stack {workspace.stack}, then ./halab up --stack {workspace.stack}"
-
-
 def require_passphrase(workspace: Workspace) -> None:
-    """Fail early if the state cannot be decrypted."""
-    found = deployment(workspace) or {}
-    provider = (found.get("secrets_providers") or {}).get("type")
-    if provider == "passphrase" and (salt := salt_of(found)):
+    """Raises PassphraseError if the state cannot be decrypted."""
+    state = deployment(workspace) or {}
+    provider = (state.get("secrets_providers") or {}).get("type")
+    if provider == "passphrase" and (salt := salt_of(state)):
         Cipher.open(workspace.passphrase(keep=False), salt, str(workspace.checkpoint))
 
 
-def differs(workspace: Workspace, uri: str, domains: Mapping[str, str]) -> bool:
-    """Whether the state is out of date: a run was interrupted, or nodes or disks changed without halab.
+def differs(workspace: Workspace, backend: Backend, power_states: Mapping[str, str]) -> bool:
+    """Whether the state needs a refresh: a run was interrupted, a node is off, or a volume is gone.
 
-    `domains`: the state of each node. Raises HalabError for a truncated image.
+    `power_states` has libvirt's state of each node. Raises HalabError if the copy of an image is truncated.
     """
-    found = expected(workspace)
-    if found is None:
+    state = expected(workspace)
+    if state is None:
         return False
-    pools = [_volumes(workspace, at) for at in every(workspace.topology, uri)]
-    for pool in pools:
-        _refuse_truncated_images(workspace, pool)
-    off = (
-        domains[node.name] not in ("running", "idle", "in shutdown") and node.domain in found.domains
-        for node in workspace.topology.nodes
-    )
-    return found.unfinished or any(off) or not found.volumes <= set().union(*pools)
+    volumes: set[str] = set()
+    for uri in backend.uris:
+        sizes = libvirt.volume_sizes(uri, backend.topology.prefix)
+        _refuse_truncated_images(backend, sizes)
+        volumes.update(sizes)
+    deployed_nodes = [node for node in workspace.topology.nodes if node.domain in state.domains]
+    has_stopped_node = any(power_states[node.name] not in _RUNNING for node in deployed_nodes)
+    return state.unfinished or has_stopped_node or not state.volumes <= volumes
 
 
-def _volumes(workspace: Workspace, uri: str) -> Mapping[str, int]:
-    """The bytes of each file in the stack's pool, by volume name."""
-    with opened(uri) as host:
-        name = workspace.topology.prefix
-        if find(lambda: host.connection().storagePoolLookupByName(name), "VIR_ERR_NO_STORAGE_POOL") is None:
-            return {}
-        pool = host.pool(name)
-        pool.refresh(0)
-        physical = api().VIR_STORAGE_VOL_GET_PHYSICAL
-        return {volume.name(): volume.infoFlags(physical)[2] for volume in pool.listAllVolumes()}
-
-
-def _refuse_truncated_images(workspace: Workspace, volumes: Mapping[str, int]) -> None:
-    for name, size in _images(workspace):
-        if (has := volumes.get(name, size)) != size:
+def _refuse_truncated_images(backend: Backend, sizes: Mapping[str, int]) -> None:
+    stack = backend.paths.stack
+    for volume, whole_size in _image_volumes(backend):
+        size = sizes.get(volume, whole_size)
+        if size != whole_size:
             raise HalabError(
-                f"{workspace.stack}: volume {name} has {has} of its {size} bytes: it is truncated, so the nodes' "
-                f"disks are corrupt: {_start_over(workspace)}"
+                f"{stack}: volume {volume} has {size} of its {whole_size} bytes: it is truncated, so the nodes' "
+                f"disks are corrupt: {_start_over(stack)}"
             )
 
 
-def _images(workspace: Workspace) -> Iterator[tuple[str, int]]:
-    """The volumes that are copies of files in the image cache, and the bytes they must have."""
-    prefix = workspace.topology.prefix
-    for image in sorted({node.image for node in workspace.topology.nodes}):
-        manifest = cache.read_manifest(cache.image_directory(pinned.source(workspace, image, containers=False)))
-        for file, recorded in manifest.files.items() if manifest else ():
-            what, suffix = {"vmlinux": ("kernel", "raw"), "initrd": ("initrd", "raw")}.get(file, (image, "qcow2"))
-            yield f"{prefix}-{what}-{recorded.sha256[:12]}.{suffix}", recorded.size
+def _image_volumes(backend: Backend) -> Iterator[tuple[str, int]]:
+    """The name of each volume that would be a copy of a file in the image cache, with that file's size."""
+    for image in pinned.names(backend.topology):
+        manifest = cache.read_manifest(backend.kind.disks.cache_folder(image))
+        if manifest is None:
+            continue
+        for name, file in manifest.files.items():
+            stem, suffix = _BOOT_VOLUMES.get(name, (image, "qcow2"))
+            yield f"{backend.topology.prefix}-{stem}-{file.sha256[:12]}.{suffix}", file.size
+
+
+def _start_over(stack: str) -> str:
+    return f"./halab down --stack {stack}, then ./halab up --stack {stack}"

@@ -1,14 +1,12 @@
-"""Stacks after `pulumi destroy`: their nodes are gone, but halab's keys and logs remain."""
+"""Recognises stacks after `pulumi destroy`: their nodes are gone, but halab's keys and logs remain."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-from halab.embedded.engine.lock import held
-from halab.embedded.hypervisor.paths import Paths
-from halab.provider import ProviderError
-from halab.stack import claims, hypervisors, objects
-from halab.stack.claims import EMBEDDED
+from halab.backend.hypervisor import Paths
+from halab.backend.inventory import NodeCounter
+from halab.embedded.engine.storage.lock import held
 from halab.stack.record import checkpoint, emptied, known_record
 from halab.stack.workspace import Workspace
 
@@ -21,29 +19,21 @@ def is_destroyed(workspace: Workspace) -> bool:
 
 
 def destroyed(state: Path, stack: str, cloud: str) -> bool:
-    """Whether only those remains exist, and no `up` or restore is running.
+    """Whether the stack has its folder but no nodes, while no `up` or restore is making any.
 
-    `cloud`: the name in its nodes' metadata. If halab's backend has no state, the hypervisor is asked for the nodes.
+    `cloud` is the name in its nodes' metadata. A stack whose libvirt does not answer is taken to have nodes.
     """
     root = state / "stacks" / stack
-    if not root.exists() or (root / "snapshot.json").exists() or held(root.with_name(f".{stack}.up.lock")):
+    is_being_made = (root / "snapshot.json").exists() or held(root.with_name(f".{stack}.up.lock"))
+    if not root.exists() or is_being_made:
         return False
-    if (file := checkpoint(state, stack)).exists():
-        return emptied(file)
+    state_file = checkpoint(state, stack)
+    if state_file.exists():
+        return emptied(state_file)
     record = known_record(state, stack)
-    return record is not None and bool(record.built) and not _has_nodes(root, record.hypervisor, cloud)
-
-
-def _has_nodes(root: Path, at: str, cloud: str) -> bool:
-    """Whether any are defined; True if that cannot be told."""
-    if at == EMBEDDED:
-        return bool(Paths(root.name, root).domains())
-    if not claims.on_this_host(at) or not hypervisors.answers(at, _TIMEOUT):
-        return True
-    try:
-        return cloud in objects.owners(at)
-    except ProviderError:
-        return True
+    if record is None or not record.built:
+        return False
+    return NodeCounter(_TIMEOUT).count(record.hypervisor, Paths(stack, root), cloud) == 0
 
 
 def advice(stack: str) -> str:

@@ -1,111 +1,122 @@
-"""Chooses a stack's hypervisor: a named URI, the system's libvirtd if it answers, or the embedded hypervisor."""
+"""Gives a stack its backend. This gathers the facts about the stack, and `backend.selection` decides."""
 
 from __future__ import annotations
 
-import os
-import shutil
-import subprocess
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
 from dataclasses import dataclass
+from functools import lru_cache
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from halab import children
-from halab.components.topology import Topology
-from halab.components.variant.hosts import SYSTEM as SYSTEM
-from halab.embedded.hypervisor.hypervisor import Hypervisor
-from halab.errors import RefusedError, again
-from halab.provider import ProviderError
-from halab.stack import nodes
-from halab.stack.claims import EMBEDDED as EMBEDDED
-from halab.stack.workspace import Record, Workspace
+from halab import debug
+from halab.backend import libvirt, selection
+from halab.backend.deployed import NETWORK, POOL, Deployed
+from halab.backend.hypervisor import Paths
+from halab.backend.interface import Backend
+from halab.backend.kinds import NodeKind
+from halab.backend.objects import Owner
+from halab.backend.selection import Choice
+from halab.components.model.topology import Topology
+from halab.components.variant.hosts import SYSTEM
+from halab.stack.keys import Keys, KeysError
+from halab.stack.record import Record, resources_in
+from halab.stack.workspace import Workspace
 
-if TYPE_CHECKING:
-    from halab.embedded.providers.libvirt.host import Host
-
-#: Environment of the program, set by ./halab: the libvirt URI and the domain type that it runs the stack on.
-URI, DOMAIN_TYPE = "HALAB_LIBVIRT_URI", "HALAB_DOMAIN_TYPE"
+#: Where the system's libvirt listens: as one daemon, and as a daemon for each driver.
 SOCKETS = ("/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock")
 
 
 @dataclass(frozen=True, slots=True)
-class Choice:
-    """`uri` is for the engine's libvirt provider; `why` is the reason that the user is shown."""
+class Situation:
+    """A stack's `selection.Situation`. `deployed` is the state of a plain `pulumi up`, which may be out of reach."""
 
-    embedded: bool
-    uri: str
-    why: str
+    workspace: Workspace
+    deployed: Deployed | None = None
 
     @property
-    def name(self) -> str:
-        """What the stack's record keeps."""
-        return EMBEDDED if self.embedded else self.uri
+    def topology(self) -> Topology:
+        return self.workspace.topology
 
-    def __str__(self) -> str:
-        return f"hypervisor: {'embedded' if self.embedded else self.uri} ({self.why})"
+    @property
+    def paths(self) -> Paths:
+        return self.workspace.paths
 
+    @property
+    def recorded_backend(self) -> str:
+        return self._record.hypervisor
 
-@contextmanager
-def opened(uri: str, action: str = "") -> Iterator[Host]:
-    """A connection to libvirt. Its errors within the block become a ProviderError, which names the `action`."""
-    from halab.embedded.providers.libvirt.host import Host, api, said  # the providers are slow to import
+    @property
+    def recorded_reason(self) -> str:
+        return self._record.nodes
 
-    try:
-        with closing(Host(uri)) as host:
-            yield host
-    except api().libvirtError as error:
-        raise ProviderError(f"{action or f'libvirt at {uri}'}: {said(error)}; {again(said(error))}") from error
+    def has_resources(self) -> bool:
+        return self.workspace.made
 
+    def deployed_type(self) -> str:
+        if self.deployed is not None:
+            return self.deployed.domain_type
+        state_file = self.workspace.checkpoint
+        try:
+            return _domain_type_in(state_file, state_file.stat().st_mtime_ns)
+        except OSError:
+            debug.handled()
+            return self._record.domain_type
 
-def answers(uri: str, timeout: float = 10.0) -> bool:
-    """Whether a libvirtd answers there within `timeout` seconds."""
-    from halab.embedded.providers.libvirt.ssh import dialled
+    def system_libvirtd_answers(self) -> bool:
+        return system_libvirtd_answers()
 
-    virsh = shutil.which("virsh")
-    if virsh is None:
-        return False
-    try:
-        # Not `version`, for which a new libvirtd first probes QEMU.
-        done = children.ask([virsh, "--quiet", "-c", dialled(uri), "uri"], timeout=timeout)
-    except subprocess.TimeoutExpired:
-        return False
-    return done.returncode == 0
-
-
-def of_node(topology: Topology, node: str, first: str) -> str:
-    """The URI of the libvirt that runs a node. `first` is the stack's own."""
-    host = topology.host_of(node)
-    return host.uri if host else first
+    @property
+    def _record(self) -> Record:
+        return self.workspace.record() or Record()
 
 
-def every(topology: Topology, first: str) -> list[str]:
-    """The URIs of all libvirts of a stack."""
-    return [host.uri for host in topology.stack.hosts] or [first]
+def choose(workspace: Workspace, *, own_providers: bool = True) -> Choice:
+    """The backend for an `up`. It may boot a guest to test KVM. Raises RefusedError."""
+    return selection.choose(Situation(workspace), own_providers=own_providers)
 
 
-def choose(workspace: Workspace, *, containers: bool = True) -> Choice:
-    """A running stack keeps its hypervisor; otherwise its file decides. Raises RefusedError if none can run it.
-
-    `containers`: whether its nodes may be containers, which need the embedded hypervisor.
-    """
-    recorded = (workspace.record() or Record()).hypervisor
-    if (hosts := workspace.topology.stack.hypervisor.hosts) and recorded in ("", hosts[0].uri):
-        return Choice(False, hosts[0].uri, f"the first of the hosts {', '.join(host.name for host in hosts)}")
-    if (at := recorded or workspace.topology.stack.hypervisor.uri) != "auto":
-        why = "the stack is up on it" if recorded else "the stack file says so"
-        return _embedded(workspace, why) if at == EMBEDDED else Choice(False, SYSTEM if at == "system" else at, why)
-    if containers and nodes.expected(workspace) == nodes.CONTAINERS:
-        return _embedded(workspace, "containers need it")
-    if any(Path(path).exists() for path in SOCKETS) and answers(SYSTEM):
-        return Choice(False, SYSTEM, "it answers")
-    return _embedded(workspace, "no system libvirtd answers")
+def expected(workspace: Workspace, *, own_providers: bool = True) -> Backend:
+    """The backend that the cloud has or will get, without booting a guest. Raises RefusedError if none can be used."""
+    return selection.expect(Situation(workspace), own_providers=own_providers).backend
 
 
-def _embedded(workspace: Workspace, why: str) -> Choice:
-    if os.geteuid() != 0:
-        raise RefusedError(
-            f"{workspace.stack}: the embedded hypervisor ({why}) needs root, and nothing answers on {SYSTEM}: "
-            "run as root, or start libvirtd and join the group libvirt"
-        )
-    return Choice(True, Hypervisor(workspace.stack, workspace.state).uri, why)
+def expected_kind(workspace: Workspace) -> NodeKind:
+    """The kind of node that the cloud has or will get, without booting a guest."""
+    return selection.expect_kind(Situation(workspace))
+
+
+def nodes_in_words(workspace: Workspace) -> str:
+    """What the cloud's nodes are or will be, and why. No guest is booted. Raises RefusedError as `choose` does."""
+    kind, why = selection.choose_kind(Situation(workspace), boot_probe=False)
+    return f"{kind.words} ({why})"
+
+
+def recorded(workspace: Workspace) -> Backend:
+    """The backend that the cloud's record names. It asks no libvirt, and never raises."""
+    return selection.recorded(Situation(workspace))
+
+
+def owner_of(workspace: Workspace, deployed: Deployed | None = None) -> Owner:
+    """What identifies the cloud's libvirt objects, from whatever is left of its keys, record and state."""
+    deployed = deployed or workspace.resources()
+    ids = {*deployed.ids(POOL), (workspace.record() or Record()).cloud_id}
+    ssh_key = ""
+    with debug.ignoring(KeysError):
+        if keys := Keys.load(workspace.stack, workspace.state):
+            ids.add(keys.secrets.cloud_id)
+            if not keys.secrets.cloud_id:
+                ssh_key = keys.secrets.ssh_public("client")
+    return Owner(frozenset(ids - {""}), deployed.ids(NETWORK), ssh_key)
+
+
+def has_system_libvirtd() -> bool:
+    """Whether one of its sockets exists."""
+    return any(Path(socket).exists() for socket in SOCKETS)
+
+
+def system_libvirtd_answers() -> bool:
+    return has_system_libvirtd() and libvirt.answers(SYSTEM)
+
+
+@lru_cache(maxsize=64)
+def _domain_type_in(state_file: Path, _modified: int) -> str:
+    """Cached, because every poll of a cloud's health asks for it, and a state has megabytes."""
+    return Deployed(resources_in(state_file) or ()).domain_type

@@ -1,57 +1,76 @@
-"""The images that a stack's nodes run on."""
+"""Builds, updates and lists the images that a stack's nodes run on: `halab image`, and the first part of `up`."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Sequence
+from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeElapsedColumn
 
-from halab import image as images
-from halab.embedded.engine.lock import Lock
+from halab import image as builder
+from halab.backend import selection
+from halab.backend.images import ImageFormat, is_newest
+from halab.backend.interface import Backend
+from halab.components.model.topology import Topology
+from halab.embedded.engine.storage.lock import Lock
 from halab.errors import DONE, RefusedError
 from halab.host.capacity import occupied
 from halab.image import cache, spec
+from halab.overlay import packages
 from halab.screen import text
 from halab.screen.model import table
 from halab.screen.progress import Reporter
-from halab.stack import hypervisors, nodes, pinned
-from halab.stack.deployed import Deployed
-from halab.stack.own import packages
+from halab.stack import hypervisors, pinned
 from halab.stack.workspace import Workspace
 
+_MIB = 1024**2
 
-def ensure(workspace: Workspace, reporter: Reporter, *, containers: bool = False) -> None:
-    """Build the images that the stack needs, unless it has pinned them or the cache has them."""
-    kept = pinned.kept(workspace, Deployed.of(workspace), containers=containers)
-    for line in pinned.outdated(workspace, kept):
+
+@dataclass(frozen=True, slots=True)
+class _Row:
+    """A line of `image list`. The names of the fields are released JSON keys."""
+
+    image: str
+    key: str
+    built: bool
+    bytes: int
+    path: str
+    #: The earlier build that the stack has pinned, or "".
+    kept: str
+
+
+def ensure(workspace: Workspace, backend: Backend, reporter: Reporter) -> None:
+    """Build the images that the cloud needs, unless it has pinned them or the cache has them."""
+    topology = workspace.topology
+    image_format = backend.kind.images
+    deployed = workspace.resources()
+    kept = pinned.kept(topology, workspace.paths, deployed, image_format)
+    for line in pinned.outdated(workspace.stack, kept):
         reporter.warn(line, "note: ")
-    layers = pinned.unpinned_layers(workspace, kept, containers=containers)
+    layers = pinned.unpinned_layers(topology, kept, image_format)
     missing = [name for name, layer in layers.items() if cache.built(layer) is None]
     for name in missing:
-        if not containers and (folder := cache.image_directory(layers[name].name)).exists():
-            reporter.say(f"image {name} is damaged: {cache.damage(folder)}")
+        if damage := image_format.damage(name):
+            reporter.say(f"image {name} is damaged: {damage}")
     if missing:
         reporter.say(f"building {text.counted(len(missing), 'image')}, once for this host: {', '.join(missing)}")
     _build(list(layers.values()), reporter.console)
-    if workspace.topology.stack.contents:  # The program runs in the cloud's network, from which it cannot download.
-        selected = pinned.select(workspace, Deployed.of(workspace), containers=containers)
-        packages.download(workspace.topology, selected, reporter.say)
+    if topology.stack.contents:  # The program runs in the cloud's network, from which it cannot download.
+        packages.download(topology, pinned.select(topology, workspace.paths, deployed, image_format), reporter.say)
 
 
-def ensure_current(workspace: Workspace, reporter: Reporter, *, containers: bool) -> None:
-    """Build the images that a new cloud of the stack gets, whichever the present one has pinned."""
-    _build(
-        [pinned.layer(workspace, name, containers=containers) for name in pinned.names(workspace.topology)],
-        reporter.console,
-    )
+def ensure_current(topology: Topology, image_format: ImageFormat, console: Console) -> None:
+    """Build the images that a new cloud would get, whichever ones the present cloud has pinned."""
+    _build([image_format.layer(name) for name in pinned.names(topology)], console)
 
 
 def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
-    """Have the stack take today's images at its next up. No node is touched."""
-    stack, used = workspace.stack, pinned.names(workspace.topology)
+    """Have the cloud take today's images at its next `up`. No node is touched."""
+    stack = workspace.stack
+    used = pinned.names(workspace.topology)
     for name in names:
         if name not in used:
             raise RefusedError(f"NAME: {name!r}: stack {stack} uses {', '.join(used)}")
@@ -59,16 +78,16 @@ def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
         raise RefusedError(f"NAME: {names[0]!r}: --undo applies to all images; leave the names out")
     if workspace.record() is None:
         raise RefusedError(f"{stack}: not up; a new cloud gets today's images anyway: ./halab up --stack {stack}")
+    names = names or tuple(used)
     with Lock(workspace.up_lock, print):
+        image_format = hypervisors.expected_kind(workspace).images
         if undo:
-            pinned.adopt(workspace, containers=nodes.contained(workspace))
+            pinned.adopt(workspace.topology, workspace.paths, workspace.resources(), image_format)
             print(f"{stack} keeps the images that its nodes run on")
             return DONE
-        containers, names = nodes.contained(workspace), names or tuple(used)
-        _build([pinned.layer(workspace, name, containers=containers) for name in names], text.console())
-        sources = {name: pinned.source(workspace, name, containers=containers) for name in names}
-        newest = {name: image for name in names if (image := pinned.newest(sources[name], containers=containers))}
-        pinned.record(workspace, pinned.recorded(workspace) | newest)
+        _build([image_format.layer(name) for name in names], text.console())
+        newest = {name: image for name in names if (image := image_format.newest(name))}
+        pinned.record(workspace.paths, pinned.recorded(workspace.paths) | newest)
     print(f"{stack} uses the current images {', '.join(names)} from its next up; no node was changed")
     print(f"  see which nodes that rebuilds: ./halab preview --stack {stack}")
     print(f"  go back: ./halab image update --undo --stack {stack}")
@@ -76,69 +95,68 @@ def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
 
 
 def build(workspace: Workspace, names: tuple[str, ...], *, rebuild: bool, disks: bool = False) -> int:
-    """`disks`: build the disks that VMs boot, even if the stack would have containers."""
-    known = images.NAMES
+    """Build these images, by default the stack's. With `disks` they are for VMs, whatever its nodes would be."""
     for name in names:
-        if name not in known:
-            raise RefusedError(f"NAME: {name!r}: there are {', '.join(known)}")
-    # Stacks on a system libvirtd have VMs. A disk is built from the tree that containers run on, so this serves both.
-    disks = disks or any(Path(socket).exists() for socket in hypervisors.SOCKETS)
-    containers = not disks and nodes.choose(workspace).domain_type == nodes.CONTAINERS
+        if name not in builder.NAMES:
+            raise RefusedError(f"NAME: {name!r}: there are {', '.join(builder.NAMES)}")
+    # Stacks on a system libvirtd have VMs. A disk is built from the tree that containers run on, so it serves both.
+    image_format: ImageFormat
+    if disks or hypervisors.has_system_libvirtd():
+        image_format = hypervisors.expected_kind(workspace).disks
+    else:
+        kind, _ = selection.choose_kind(hypervisors.Situation(workspace))
+        image_format = kind.images
     names = names or tuple(pinned.names(workspace.topology))
-    built = _build(
-        [pinned.layer(workspace, name, containers=containers) for name in names], text.console(), fresh=rebuild
-    )
-    for name, path in zip(names, built, strict=True):
-        print(f"{name}: {path}")
+    folders = _build([image_format.layer(name) for name in names], text.console(), fresh=rebuild)
+    for name, folder in zip(names, folders, strict=True):
+        print(f"{name}: {folder}")
     return DONE
 
 
 def tree(name: str, console: Console) -> Path:
-    """A Debian tree with the packages of images/NAME.list, built if it is missing."""
+    """A Debian tree with the packages of images/NAME.list. It is built if it is missing."""
     return _build([spec.installed(name)], console)[0] / "root"
 
 
-def _build(layers: Sequence[spec.Layer], console: Console, *, fresh: bool = False) -> list[Path]:
-    with _Bars(console) as bars:
-        return images.build(layers, bars.show, fresh=fresh)
-
-
 def show(workspace: Workspace, *, as_json: bool) -> int:
+    """Print the stack's images, and whether each is built."""
+    image_format = hypervisors.expected_kind(workspace).images
+    kept = pinned.recorded(workspace.paths)
     rows = []
-    containers = nodes.expected(workspace) == nodes.CONTAINERS
-    kept = pinned.recorded(workspace)
     for name in pinned.names(workspace.topology):
-        layer = pinned.layer(workspace, name, containers=containers)
-        found = cache.built(layer)
+        layer = image_format.layer(name)
+        folder = cache.built(layer)
+        is_older = name in kept and not is_newest(name, kept[name])
         rows.append(
-            {
-                "image": name,
-                "key": layer.key()[:12],
-                "built": found is not None,
-                "bytes": occupied(found) if found else 0,
-                "path": str(
-                    found or (cache.layer_directory(layer) if containers else cache.image_directory(layer.name))
-                ),
-                "kept": pinned.label(name, kept[name])
-                if name in kept and not pinned.is_newest(name, kept[name])
-                else "",
-            }
+            _Row(
+                image=name,
+                key=layer.key()[:12],
+                built=folder is not None,
+                bytes=occupied(folder) if folder else 0,
+                path=str(folder or image_format.cache_folder(name)),
+                kept=pinned.label(name, kept[name]) if is_older else "",
+            )
         )
     if as_json:
-        print(json.dumps(rows, indent=1))
+        print(json.dumps([asdict(row) for row in rows], indent=1))
         return DONE
-    made = table("image", "key", "built", "MiB", "path", right=("MiB",))
+    listing = table("image", "key", "built", "MiB", "path", right=("MiB",))
     for row in rows:
-        size = f"{row['bytes'] // 1_048_576}" if row["built"] else ""  # type: ignore[operator]
-        made.add_row(str(row["image"]), str(row["key"]), "yes" if row["built"] else "no", size, str(row["path"]))
-    text.console().print(made)
-    for line in pinned.outdated(workspace, kept):
+        size = str(row.bytes // _MIB) if row.built else ""
+        listing.add_row(row.image, row.key, "yes" if row.built else "no", size, row.path)
+    text.console().print(listing)
+    for line in pinned.outdated(workspace.stack, kept):
         print(line)
     return DONE
 
 
+def _build(layers: Sequence[spec.Layer], console: Console, *, fresh: bool = False) -> list[Path]:
+    with _Bars(console) as bars:
+        return builder.build(layers, bars.show, fresh=fresh)
+
+
 class _Bars:
-    """A bar per layer on a terminal; elsewhere a line when a layer begins and when it is built."""
+    """Shows a bar for each layer on a terminal. Elsewhere it prints a line when a layer begins and when it is built."""
 
     def __init__(self, console: Console) -> None:
         self._console = console
@@ -159,7 +177,7 @@ class _Bars:
         if self._tasks:
             self._bars.stop()
 
-    def show(self, progress: images.Progress) -> None:
+    def show(self, progress: builder.Progress) -> None:
         if self._console.is_terminal:
             if progress.layer not in self._tasks:
                 self._bars.start()

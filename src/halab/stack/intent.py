@@ -1,4 +1,4 @@
-"""A record on disk of the running save or restore, so that the next command can finish or undo it after a crash."""
+"""Notes on disk how far a save or restore has come, so that the next command can finish or undo it after a crash."""
 
 from __future__ import annotations
 
@@ -9,85 +9,87 @@ from dataclasses import asdict, dataclass, replace
 from enum import StrEnum
 from pathlib import Path
 
+from halab.backend.hypervisor import Paths
+from halab.debug import ignoring
 from halab.errors import HalabError
-from halab.stack.workspace import Workspace, write_json
+from halab.host.files import write_json
 
 
 class Phase(StrEnum):
-    """SAVING: disks and RAM are unchanged. FREEZING: all RAM is on disk. RETURNING: new overlays exist, and the nodes
-    are restored paused. RESUMING: the nodes may run, so their disks no longer match the saved RAM.
-    """
-
+    #: The nodes' disks and RAM are unchanged.
     SAVING = "saving"
+    #: All RAM is on disk, and the disks are being frozen.
     FREEZING = "freezing"
+    #: The disks have new overlays, and the nodes are being loaded from their RAM, paused.
     RETURNING = "returning"
+    #: The nodes may run, so their disks no longer match the saved RAM.
     RESUMING = "resuming"
 
 
 @dataclass(frozen=True, slots=True)
 class Intent:
-    """`op`: "save" or "restore"; `folder`: the snapshot's; `layers`: disk to the name of its layer.
+    """The content of the stack's `snapshot.json`."""
 
-    `made`: the stack file that an unfinished fork wrote, otherwise "".
-    """
-
+    #: "save" or "restore".
     op: str
+    #: The snapshot's folder.
     folder: str
     phase: Phase
+    #: For each disk, the name of the layer that it is frozen as.
     layers: Mapping[str, str]
+    #: The stack file that an unfinished fork has written, or "".
     made: str = ""
 
 
-def file(workspace: Workspace) -> Path:
-    return workspace.paths.root / "snapshot.json"
+def file(paths: Paths) -> Path:
+    return paths.root / "snapshot.json"
 
 
-def read(workspace: Workspace) -> Intent | None:
-    """None if no save or restore is under way. Raises HalabError for a damaged file."""
-    path = file(workspace)
+def read(paths: Paths) -> Intent | None:
+    """The save or restore that is under way, or None. Raises HalabError for a damaged file."""
     try:
-        found = json.loads(path.read_text())
-        return Intent(found["op"], found["folder"], Phase(found["phase"]), found["layers"], found.get("made", ""))
-    except FileNotFoundError:
-        return None
+        with ignoring(FileNotFoundError):
+            stored = json.loads(file(paths).read_text())
+            phase = Phase(stored["phase"])
+            return Intent(stored["op"], stored["folder"], phase, stored["layers"], stored.get("made", ""))
     except (OSError, ValueError, KeyError, TypeError):
         raise HalabError(
-            f"{path}: cannot be read; it records an unfinished save or restore: ./halab down --stack "
-            f"{workspace.stack} still works"
+            f"{file(paths)}: cannot be read; it records an unfinished save or restore: "
+            f"./halab down --stack {paths.stack} still works"
         ) from None
+    return None
 
 
-def note(workspace: Workspace, intent: Intent) -> None:
-    """On disk when it returns."""
-    write_json(file(workspace), asdict(intent))
+def note(paths: Paths, intent: Intent) -> None:
+    """The intent is on the disk when this returns."""
+    write_json(file(paths), asdict(intent))
 
 
-def forget(workspace: Workspace) -> None:
-    file(workspace).unlink(missing_ok=True)
+def forget(paths: Paths) -> None:
+    file(paths).unlink(missing_ok=True)
 
 
-def begin(workspace: Workspace, intent: Intent) -> None:
-    """`note` for a restore. It deletes an interrupted save's files, and keeps an unfinished fork's `made`."""
-    before = _readable(workspace)
-    note(workspace, replace(intent, made=before.made if before else ""))
-    _clear(before)
+def begin_restore(paths: Paths, intent: Intent) -> None:
+    """Note the restore in place of any earlier intent. An interrupted save loses its files; a fork keeps `made`."""
+    earlier = _read_if_intact(paths)
+    note(paths, replace(intent, made=earlier.made if earlier else ""))
+    _delete_partial_snapshot(earlier)
 
 
-def discard(workspace: Workspace) -> str:
-    """For `down`: forget the intent, and delete an interrupted save's files. Returns `made`, to be deleted last."""
-    found = _readable(workspace)
-    forget(workspace)
-    _clear(found)
-    return found.made if found else ""
+def discard(paths: Paths) -> str:
+    """Forget the intent, and delete an interrupted save's files. Returns an unfinished fork's stack file, or ""."""
+    intent = _read_if_intact(paths)
+    forget(paths)
+    _delete_partial_snapshot(intent)
+    return intent.made if intent else ""
 
 
-def _readable(workspace: Workspace) -> Intent | None:
-    try:
-        return read(workspace)
-    except HalabError:
-        return None
+def _read_if_intact(paths: Paths) -> Intent | None:
+    with ignoring(HalabError):
+        return read(paths)
+    return None
 
 
-def _clear(ended: Intent | None) -> None:
-    if ended is not None and ended.op == "save":
-        shutil.rmtree(ended.folder, ignore_errors=True)
+def _delete_partial_snapshot(intent: Intent | None) -> None:
+    if intent is not None and intent.op == "save":
+        shutil.rmtree(intent.folder, ignore_errors=True)

@@ -8,11 +8,13 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
-from halab.components.secrets import Secrets
-from halab.components.topology import Topology
-from halab.embedded.hypervisor.paths import Paths
+from halab import debug
+from halab.backend.hypervisor.paths import Paths
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology
 from halab.errors import HalabError, RefusedError
-from halab.stack.workspace import Workspace, write_text
+from halab.host.files import write_text
+from halab.stack.workspace import Workspace
 
 _SEED = "seed.json"
 
@@ -56,6 +58,7 @@ class Keys:
         try:
             return cls(folder, read_seed(path))
         except FileNotFoundError:
+            debug.handled()
             return None
         except PermissionError as error:
             raise KeysError(

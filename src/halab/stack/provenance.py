@@ -34,7 +34,7 @@ def commit(project: Path) -> str:
 
 def versions(workspace: Workspace) -> dict[str, str]:
     """halab's commit, the suite, and the key of each image."""
-    kept = pinned.recorded(workspace)
+    kept = pinned.recorded(workspace.paths)
     return {
         "halab": commit(workspace.project),
         "suite": workspace.topology.stack.suite,

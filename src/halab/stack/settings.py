@@ -7,9 +7,9 @@ import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from halab.backend.hypervisor.paths import HypervisorError, Paths
 from halab.components.variant.keys import DOMAIN_TYPES
 from halab.components.variant.problems import Problem, shown
-from halab.embedded.hypervisor.paths import HypervisorError, Paths
 
 #: What a path may have in it: it goes into URIs, sockets' names and the configuration of libvirt's and fencing daemons.
 _PATH = re.compile(r"[A-Za-z0-9/._@+~,=:-]+")

@@ -10,7 +10,8 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 from typing import Any
 
-from halab.components.steps import longest_chain
+from halab import debug
+from halab.components.recipes.steps import longest_chain
 from halab.labels import key, label, stage
 
 
@@ -91,6 +92,7 @@ class RunTimes:
         try:
             order = list(TopologicalSorter(graph).static_order())
         except CycleError:
+            debug.handled()
             order = list(times)
         after = {urn: graph.get(urn, ()) for urn in order}
         chain = longest_chain(after, lambda urn: times[urn].seconds if urn in times else 0.0)
@@ -194,6 +196,7 @@ class History:
             found = json.loads(path.read_text())
             return cls(dict(found["seconds"]), float(found["together"]))
         except (OSError, ValueError, KeyError, TypeError):
+            debug.handled()
             return cls()
 
     def learn(self, run: RunTimes) -> History:

@@ -7,6 +7,7 @@ import json
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from halab import debug
 from halab.components.variant import CONFIG_KEY, document
 
 
@@ -15,6 +16,7 @@ def read(file: Path) -> dict[str, object]:
     try:
         return dict(_flat(document.tree(file.read_bytes())["config"][CONFIG_KEY]))
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
+        debug.handled()
         return {}
 
 

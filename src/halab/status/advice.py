@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from halab.components.model.topology import Topology
 from halab.components.services import APIS
-from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.status.model import DIAGNOSED, Reason, Report, Trouble
-from halab.status.script import UNITS, mounts, unit_of
+from halab.status.polling.script import UNITS, mounts, unit_of
 
 _DEFAULT_STACK = "collapsed"
 _NOT_RUNNING = (Reason.CLUSTER_STOPPED, Reason.RESOURCE_FAILED, Reason.RESOURCE_STOPPED, Reason.UNIT_STOPPED)

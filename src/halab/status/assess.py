@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from halab.components.topology import Topology
+from halab.backend.kinds import NodeKind
+from halab.components.model.topology import Topology
 from halab.components.variant import Service
-from halab.status import clusters, instances, proxies, services, stuck
 from halab.status.answers import CloudAnswer, NodeAnswer
+from halab.status.assessment import clusters, instances, proxies, services, stuck
+from halab.status.assessment.members import frozen_units
 from halab.status.limits import limits
-from halab.status.members import frozen_units
 from halab.status.model import Reason, Report, Trouble
 
 
@@ -20,7 +21,7 @@ def report(
     proofs: Mapping[str, float],
     cloud: CloudAnswer | None = None,
     *,
-    containers: bool = False,
+    kind: NodeKind = NodeKind.KVM,
 ) -> Report:
     """`proofs`: node to the seconds of the last proof of its fencing."""
     states, cloud = clusters.states(topology, answers), cloud or CloudAnswer()
@@ -50,7 +51,7 @@ def report(
             *cloud.stranded,
             *instances.lost_kvm(topology, answers),
         ),
-        limits=limits(topology, containers=containers),
+        limits=limits(topology, kind),
         history=tuple(line for state in states.values() for line in clusters.history(state)),
         virtualization=tuple(instances.virtualization(topology, answers)),
         stuck=stuck.resources(answers.values()),

@@ -9,19 +9,21 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import cache, partial
 
+from halab.admission import starved
 from halab.errors import HalabError
-from halab.stack import account, nodes, starved
-from halab.stack.connection import Connection, stamps
+from halab.stack import hypervisors
+from halab.stack.connection import Connection, account, stamps
+from halab.stack.connection.remote import Remote
 from halab.stack.keys import Keys
-from halab.stack.remote import Remote
 from halab.stack.workspace import Workspace
-from halab.status import assess, catalog, pacing
+from halab.status import assess
 from halab.status.advice import next_command
 from halab.status.answers import NodeAnswer
-from halab.status.apis import Apis
 from halab.status.model import Reason, Report
-from halab.status.poll import Poll, request_timeout, stretched
-from halab.status.session import Session
+from halab.status.polling import catalog, pacing
+from halab.status.polling.apis import Apis
+from halab.status.polling.poll import Poll, request_timeout, stretched
+from halab.status.polling.session import Session
 
 #: Causes that only a person removes, and the seconds for which one must last before waiting is given up.
 LASTING = (
@@ -38,7 +40,7 @@ _ANSWERS: dict[object, Mapping[str, NodeAnswer]] = {}
 
 def _identity(workspace: Workspace) -> object:
     """It changes when the cloud is restored or rebuilt, which invalidates tokens and refused logins."""
-    return workspace.paths.root, stamps(workspace)[0]
+    return workspace.paths.root, stamps(workspace).keys
 
 
 async def poll(connection: Connection, spacing: float = 0.0) -> tuple[Mapping[str, NodeAnswer], Report]:
@@ -63,7 +65,7 @@ async def ask(
     answers, shared = await Poll(topology, remote, keys, tls, vms, timeout, spacing).collect(apis)
     _ANSWERS[cloud], record = answers, workspace.record()
     proofs = record.fenced if record else {}
-    report = assess.report(topology, answers, proofs, shared, containers=nodes.contained(workspace))
+    report = assess.report(topology, answers, proofs, shared, kind=hypervisors.expected_kind(workspace))
     warnings = [f"{danger.seen}; {danger.fix}"] if (danger := starved.check(topology)) else []
     if client and not login().member:
         warnings.append(_ONLY_ADMIN)
@@ -72,7 +74,7 @@ async def ask(
 
 def usual_timeout(workspace: Workspace) -> float:
     """Seconds for a request to this stack's nodes, before slow nodes stretch them."""
-    return request_timeout(workspace.topology, emulated=nodes.expected(workspace) == nodes.EMULATED)
+    return request_timeout(workspace.topology, hypervisors.expected_kind(workspace))
 
 
 async def until_healthy(workspace: Workspace, timeout: float = 600.0) -> None:
@@ -82,7 +84,7 @@ async def until_healthy(workspace: Workspace, timeout: float = 600.0) -> None:
     """
     running, changing = {node.name: "running" for node in workspace.topology.nodes}, 0.0
     _SESSIONS[_identity(workspace)].forget_refusal()
-    async with Remote.of(workspace) as remote:
+    async with Remote.of(workspace.topology, Keys.of(workspace)) as remote:
         async for poll in pacing.rounds(partial(ask, workspace, remote, running), timeout):
             if (report := poll.report).healthy:
                 return

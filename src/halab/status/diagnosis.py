@@ -6,15 +6,16 @@ import asyncio
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
-from halab.components.topology import Topology
+from halab import debug
+from halab.access.console import plain
+from halab.access.masking import Mask
+from halab.components.model.topology import Topology
 from halab.stack.connection import Connection
-from halab.stack.console import plain
-from halab.stack.masking import Mask
-from halab.stack.remote import RemoteError
+from halab.stack.connection.remote import RemoteError
 from halab.status import errors
 from halab.status.drift import Fix, compare, facts
 from halab.status.model import DIAGNOSED, Diagnosis, Reason, Report, UnitError
-from halab.status.script import unit_of
+from halab.status.polling.script import unit_of
 
 _CLUSTER_UNITS = ("corosync", "pacemaker", "pacemaker_remote")
 #: Drift that only repeats that a unit does not run.
@@ -54,6 +55,7 @@ async def diagnosed(connection: Connection, report: Report, timeout: float) -> R
         try:
             return (await connection.remote.execute(node, script, timeout=timeout)).stdout
         except RemoteError:
+            debug.handled()
             return ""
 
     async def diagnose(node: str, units: Sequence[str]) -> Diagnosis:

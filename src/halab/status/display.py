@@ -7,7 +7,7 @@ from rich.text import Text
 
 from halab.screen.model import table
 from halab.screen.text import duration
-from halab.status import stuck
+from halab.status.assessment import stuck
 from halab.status.model import Health, Member, Report
 
 _STYLES = {Health.HEALTHY: "green", Health.DEGRADED: "yellow", Health.FAILED: "bold red", Health.UNKNOWN: "magenta"}

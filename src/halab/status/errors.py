@@ -8,8 +8,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from halab.stack.console import plain
-from halab.status.script import sections
+from halab.access.console import plain
+from halab.status.polling.script import sections
 
 _SCRIPT = Path(__file__).with_name("errors.sh")
 #: Seconds for which an error still explains a failure, and in which a restarted unit may be about to fail again.

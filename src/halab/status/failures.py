@@ -5,10 +5,12 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterable
 
-from halab.components.topology import Cluster, Topology
-from halab.stack.remote import Remote, RemoteError
+from halab import debug
+from halab.components.model.topology import Cluster, Topology
+from halab.stack.connection.remote import Remote, RemoteError
+from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
-from halab.status import clusters, crm
+from halab.status.assessment import clusters, crm
 from halab.status.command import usual_timeout
 
 #: Picks records, as pairs of resource and node.
@@ -27,7 +29,7 @@ async def retry(workspace: Workspace) -> int:
 
 async def _clear_all(workspace: Workspace, choose: Choice) -> int:
     timeout = 12 * usual_timeout(workspace)
-    async with Remote.of(workspace) as remote:
+    async with Remote.of(workspace.topology, Keys.of(workspace)) as remote:
         return sum(
             [await clear(workspace.topology, one, remote, choose, timeout) for one in workspace.topology.clusters]
         )
@@ -43,6 +45,7 @@ async def clear(topology: Topology, cluster: Cluster, remote: Remote, choose: Ch
             if records := choose(topology, cluster, state):
                 await remote.execute(member.name, _cleanup(records, timeout), timeout=2 * timeout)
         except (RemoteError, ValueError):
+            debug.handled()
             continue
         return len(records)
     return 0

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from halab.components.topology import TIE_BREAKERS, Topology
+from halab.backend.kinds import NodeKind
+from halab.components.model.topology import TIE_BREAKERS, Topology
 from halab.components.variant import CacheScope, Role, Service, VipManager
 
 _PACEMAKER, _KEEPALIVED = "Highly Available Openstack Deployments", "osp-ha-deploy, HA-keepalived"
@@ -26,10 +27,10 @@ class Limit:
         return f'{self.seed}, "{self.section}"'
 
 
-def limits(topology: Topology, *, containers: bool = False) -> tuple[Limit, ...]:
+def limits(topology: Topology, kind: NodeKind = NodeKind.KVM) -> tuple[Limit, ...]:
     """A stack's limitations in the order of the report. Collapsed and segregated clouds of VMs have none."""
     of_nodes = (Limit(name, text, "docs/nodes.md", "Limits") for name, text in _of_containers(topology))
-    return (*_limits(topology), *(of_nodes if containers else ()))
+    return (*_limits(topology), *(() if kind.has_own_kernel else of_nodes))
 
 
 def _of_containers(topology: Topology) -> Iterator[tuple[str, str]]:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+from halab.backend.power import Power
 from halab.screen.text import counted
 from halab.stack.connection import connected
-from halab.stack.power import Power
 from halab.stack.record import STOPPED
 from halab.stack.workspace import Workspace
 from halab.status import failures, waiting

@@ -5,14 +5,14 @@ from __future__ import annotations
 import os
 from functools import partial
 
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.stack.connection import Connection, connected
-from halab.stack.nodes import EMULATED
 from halab.stack.workspace import Workspace
-from halab.status import Reason, Report, pacing
+from halab.status import Reason, Report
 from halab.status import command as status
 from halab.status.advice import next_command
-from halab.status.poll import gentle_spacing
+from halab.status.polling import pacing
+from halab.status.polling.poll import gentle_spacing
 
 #: A fault's recovery may end the last four; nothing does after a start.
 _LASTING = frozenset(
@@ -34,7 +34,7 @@ async def look(connection: Connection, *, wait: bool = False, gently: bool = Fal
     Unless `gently`, it includes the errors and the drift of failed members.
     """
     poll = partial(status.poll, connection, gentle_spacing(len(os.sched_getaffinity(0))) if gently else 0.0)
-    slowdown = _EMULATED_SLOWDOWN if connection.domain_type == EMULATED else 1
+    slowdown = connection.kind.paced(1, emulated=_EMULATED_SLOWDOWN)
     report = await (settled(poll, slowdown) if wait else pacing.confirmed(poll))
     if gently or report.healthy:
         return report

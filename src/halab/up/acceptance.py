@@ -1,174 +1,179 @@
-"""The acceptance of a built cloud: it has to work, and each of its nodes has to be fenceable."""
+"""Decides whether a built cloud is good: it has to work, and each of its nodes has to be fenceable."""
 
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 
+from halab.backend.deployed import DOMAIN
+from halab.backend.interface import Backend
+from halab.labels import type_of
 from halab.screen.progress import Reporter
 from halab.snapshot import golden, store
 from halab.snapshot.store import Snapshot
 from halab.stack.connection import Connection, connected
-from halab.stack.hypervisors import Choice
-from halab.stack.workspace import Record, Workspace
-from halab.status import Report, failures, waiting
+from halab.stack.record import Record
+from halab.stack.workspace import Workspace
+from halab.status import failures, waiting
 from halab.up import fence_proof
 from halab.up.options import UpOptions
 from halab.up.report import Accepted, Built, Parts
 from halab.verify import command as verify
 
-#: Nodes that may boot at once for each of the host's cores.
-_EACH_CORE = 2
+#: Fenced nodes that may boot at once, for each of the host's cores.
+_BOOTS_PER_CORE = 2
 
 
-def accept(
-    workspace: Workspace,
-    options: UpOptions,
-    hypervisor: Choice,
-    built: Built,
-    source: Snapshot | None,
-    parts: Parts,
-    reporter: Reporter,
-) -> Accepted:
-    """Verify the cloud, save it as a golden snapshot, test the fencing that is untested, and report its health.
+class Acceptance:
+    """The part of `up` that follows the program."""
 
-    `source`: the golden snapshot that this up restored. An unused cloud is restored after the fence test. Any other
-    cloud has to recover by itself, and is verified again.
-    """
-    missing = _unproven(workspace) if options.fence_proof else ()
-    found = Accepted(True)
-    if options.verify:
-        with parts.timed("verification"):
-            starting = source is not None or options.repair or "start" in parts.seconds
-            found = _verify(workspace, built, reporter, starting=starting)
-    if found.ok and found.checks and options.golden:
-        with parts.timed("saving"):
-            anew = options.fresh or (bool(missing) and workspace.untouched)
-            found = replace(found, kept=golden.keep(workspace, hypervisor, reporter, anew=anew))
-            if found.kept:
-                found = _seen(found, waiting.health(workspace, wait=True))
-    if found.ok and missing and found.health and not found.health.healthy:
-        reporter.say(f"the fence proof of {', '.join(missing)} is postponed to the next up of a healthy cloud")
-    elif found.ok and missing:
-        same = found.kept or (source if built.times is None else None)
-        found = _prove(workspace, options, hypervisor, missing, same, found, parts, reporter)
-    _tell(workspace, found, options, reporter)
-    return found
+    def __init__(
+        self, workspace: Workspace, backend: Backend, options: UpOptions, parts: Parts, reporter: Reporter
+    ) -> None:
+        self._workspace = workspace
+        self._backend = backend
+        self._options = options
+        self._parts = parts
+        self._reporter = reporter
+        self._result = Accepted(True)
 
+    def run(self, built: Built, restored: Snapshot | None) -> Accepted:
+        """Verify the cloud, save it as a golden snapshot, test the fencing that is untested, and report its health.
 
-def _prove(
-    workspace: Workspace,
-    options: UpOptions,
-    hypervisor: Choice,
-    missing: tuple[str, ...],
-    same: Snapshot | None,
-    found: Accepted,
-    parts: Parts,
-    reporter: Reporter,
-) -> Accepted:
-    """`same`: a golden cloud that equals the running one, and is restored after the proof."""
-    with parts.timed("fencing"):
-        with golden.returning(workspace, hypervisor, same, reporter) if same else nullcontext():
-            proof = fence(workspace, missing, reporter, same, disposable=same is not None)
-        found = replace(found, ok=len(proof) == len(missing), proof=proof, health=None)
-        if found.ok and options.verify:
-            found = _seen(found, waiting.health(workspace, wait=True))
-    if same and len(proof) < len(missing):
-        reporter.say(
-            f"the cloud was restored to its state before the fencing; ./halab up --stack {workspace.stack} fences the "
-            "nodes that failed again, without a restore"
-        )
-    if not same and found.ok and options.verify:
-        with parts.timed("verification"):
-            found = _check(workspace, found, reporter)
-    return found
+        `restored` is the golden snapshot from which this up has taken the cloud, if any.
+        """
+        options = self._options
+        unproven = self._unproven_nodes() if options.fence_proof else ()
+        if options.verify:
+            with self._parts.timed("verification"):
+                may_be_starting = restored is not None or options.repair or "start" in self._parts.seconds
+                self._verify(built, may_be_starting=may_be_starting)
+        if self._result.ok and self._result.checks and options.golden:
+            with self._parts.timed("saving"):
+                self._save(replace_existing=options.fresh or (bool(unproven) and self._workspace.untouched))
+        if self._result.ok and unproven:
+            is_as_restored = built.times is None
+            self._prove_fencing(unproven, self._result.kept or (restored if is_as_restored else None))
+        self._report_health()
+        return self._result
 
+    def _unproven_nodes(self) -> tuple[str, ...]:
+        proven = self._record().fenced
+        return tuple(node for node in fence_proof.targets(self._workspace.topology) if node not in proven)
 
-def _unproven(workspace: Workspace) -> tuple[str, ...]:
-    """The nodes whose fencing was never tested."""
-    known = (workspace.record() or Record()).fenced
-    return tuple(node for node in fence_proof.targets(workspace.topology) if node not in known)
+    def _verify(self, built: Built, *, may_be_starting: bool) -> None:
+        """A cloud that is unchanged since its last verification only has to serve; any other must pass every check."""
+        workspace = self._workspace
+        has_changed = built.times is not None
+        powered_on = any(op == "update" and type_of(urn) == DOMAIN for op, urn, _ in built.summary.steps)
+        if powered_on:
+            self._reporter.say("nodes were powered on: waiting for their services (./halab status shows them)")
+        if powered_on or not has_changed:
+            self._observe_health(wait=powered_on or may_be_starting)
+        if not self._result.ok:
+            return
+        if powered_on and self._result.health and self._result.health.history:
+            connected(workspace, lambda connection: failures.clear_history(workspace))
+        if not has_changed and (verified := self._record().verified):
+            self._reporter.say(f"last verified {verified}; ./halab verify repeats every check")
+            return
+        self._run_checks()
+        # Verification does not see what a user has set by hand, such as an unmanaged resource.
+        if self._result.ok and self._result.health is None and not workspace.untouched:
+            self._observe_health(wait=True)
 
+    def _run_checks(self) -> None:
+        """After a failed check this also takes the cloud's health, which names the cause."""
+        with Connection(self._workspace) as connection:
+            report = verify.run(connection, self._reporter, settling=verify.SETTLING)
+        health = self._result.health if report.ok else waiting.health(self._workspace)
+        self._result = replace(self._result, ok=report.ok, checks=report.findings, health=health)
 
-def _verify(workspace: Workspace, built: Built, reporter: Reporter, *, starting: bool) -> Accepted:
-    """A cloud that is unchanged since its last verification only has to serve; any other has to pass every check.
+    def _observe_health(self, *, wait: bool) -> None:
+        health = waiting.health(self._workspace, wait=wait)
+        self._result = replace(self._result, ok=self._result.ok and health.serves, health=health)
 
-    `starting`: a restore, a repair or the end of a stop may have started services.
-    """
-    switched_on = any(op == "update" and "domain:Domain::" in urn for op, urn, _ in built.summary.steps)
-    if switched_on:
-        reporter.say("nodes were powered on: waiting for their services (./halab status shows them)")
-    found = Accepted(True)
-    if switched_on or built.times is None:
-        found = _seen(found, waiting.health(workspace, wait=switched_on or starting))
-    if not found.ok:
-        return found
-    if switched_on and found.health and found.health.history:
-        connected(workspace, lambda connection: failures.clear_history(workspace))
-    if built.times is None and (verified := (workspace.record() or Record()).verified):
-        reporter.say(f"last verified {verified}; ./halab verify repeats every check")
-        return found
-    found = _check(workspace, found, reporter)
-    # Verification does not see what a user has set by hand, such as an unmanaged resource.
-    if found.ok and found.health is None and not workspace.untouched:
-        return _seen(found, waiting.health(workspace, wait=True))
-    return found
+    def _save(self, *, replace_existing: bool) -> None:
+        snapshot = golden.keep(self._workspace, self._backend, self._reporter, anew=replace_existing)
+        if snapshot:
+            self._result = replace(self._result, kept=snapshot)
+            self._observe_health(wait=True)
 
+    def _prove_fencing(self, nodes: Sequence[str], copy: Snapshot | None) -> None:
+        """Fence each of the nodes once. `copy` is a golden snapshot that equals the running cloud.
 
-def _check(workspace: Workspace, found: Accepted, reporter: Reporter) -> Accepted:
-    """`found` with the result of a verification; after a failed one also with the health, which names the cause."""
-    with Connection(workspace) as connection:
-        report = verify.run(connection, reporter, settling=verify.SETTLING)
-    health = found.health if report.ok else waiting.health(workspace)
-    return replace(found, ok=report.ok, checks=report.findings, health=health)
+        If there is one, it is restored afterwards. Otherwise the cloud has to recover by itself, and is verified again.
+        """
+        workspace = self._workspace
+        health = self._result.health
+        if health and not health.healthy:
+            self._reporter.say(f"the fence proof of {', '.join(nodes)} is postponed to the next up of a healthy cloud")
+            return
+        with self._parts.timed("fencing"):
+            with golden.returning(workspace, self._backend, copy, self._reporter) if copy else nullcontext():
+                seconds = fence(workspace, nodes, self._reporter, copy, disposable=copy is not None)
+            all_fenced = len(seconds) == len(nodes)
+            self._result = replace(self._result, ok=all_fenced, proof=seconds, health=None)
+            if all_fenced and self._options.verify:
+                self._observe_health(wait=True)
+        if copy and not all_fenced:
+            self._reporter.say(
+                f"the cloud was restored to its state before the fencing; ./halab up --stack {workspace.stack} fences "
+                "the nodes that failed again, without a restore"
+            )
+        if not copy and self._result.ok and self._options.verify:
+            with self._parts.timed("verification"):
+                self._run_checks()
 
+    def _report_health(self) -> None:
+        """Say what the last poll has found. A cloud that does not serve no longer counts as verified."""
+        say = self._reporter.say
+        stack = self._workspace.stack
+        health = self._result.health
+        if not self._options.verify:
+            say(f"health was not checked (--no-verify); ./halab status --stack {stack} shows it")
+        elif health and not health.healthy:
+            say(waiting.summary(self._workspace.topology, health), "warning" if health.serves else "error")
+            if not health.serves:
+                self._workspace.note(verified="")
+        elif health and not self._result.ok:
+            say(f"every service answers, but checks failed; next: ./halab status --drift --stack {stack}")
+        elif health:
+            say(waiting.summary(self._workspace.topology, health))
 
-def _seen(found: Accepted, health: Report) -> Accepted:
-    return replace(found, ok=found.ok and health.serves, health=health)
-
-
-def _tell(workspace: Workspace, found: Accepted, options: UpOptions, reporter: Reporter) -> None:
-    """Report the last status. A cloud that does not serve no longer counts as verified."""
-    stack, health = workspace.stack, found.health
-    if not options.verify:
-        reporter.say(f"health was not checked (--no-verify); ./halab status --stack {stack} shows it")
-    elif health and not health.healthy:
-        reporter.say(waiting.summary(workspace.topology, health), "warning" if health.serves else "error")
-        if not health.serves:
-            workspace.note(verified="")
-    elif health and not found.ok:
-        reporter.say(f"every service answers, but checks failed; next: ./halab status --drift --stack {stack}")
-    elif health:
-        reporter.say(waiting.summary(workspace.topology, health))
+    def _record(self) -> Record:
+        return self._workspace.record() or Record()
 
 
 def fence(
-    workspace: Workspace, nodes: tuple[str, ...], reporter: Reporter, kept: Snapshot | None, *, disposable: bool
+    workspace: Workspace, nodes: Sequence[str], reporter: Reporter, kept: Snapshot | None, *, disposable: bool
 ) -> dict[str, float]:
-    """The seconds of each successful fencing, which are also recorded for the stack and in the snapshot `kept`.
+    """Have the clusters fence each node once. Returns the seconds of each fencing that succeeded.
 
-    `disposable`: the cloud is restored afterwards, so the fenced nodes' services need not start.
+    These are also written into the stack's record, and into that of the snapshot `kept`. A `disposable` cloud will be
+    restored afterwards, so the fenced nodes' services need not start.
     """
-    after = "then the cloud is restored" if disposable else "and has to rejoin"
-    reporter.say(f"fencing: each of {len(nodes)} nodes is fenced once, {after} (--no-fence-proof skips this)")
-    proven: dict[str, float] = {}
+    afterwards = "then the cloud is restored" if disposable else "and has to rejoin"
+    reporter.say(f"fencing: each of {len(nodes)} nodes is fenced once, {afterwards} (--no-fence-proof skips this)")
+    seconds: dict[str, float] = {}
 
     def note(proof: fence_proof.Proof) -> None:
         if proof.problem or proof.fenced is None:
             reporter.say(f"{proof.node} by {proof.device}: {proof.problem}", "error")
             return
-        proven[proof.node] = proof.fenced
-        record = workspace.record()
-        workspace.note(fenced={**(record.fenced if record else {}), proof.node: proof.fenced})
+        seconds[proof.node] = proof.fenced
+        proven_before = (workspace.record() or Record()).fenced
+        workspace.note(fenced={**proven_before, proof.node: proof.fenced})
         if kept is not None:
             store.note_fenced(kept, {proof.node: proof.fenced})
         reporter.say(f"{proof.node} fenced by {proof.device} in {proof.fenced:.1f} s, back after {proof.back:.0f} s")
 
-    abreast = _EACH_CORE * len(os.sched_getaffinity(0))
+    abreast = _BOOTS_PER_CORE * len(os.sched_getaffinity(0))
     with Connection(workspace) as connection:
         run = connection.remote.run
         connection.wait(
             fence_proof.prove(workspace.topology, run, nodes, abreast=abreast, disposable=disposable, done=note)
         )
-    return proven
+    return seconds

@@ -5,14 +5,15 @@ from __future__ import annotations
 import threading
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from contextlib import AbstractContextManager, suppress
+from contextlib import AbstractContextManager
 
-from halab.components.steps import BOOT, StepGraph
+from halab.backend.deployed import DOMAIN
+from halab.backend.power import Power
+from halab.components.recipes.steps import BOOT, StepGraph
+from halab.debug import ignoring
 from halab.embedded.engine.events import Event, Op, PropertyDiff, ResourceFinished
 from halab.errors import HalabError
 from halab.labels import name_of, type_of
-from halab.stack.deployed import DOMAIN
-from halab.stack.power import Power
 
 _MADE: frozenset[Op] = frozenset({"create", "create-replacement"})
 
@@ -52,7 +53,7 @@ class Boots(AbstractContextManager["Boots"]):
                     self._booted(node)
                 elif node in self._waiting:
                     # One that cannot be held boots beside the others.
-                    with suppress(HalabError):
+                    with ignoring(HalabError):
                         self._power.pause(node)
                         self._held.add(node)
 
@@ -65,7 +66,7 @@ class Boots(AbstractContextManager["Boots"]):
     def _release(self, node: str) -> None:
         if node in self._held:
             # One that is gone needs nothing; any other is still held at the end, and is tried again.
-            with suppress(HalabError):
+            with ignoring(HalabError):
                 self._power.resume(node)
                 self._held.remove(node)
 

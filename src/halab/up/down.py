@@ -1,37 +1,41 @@
-"""Take a stack down, then check that nothing of it is left."""
+"""Takes a stack down, then checks that nothing of it is left."""
 
 from __future__ import annotations
 
 import os
 import shutil
 import time
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
+from halab import engines
 from halab.admission import admission
+from halab.backend.hosts import removal
+from halab.backend.interface import Backend
+from halab.backend.objects import Object
+from halab.backend.teardown import Remains, Teardown
+from halab.components.variant.hosts import SYSTEM
+from halab.debug import ignoring
 from halab.embedded.engine.errors import LockedError
-from halab.embedded.engine.lock import locked
-from halab.embedded.hypervisor import Fence, Hypervisor
+from halab.embedded.engine.storage.lock import locked
 from halab.errors import HalabError
 from halab.image import cache
 from halab.labels import is_work, label
 from halab.screen import text
 from halab.screen.progress import Reporter
-from halab.snapshot import disks, store
+from halab.snapshot import store
+from halab.snapshot.storage import disks
 from halab.snapshot.store import Snapshot
-from halab.stack import backend, claims, consistency, engines, hypervisors, intent, nodes, objects, undo
-from halab.stack.deployed import Deployed
+from halab.stack import consistency, hypervisors, intent, pulumi_backend
+from halab.stack.connection import undo
 from halab.stack.destroyed import is_destroyed
-from halab.stack.objects import Owner
-from halab.stack.record import FILE, IMAGES
+from halab.stack.record import FILE, IMAGES, Record
 from halab.stack.workspace import DESCRIPTION, Workspace
-from halab.up import down_hosts, traces
-from halab.up.display import RunDisplay
-from halab.up.progress import Progress
+from halab.up.views.display import RunDisplay
+from halab.up.views.progress import Progress
 
-#: What `down` proves to be gone, in the order in which it says so, and the word a leftover's line begins with.
+#: The kinds of leftovers that `down` looks for, each with the words that the line of such a leftover begins with.
 KINDS: Mapping[str, tuple[str, ...]] = {
     "domains": ("domain", "saved domain", "nvram"),
     "volumes": ("volume",),
@@ -47,7 +51,7 @@ KINDS: Mapping[str, tuple[str, ...]] = {
     "keys": ("key", "fencing"),
     "state": ("state", "folder"),
 }
-_OF_ROOT = ("logs", "AppArmor profiles")
+_KINDS_OF_ROOT = ("logs", "AppArmor profiles")
 
 
 class InterruptedDownError(HalabError):
@@ -56,16 +60,15 @@ class InterruptedDownError(HalabError):
 
 @dataclass(frozen=True, slots=True)
 class DownResult:
-    """`left`: what remains of the stack. `not_ours`: foreign objects with its names. `kept`: its snapshots.
-
-    `absent`: the lab hosts that the next `down` has to reach.
-    """
-
     stack: str
+    #: A line for each thing that remains of the stack.
     left: tuple[str, ...]
+    #: A line for each object that has one of its names, but is someone else's.
     not_ours: tuple[str, ...]
+    #: Its snapshots, which `down` does not delete.
     kept: tuple[Snapshot, ...]
     seconds: float
+    #: The lab hosts that the next `down` has to reach.
     absent: tuple[str, ...] = ()
 
 
@@ -80,167 +83,152 @@ class DownError(HalabError):
 def take_down(
     workspace: Workspace, reporter: Reporter, *, verbose: bool = False, forget: Collection[str] = ()
 ) -> DownResult:
-    """Raises LockedError while another command changes the stack, ProviderError if its libvirt does not answer.
+    """Delete the cloud with all its data. `forget` names lab hosts that will not return.
 
-    `forget`: lab hosts that will not return.
+    Raises LockedError while another command changes the stack, and ProviderError if its libvirt does not answer.
     """
     began = time.monotonic()
-    down_hosts.check(workspace, forget)
-    uri = _where(workspace)
-    record = workspace.record()
-    owner = Owner.of(workspace)
-    by_cli = record is not None and record.engine == "cli"
-    elsewhere = by_cli and not workspace.checkpoint.exists() and not is_destroyed(workspace)
-    strangers: list[str] = []
+    stack = workspace.stack
+    removal.require_known(workspace.topology, workspace.paths, forget)
+    backend = _backend_of(workspace)
+    record = workspace.record() or Record()
+    has_state_elsewhere = record.engine == "cli" and not workspace.checkpoint.exists() and not is_destroyed(workspace)
     with admission.locked(workspace):
-        if workspace.topology.stack.hosts:
-            rest = _leave_hosts(workspace, owner, forget, reporter)
-            if rest.left:
-                return DownResult(workspace.stack, rest.left, rest.foreign, (), time.monotonic() - began, rest.absent)
-            problems, strangers = list[str](), list(rest.foreign)
-        else:
-            problems = _take_down(workspace, uri, owner, reporter, verbose)
-    if elsewhere:
+        remains = _Down(workspace, backend, reporter, verbose=verbose).run(forget)
+    for name in forget:
+        reporter.warn(f"host {name} is forgotten: whatever it has of the stack stays there")
+    if remains.is_postponed:
+        return DownResult(stack, remains.left, remains.foreign, (), time.monotonic() - began, remains.absent_hosts)
+    if has_state_elsewhere:
+        _advise_on_other_state(workspace, reporter)
+    left = sorted({*remains.left, *leftovers(workspace, backend, remains.objects)})
+    not_ours = (*remains.foreign, *sorted(str(item) for item in remains.objects if item.stranger))
+    snapshots = store.of_stack(workspace.state, stack, workspace.topology.stack.cloud)
+    return DownResult(stack, tuple(left), not_ours, snapshots, time.monotonic() - began)
+
+
+def _backend_of(workspace: Workspace) -> Backend:
+    """The recorded backend. If the record is lost and the cloud was on a shared libvirt: the one its file selects."""
+    record = workspace.record() or Record()
+    has_traces = workspace.checkpoint.exists() or workspace.paths.keys.exists()
+    if not record.hypervisor and has_traces and not workspace.paths.lib.exists():
+        return hypervisors.expected(workspace)
+    return hypervisors.recorded(workspace)
+
+
+def _advise_on_other_state(workspace: Workspace, reporter: Reporter) -> None:
+    if workspace.file == workspace.description:
+        advice = "run pulumi destroy in its program"
+    else:
         advice = f"pulumi stack rm --force --preserve-config {workspace.stack}"
-        advice = "run pulumi destroy in its program" if workspace.file == workspace.description else advice
-        reporter.say(f"its state is in another Pulumi backend than halab's, and is now out of date: {advice}")
-    named = [] if workspace.topology.stack.hosts else _with_its_names(workspace, uri, owner)
-    left = sorted({*problems, *leftovers(workspace, named)})
-    strangers += sorted(str(item) for item in named if item.stranger)
-    kept = store.of_stack(workspace.state, workspace.stack, workspace.topology.stack.cloud)
-    return DownResult(workspace.stack, tuple(left), tuple(strangers), kept, time.monotonic() - began)
+    reporter.say(f"its state is in another Pulumi backend than halab's, and is now out of date: {advice}")
 
 
-def _where(workspace: Workspace) -> str:
-    """The URI of the stack's libvirt; that of its embedded hypervisor if nothing else is known."""
-    record = workspace.record()
-    at = record.hypervisor if record else ""
-    if not at and not workspace.paths.lib.exists() and (workspace.checkpoint.exists() or workspace.paths.keys.exists()):
-        # It was up on another libvirt, and its record is lost: assume the one that its file selects.
-        return hypervisors.choose(workspace).uri
-    return workspace.paths.uri if at in ("", hypervisors.EMBEDDED) else at
+class _Down:
+    """The parts of a removal that concern the stack's own files. The backend calls them through a `Teardown`."""
 
+    def __init__(self, workspace: Workspace, backend: Backend, reporter: Reporter, *, verbose: bool) -> None:
+        self._workspace = workspace
+        self._backend = backend
+        self._reporter = reporter
+        self._verbose = verbose
+        self._unfinished_fork = ""
 
-def _take_down(workspace: Workspace, uri: str, owner: Owner, reporter: Reporter, verbose: bool) -> list[str]:
-    """Remove everything in order, continuing after failures. Returns a line for each failure."""
-    with suppress(HalabError):  # A damaged journal must not stop a down.
-        undo.discard(workspace)
-    record = workspace.record()
-    embedded = Hypervisor(workspace.stack, workspace.state)
-    own = embedded.paths.serve(uri)
-    named = [] if own else objects.named(workspace.topology, uri, owner)
-    # The engine deletes volumes by their paths, which are another cloud's now.
-    displaced = any(item.stranger == objects.NAMESAKE for item in named)
-    unfinished = _drop_snapshots(workspace, hypervisors.EMBEDDED if own else uri, reporter, sweep=not displaced)
-    remains = traces.Traces() if displaced else traces.of(workspace, uri, owner, named)
-    if nodes.contained(workspace):
-        # All that the engine would delete one by one goes with the hypervisor, and a folder needs no libvirtd for that.
-        with locked(workspace.checkpoint, reporter.say):
-            embedded.stop()
-    elif workspace.made and not displaced:
+    def run(self, abandoned_hosts: Collection[str]) -> Remains:
+        workspace = self._workspace
+        teardown = Teardown(
+            owner=hypervisors.owner_of(workspace),
+            abandoned_hosts=abandoned_hosts,
+            other_libvirts=[SYSTEM] if hypervisors.system_libvirtd_answers() else [],
+            is_recorded=workspace.record() is not None,
+            lock_state=lambda: locked(workspace.checkpoint, self._reporter.say),
+            drop_snapshots=self._drop_snapshots,
+            destroy=self._destroy,
+            forget=self._forget,
+        )
+        with ignoring(HalabError):  # A damaged journal must not stop a down.
+            undo.discard(workspace)
+        remains = self._backend.remove(teardown)
+        cache.release_imported()
+        if self._unfinished_fork and not remains.left:
+            Path(self._unfinished_fork).unlink(missing_ok=True)
+        return remains
+
+    def _drop_snapshots(self, pool: Path | None) -> None:
+        paths = self._workspace.paths
+        # Only root can read a system libvirtd's pool, and only root can have saved a snapshot there.
+        if pool and not os.access(pool, os.R_OK | os.X_OK):
+            pool = None
+        if pool is None and not intent.file(paths).exists():
+            return
+        with locked(self._workspace.checkpoint, self._reporter.say):
+            self._unfinished_fork = intent.discard(paths)
+            if pool:
+                disks.sweep(pool, ())
+
+    def _destroy(self, prepare: Callable[[], None]) -> None:
+        if not self._workspace.made:
+            return
         try:
-            if own:
-                embedded.start()
-            _destroy(workspace, record.engine if record else "", uri, reporter, verbose)
+            prepare()
+            self._run_engine()
         except (LockedError, InterruptedDownError):
             raise
         except (HalabError, OSError) as error:
-            reporter.warn(f"{error}; continuing without the state")
-    problems: list[str] = []
-    if not own:
-        # What the engine left on a libvirt that is not our own, because the state was missing or it failed.
-        problems += objects.remove(uri, objects.named(workspace.topology, uri, owner))
-        Fence(embedded.paths, uri).remove()
-    if not problems:
-        # Without state and record the next down would not know where to look for what is left.
-        _forget(workspace)
-    problems += embedded.remove()
-    problems += traces.remove(remains)
-    cache.release_imported()
-    if unfinished and not problems:
-        Path(unfinished).unlink(missing_ok=True)
-    return problems
+            self._reporter.warn(f"{error}; continuing without the state")
 
+    def _run_engine(self) -> None:
+        workspace = self._workspace
+        stack = workspace.stack
+        built_by_cli = (workspace.record() or Record()).engine == "cli"
+        runner = engines.runner(workspace, engines.choose("auto" if built_by_cli else "embedded"), self._backend)
+        urns = [resource["urn"] for resource in workspace.resources().resources]
+        progress = Progress(time.time(), frozenset(filter(is_work, urns)))
+        display = RunDisplay(
+            f"down {stack}", progress, self._reporter, workspace.new_log("down"), verbose=self._verbose
+        )
+        with display, display.interruptible(runner):
+            summary = runner.destroy(display.feed)
+        if display.interrupts:
+            raise InterruptedDownError(f"{stack}: interrupted: ./halab down --stack {stack} continues")
+        for failure in summary.failures:
+            self._reporter.warn(f"not deleted by the engine: {label(failure.urn)}: {failure.error.strip()}")
 
-def _leave_hosts(workspace: Workspace, owner: Owner, forget: Collection[str], reporter: Reporter) -> down_hosts.Remains:
-    """The keys and the state stay while anything is left."""
-    with suppress(HalabError):
-        undo.discard(workspace)
-    with locked(workspace.checkpoint, reporter.say):
-        rest = down_hosts.remove(workspace, owner, forget)
-    for name in forget:
-        reporter.warn(f"host {name} is forgotten: whatever it has of the stack stays there")
-    if rest.left:
-        return rest
-    _forget(workspace)
-    return replace(rest, left=tuple(Hypervisor(workspace.stack, workspace.state).remove()))
-
-
-def _destroy(workspace: Workspace, engine: str, uri: str, reporter: Reporter, verbose: bool) -> None:
-    chosen = engines.choose("auto" if engine == "cli" else "embedded")
-    choice = hypervisors.Choice(workspace.paths.serve(uri), uri, "")
-    runner = engines.runner(workspace, chosen, choice)
-    urns = (resource["urn"] for resource in Deployed.of(workspace).resources)
-    progress = Progress(time.time(), frozenset(filter(is_work, urns)))
-    log = workspace.new_log("down")
-    display = RunDisplay(f"down {workspace.stack}", progress, reporter, log, verbose=verbose)
-    with display, display.interruptible(runner):
-        summary = runner.destroy(display.feed)
-    if display.interrupts:
-        raise InterruptedDownError(f"{workspace.stack}: interrupted: ./halab down --stack {workspace.stack} continues")
-    for failure in summary.failures:
-        reporter.warn(f"not deleted by the engine: {label(failure.urn)}: {failure.error.strip()}")
-
-
-def _drop_snapshots(workspace: Workspace, at: str, reporter: Reporter, *, sweep: bool) -> str:
-    """Discard an interrupted save or restore, and with `sweep` the pool's links to the layers of snapshots.
-
-    Returns the stack file of an interrupted fork, which is to be deleted last, or "".
-    """
-    pool = admission.pool_folder(workspace.topology, at, workspace.paths.pool)
-    # Only root can read a system libvirtd's pool, and only root can have saved a snapshot there.
-    layers = sweep and claims.on_this_host(at) and os.access(pool, os.R_OK | os.X_OK)
-    if not layers and not intent.file(workspace).exists():
-        return ""
-    with locked(workspace.checkpoint, reporter.say):
-        made = intent.discard(workspace)
-        if layers:
-            disks.sweep(pool, ())
-    return made
-
-
-def _forget(workspace: Workspace) -> None:
-    """Delete keys, state and record; also the passphrase once no stack has a state."""
-    shutil.rmtree(workspace.paths.keys, ignore_errors=True)
-    if workspace.in_users_backend:  # The user has created that stack, so it stays.
-        consistency.empty(workspace)
-    _unlink(workspace.paths.root, backend.FILE)
-    pulumi = backend.own(workspace.state) / ".pulumi"
-    for path in pulumi.glob(f"*/halab/{workspace.stack}.*"):
-        path.unlink()
-    for folder in ("backups", "history", "locks/organization"):
-        shutil.rmtree(pulumi / folder / "halab" / workspace.stack, ignore_errors=True)
-    for name in (FILE, DESCRIPTION, f"Pulumi.{workspace.stack}.yaml", "pulumi.events", "snapshot.json", IMAGES):
-        _unlink(workspace.paths.root, name)
-    # A stack that comes up has a record before it has a state.
-    if not any(pulumi.glob("stacks/*/*.json")) and not any(workspace.state.glob("stacks/*/halab.json")):
-        _unlink(workspace.state, "passphrase")
+    def _forget(self) -> None:
+        """Delete keys, state and record; also the host's passphrase, once no stack has a state."""
+        workspace = self._workspace
+        stack = workspace.stack
+        shutil.rmtree(workspace.paths.keys, ignore_errors=True)
+        if workspace.in_users_backend:  # The user has created that stack, so it stays.
+            consistency.empty(workspace)
+        _unlink(workspace.paths.root, pulumi_backend.FILE)
+        pulumi = pulumi_backend.own(workspace.state) / ".pulumi"
+        for file in pulumi.glob(f"*/halab/{stack}.*"):
+            file.unlink()
+        for folder in ("backups", "history", "locks/organization"):
+            shutil.rmtree(pulumi / folder / "halab" / stack, ignore_errors=True)
+        for name in (FILE, DESCRIPTION, f"Pulumi.{stack}.yaml", "pulumi.events", "snapshot.json", IMAGES):
+            _unlink(workspace.paths.root, name)
+        # A stack that comes up has a record before it has a state.
+        if not any(pulumi.glob("stacks/*/*.json")) and not any(workspace.state.glob("stacks/*/halab.json")):
+            _unlink(workspace.state, "passphrase")
 
 
 def _unlink(folder: Path, name: str) -> None:
-    """Delete a file, and the temporary files of interrupted writes to it."""
+    """Delete a file, its marks, and the temporary files of interrupted writes to it."""
     for path in (folder / name, *folder.glob(f".{name}.*")):
         path.unlink(missing_ok=True)
 
 
-def leftovers(workspace: Workspace, named: Sequence[objects.Object]) -> Iterator[str]:
-    """A line for each remnant of the stack on this host. `named`: the objects with its names."""
-    yield from Hypervisor(workspace.stack, workspace.state).leftovers()
+def leftovers(workspace: Workspace, backend: Backend, named: Sequence[Object]) -> Iterator[str]:
+    """A line for each remnant of the stack on this host. `named` are the libvirt objects that have its names."""
+    yield from backend.own_hypervisor.leftovers()
     yield from (str(item) for item in named if not item.stranger)
-    if not _is_fork(workspace):
-        strange = {item.name for item in named if item.stranger}
+    is_fork = workspace.topology.stack.cloud != workspace.stack
+    if not is_fork:  # On the host, the bridges with a fork's names are the original's.
+        foreign_names = {item.name for item in named if item.stranger}
         for network in workspace.topology.networks:
-            if network.name in strange:
+            if network.name in foreign_names:
                 continue
             if Path("/sys/class/net", network.bridge).exists():
                 yield f"bridge {network.bridge}"
@@ -252,43 +240,33 @@ def leftovers(workspace: Workspace, named: Sequence[objects.Object]) -> Iterator
         yield f"folder {workspace.paths.root}"
 
 
-def _is_fork(workspace: Workspace) -> bool:
-    """Outside of its own hypervisor, objects with a fork's names are the original's."""
-    return workspace.topology.stack.cloud != workspace.stack
-
-
-def _with_its_names(workspace: Workspace, uri: str, owner: Owner) -> list[objects.Object]:
-    """At the libvirt that the stack was on, and at the system's, whichever was recorded."""
-    if _is_fork(workspace):
-        return []
-    there = set() if workspace.paths.serve(uri) else {uri}
-    if any(Path(path).exists() for path in hypervisors.SOCKETS) and hypervisors.answers(hypervisors.SYSTEM):
-        there.add(hypervisors.SYSTEM)
-    return [item for at in sorted(there) for item in objects.named(workspace.topology, at, owner)]
-
-
 def show(result: DownResult, reporter: Reporter) -> None:
+    """Print the last lines of `halab down`."""
+    stack = result.stack
     for line in result.not_ours:
         reporter.say(f"not removed, since it is not this stack's: {line}")
     for line in result.left:
         reporter.say(f"left: {line}", "error")
-    unchecked = () if os.geteuid() == 0 else _OF_ROOT
-    if absent := ", ".join(result.absent):
-        again = f"./halab down --stack {result.stack}"
-        advice = f"; when {absent} can be reached, run {again}; for a host that is gone, add --forget HOST"
-        reporter.say(advice, "error", f"{result.stack} is not gone")
+    if result.absent:
+        advice = (
+            f"; when {', '.join(result.absent)} can be reached, run ./halab down --stack {stack}; "
+            "for a host that is gone, add --forget HOST"
+        )
+        reporter.say(advice, "error", f"{stack} is not gone")
         return
-    dirty = {kind for kind, words in KINDS.items() if any(line.startswith(words) for line in result.left)}
+    unchecked = () if os.geteuid() == 0 else _KINDS_OF_ROOT
     if unchecked:
         reporter.say(f"not checked, because only root can remove them: libvirt's {' and '.join(unchecked)}")
-    if clean := [kind for kind in KINDS if kind not in (*dirty, *unchecked)]:
-        reporter.say(f"none left: {', '.join(clean)}")
+    kinds_left = {kind for kind, words in KINDS.items() if any(line.startswith(words) for line in result.left)}
+    kinds_gone = [kind for kind in KINDS if kind not in kinds_left and kind not in unchecked]
+    if kinds_gone:
+        reporter.say(f"none left: {', '.join(kinds_gone)}")
     after = f" after {text.duration(result.seconds)}"
     if result.left:
         advice = "; run ./halab down again, or remove what is listed by hand"
-        reporter.say(after + advice, "error", f"{result.stack} is not gone")
+        reporter.say(after + advice, "error", f"{stack} is not gone")
     else:
-        reporter.say(after, "success", f"{result.stack} is down")
+        reporter.say(after, "success", f"{stack} is down")
     for snapshot in result.kept:
-        removal = f"./halab snapshot rm {snapshot.name} --stack {result.stack}"
-        reporter.say(f"kept: {snapshot.name}, {text.size(snapshot.size)}; to remove it: {removal}")
+        command = f"./halab snapshot rm {snapshot.name} --stack {stack}"
+        reporter.say(f"kept: {snapshot.name}, {text.size(snapshot.size)}; to remove it: {command}")

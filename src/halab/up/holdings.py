@@ -9,14 +9,14 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from halab.admission import impact
+from halab.components.model.topology import Topology
 from halab.components.services import glance, nova_compute, swift_storage
-from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.errors import RefusedError
 from halab.screen import text
 from halab.screen.progress import Reporter
 from halab.stack.connection import Connection, connected
-from halab.stack.remote import Remote, RemoteError
+from halab.stack.connection.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 
 SCRIPT = Path(__file__).with_suffix(".sh")

@@ -9,9 +9,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from halab.admission.impact import Change
-from halab.components.recipe import Recipe
+from halab.components.model.topology import Node, Topology, derive
+from halab.components.recipes.recipe import Recipe
 from halab.components.services import APIS, ceph, galera
-from halab.components.topology import Node, Topology, derive
 from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.screen.progress import Reporter

@@ -2,8 +2,8 @@
 
 from dataclasses import dataclass
 
+from halab import engines
 from halab.errors import RefusedError
-from halab.stack import engines
 
 
 @dataclass(frozen=True, slots=True)

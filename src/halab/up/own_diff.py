@@ -7,13 +7,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
+from halab.components.model.topology import role_of
 from halab.components.own.node.merge import merge
 from halab.components.own.programs import as_read
 from halab.components.own.steps import RECIPE, wanted_in
-from halab.components.steps import StepGraph
-from halab.components.topology import role_of
+from halab.components.recipes.steps import StepGraph
 from halab.labels import name_of
-from halab.up.diff import Steps
+from halab.up.views.diff import Steps
 
 
 @dataclass(frozen=True, slots=True)

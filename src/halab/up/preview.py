@@ -10,31 +10,31 @@ from typing import Any
 from rich.console import Console
 from rich.text import Text
 
+from halab import engines
 from halab.admission import admission, impact, moves
-from halab.admission.admission import Obstacles
 from halab.embedded.engine.events import Diagnostic, Event, Summary
+from halab.engines import config
+from halab.engines.embedded import Embedded
 from halab.errors import RefusedError
 from halab.labels import key, label
+from halab.overlay import ineffective
 from halab.provider import ProviderError
 from halab.screen import model, text
 from halab.screen.progress import Reporter
-from halab.stack import engines, hypervisors, nodes
-from halab.stack.claims import on_this_host
-from halab.stack.engines import config
-from halab.stack.engines.embedded import Embedded
-from halab.stack.own import ineffective
+from halab.stack import hypervisors
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
-from halab.up import diff, own_diff, resets
+from halab.up import own_diff, resets
 from halab.up.resets import Resets
+from halab.up.views import diff
 
 
 def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> bool:
     """Print the preview. Returns whether the program succeeded."""
     reporter = Reporter(console := text.console(error=as_json))
     if not model_only:
-        domain_type = nodes.expected(workspace)
-        workspace = workspace.timed(domain_type).sized(domain_type)
+        kind = hypervisors.expected_kind(workspace)
+        workspace = workspace.timed(kind).sized(kind)
     if not as_json:
         _show_model(workspace, console)
     summary = None if model_only else changes(workspace, reporter)
@@ -58,12 +58,10 @@ def obstacles(workspace: Workspace) -> list[str]:
     """What would stand against an up on this host now, a line each; no lab host is asked."""
     try:
         moves.require(workspace)
-        at = hypervisors.choose(workspace).name
-        here = on_this_host(at) and not workspace.topology.stack.hosts
-        found = admission.look(workspace, at, admission.emulates(workspace)) if here else Obstacles()
+        backend = hypervisors.expected(workspace)
+        return admission.look(workspace, backend).lines if backend.is_local else []
     except (RefusedError, ProviderError) as error:
         return [str(error)]
-    return [*found.clashes, *found.shortages]
 
 
 def _show_model(workspace: Workspace, console: Console) -> None:
@@ -79,10 +77,8 @@ def changes(
     workspace: Workspace, reporter: Reporter, target: Sequence[str] = (), replace: Sequence[str] = ()
 ) -> Summary:
     """The embedded engine's preview against the stack's state, which both engines keep in the same place."""
-    record = workspace.record()
-    known = record.hypervisor if record else hypervisors.EMBEDDED
-    uri = workspace.paths.uri if known in ("", hypervisors.EMBEDDED) else known
-    runner = Embedded(workspace, uri, engines.environment(workspace, uri, nodes.expected(workspace)), keep=False)
+    backend = hypervisors.recorded(workspace)
+    runner = Embedded(workspace, backend.uri, engines.environment(backend), keep=False)
 
     def on_event(event: Event) -> None:
         if isinstance(event, Diagnostic) and event.severity in ("warning", "error"):

@@ -3,32 +3,33 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from halab.admission import impact
 from halab.components.cluster import pacemaker
-from halab.components.recipe import File, Recipe
-from halab.components.steps import Step
-from halab.components.topology import Cluster
+from halab.components.model.topology import Cluster
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step
 from halab.components.variant import Service
+from halab.debug import ignoring
 from halab.errors import HalabError, RefusedError
+from halab.host.waiting import Wait
 from halab.screen.progress import Reporter
 from halab.stack.connection import Connection, connected
-from halab.stack.remote import RemoteError
-from halab.stack.workspace import Workspace, now
+from halab.stack.connection.remote import RemoteError
+from halab.stack.record import now
+from halab.stack.workspace import Workspace
 from halab.status import command as status
-from halab.status import failures, pacing, waiting
+from halab.status import failures, waiting
 from halab.status.advice import next_command
 from halab.status.answers import NodeAnswer
 from halab.status.drift import Difference, Drift, Fix, Kind, compare, facts
 from halab.status.drift import command as drift
 from halab.status.drift.facts import Facts
 from halab.status.model import Reason, Report
-from halab.up import repair_plan, resets
+from halab.status.polling import pacing
+from halab.up import repair_plan, resets, votes
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (pacemaker.RECIPE.path,))
 #: Where a node keeps the edited files that a repair replaced, in a folder for each run.
@@ -116,14 +117,13 @@ class Repair:
 
     async def _look(self, patience: float) -> tuple[Mapping[str, Facts | str], Drift]:
         """Waits up to `patience` seconds for nodes and clusters that do not answer, unless there is work to do."""
-        deadline = time.monotonic() + patience
+        wait = Wait("the nodes and their clusters to answer", patience, interval=2)
         while True:
             answers = await drift.ask(self._workspace, self._remote, self._running)
             found = compare.drift(self._topology, self._workspace.plan, answers)
             waits = any(one.silent for one in found.unknown) and not repair_plan.subjects(found.differences, Fix.START)
-            if not waits or time.monotonic() > deadline:
+            if not waits or not await wait.again_async():
                 return answers, found
-            await asyncio.sleep(2)
 
     async def _run(self, step: Step) -> str:
         """The line that the step says. Raises HalabError."""
@@ -182,7 +182,7 @@ class Repair:
             if resets.writes_catalog((step.name,)):
                 self._say(f"halab's account or endpoints were wrong, so {step.name} ran again: {await self._run(step)}")
         # Unlike a single poll, it tries a refused login again. What stays unhealthy is for the acceptance to report.
-        with suppress(HalabError):
+        with ignoring(HalabError):
             await status.until_healthy(self._workspace, timeout=0)
 
     async def _restart(self, stale: Mapping[str, Mapping[str, str]], report: Report) -> Report:
@@ -202,11 +202,9 @@ class Repair:
 
     def _require_quorum(self, node: str, units: Iterable[str], report: Report) -> None:
         """Raises HalabError where a cloud that is not healthy cannot do without the node's votes."""
-        from halab.up.replace import working
-
         if report.healthy or not _VOTING.intersection(units):
             return
-        if short := impact.short_of_votes(self._topology, node, working(self._topology, report)):
+        if short := votes.lost_quorums(self._topology, node, report):
             raise HalabError(
                 f"repair: {node} was not restarted: {short[0]}; run {next_command(self._topology, report)}, then the "
                 "repair again"

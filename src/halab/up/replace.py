@@ -1,31 +1,34 @@
-"""Replace a node by a new one of the same name, while the cloud keeps serving."""
+"""Replaces a node by a new one of the same name, while the cloud keeps serving."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
+from halab import overlay
+from halab.access import ssh
 from halab.admission import impact
-from halab.components import naming
+from halab.backend.hypervisor import Fence
 from halab.components.cluster import fencing
-from halab.components.images import Image
-from halab.components.topology import TIE_BREAKERS, Node, Topology
-from halab.components.variant import Service
-from halab.embedded.hypervisor import Fence
+from halab.components.model import naming
+from halab.components.model.topology import Node, Topology
+from halab.debug import ignoring
+from halab.embedded.engine.events import Summary
 from halab.errors import HalabError, RefusedError
 from halab.labels import label
 from halab.screen.progress import Reporter
-from halab.stack import own, pinned, ssh
+from halab.stack import pinned
 from halab.stack.connection import Connection, connected
-from halab.stack.remote import RemoteError
-from halab.stack.workspace import Record, Workspace
+from halab.stack.connection.remote import RemoteError
+from halab.stack.record import Record
+from halab.stack.workspace import Workspace
 from halab.status import Reason, Report, waiting
 from halab.status.advice import next_command
-from halab.up import diff, holdings, preview, up
+from halab.up import holdings, preview, up, votes
 from halab.up.options import UpOptions
 from halab.up.report import UpResult
+from halab.up.views import diff
 
 _RESUME_FENCING = Path(__file__).with_suffix(".sh")
 #: Seconds for that script.
@@ -38,90 +41,106 @@ def run(
     """Raises RefusedError before anything is done if a quorum would be lost, or data without `discard`."""
     workspace.require_state()
     workspace = workspace.with_contents()
-    if workspace.description.exists() and (keys := own.unapplied(workspace)):
-        first = f"only the new node would get that; run ./halab up --stack {workspace.stack} first"
-        raise RefusedError(f"replace: {', '.join(keys)} changed since the last up, and {first}")
-    node, report = ssh.node(workspace, name), waiting.health(workspace)
-    problems = refusals(workspace.topology, node, report)
-    lost = [] if problems else _losses(workspace, node, reporter)
-    if lost and not discard:
-        override = f"./halab replace {node.name} --discard-data --stack {workspace.stack}"
-        problems = [*lost, f"nothing was changed; to continue and lose that data: {override}"]
-    if problems:
-        raise RefusedError("\n".join(f"replace {node.name}: {problem}" for problem in problems))
-    replaced, targets = (f"{node.name}-root",), scope(workspace, node)
+    _require_changes_applied(workspace)
+    node = ssh.node(workspace.topology, name)
+    health = waiting.health(workspace)
+    lost_data = _require_dispensable(workspace, node, health, reporter, discard=discard)
+
+    replaced = (f"{node.name}-root",)
+    targets = scope(workspace, node)
     planned = preview.changes(workspace, reporter, targets, replaced)
     if not planned.ok:
-        raise HalabError("\n".join(f"failed: {label(f.urn)}: {f.error.strip()}" for f in planned.failures))
-    owners, counts = {vip.name: vip.owner for vip in report.vips}, diff.counts(planned.steps)
-    reporter.say(
-        f"{node.name}: a new node with an empty disk; {counts['replace']} to replace, {counts['same']} unchanged"
-    )
-    for line in impact.words(workspace.topology, impact.change(planned.steps), owners):
-        reporter.say(f"  {line}")
-    for line in lost:
+        lines = (f"failed: {label(failure.urn)}: {failure.error.strip()}" for failure in planned.failures)
+        raise HalabError("\n".join(lines))
+    _announce(workspace.topology, node, planned, health, reporter)
+    for line in lost_data:
         reporter.warn(f"  {line}: discarded (--discard-data)")
     if not confirm():
         raise RefusedError(f"replace {node.name}: not confirmed; nothing was done")
+
     workspace.mark_touched()
-    fenced = Reason.FENCING_OFF not in {cause.reason for cause in report.causes}
+    fencing_was_on = all(cause.reason is not Reason.FENCING_OFF for cause in health.causes)
     options = replace(options, fence_proof=False, doctor=False, golden=False, replace=replaced, only=targets)
     try:
         return up.run(workspace, options, reporter)
     finally:
         # A run of the program clears `built` until it has done everything, the push that ends the pause included.
-        if fenced and node.cluster and not (workspace.record() or Record()).built:
+        if fencing_was_on and node.cluster and not (workspace.record() or Record()).built:
             connected(workspace, lambda connection: _resume_fencing(connection, node, reporter))
 
 
-def _losses(workspace: Workspace, node: Node, reporter: Reporter) -> list[str]:
-    """A line for each piece of data that only this node holds."""
-    held = impact.sole_copy(workspace.topology, node.name)
-    return [*([held] if held else []), *holdings.tell(workspace, [node.name], reporter).lost]
+def _require_changes_applied(workspace: Workspace) -> None:
+    if not workspace.description.exists():
+        return
+    if keys := overlay.differing_keys(workspace.topology.stack, workspace.as_deployed().topology.stack):
+        advice = f"only the new node would get that; run ./halab up --stack {workspace.stack} first"
+        raise RefusedError(f"replace: {', '.join(keys)} changed since the last up, and {advice}")
+
+
+def _require_dispensable(
+    workspace: Workspace, node: Node, health: Report, reporter: Reporter, *, discard: bool
+) -> list[str]:
+    """Raises RefusedError if the cloud needs the node. Returns a line for each piece of data that only it holds."""
+    problems = refusals(workspace.topology, node, health)
+    lost_data = []
+    if not problems:
+        if sole_copy := impact.sole_copy(workspace.topology, node.name):
+            lost_data.append(sole_copy)
+        lost_data += holdings.tell(workspace, [node.name], reporter).lost
+    if lost_data and not discard:
+        override = f"./halab replace {node.name} --discard-data --stack {workspace.stack}"
+        problems = [*lost_data, f"nothing was changed; to continue and lose that data: {override}"]
+    if problems:
+        raise RefusedError("\n".join(f"replace {node.name}: {problem}" for problem in problems))
+    return lost_data
+
+
+def _announce(topology: Topology, node: Node, planned: Summary, health: Report, reporter: Reporter) -> None:
+    counts = diff.counts(planned.steps)
+    reporter.say(
+        f"{node.name}: a new node with an empty disk; {counts['replace']} to replace, {counts['same']} unchanged"
+    )
+    vip_owners = {vip.name: vip.owner for vip in health.vips}
+    for line in impact.words(topology, impact.change(planned.steps), vip_owners):
+        reporter.say(f"  {line}")
 
 
 async def _resume_fencing(connection: Connection, node: Node, reporter: Reporter) -> None:
-    """Ends the pause of fencing with which the rebuild began (components/cluster/pacemaker.sh)."""
+    """End the pause of fencing with which the rebuild began (components/cluster/pacemaker.sh)."""
     (cluster,) = (cluster for cluster in connection.topology.clusters if cluster.name == node.cluster)
-    off = ""
-    with suppress(HalabError):
-        off = "" if connection.power.vms()[node.name].id else "yes"
-    script = f"NODE={node.name} OFF={off}\n{_RESUME_FENCING.read_text()}"
-    for member in (member.name for member in cluster.members if member.name != node.name):
-        with suppress(RemoteError):
-            if await connection.remote.run(member, script, timeout=_TIMEOUT):
+    is_off = False
+    with ignoring(HalabError):
+        is_off = not connection.power.vms()[node.name].id
+    script = f"NODE={node.name} OFF={'yes' if is_off else ''}\n{_RESUME_FENCING.read_text()}"
+    for member in cluster.members:
+        if member.name == node.name:
+            continue
+        with ignoring(RemoteError):
+            if await connection.remote.run(member.name, script, timeout=_TIMEOUT):
                 reporter.say(f"fencing in cluster {cluster.name} was paused for {node.name}, and is on again")
             return
-    again = f"./halab up --stack {connection.workspace.stack}"
-    reporter.say(f"fencing in cluster {cluster.name} may be off, and no member answers; {again} turns it on", "error")
+    command = f"./halab up --stack {connection.workspace.stack}"
+    reporter.say(f"fencing in cluster {cluster.name} may be off, and no member answers; {command} turns it on", "error")
 
 
-def refusals(topology: Topology, node: Node, report: Report) -> list[str]:
-    """The quorums that would be lost without the node, a line each, and the command that helps."""
-    found = impact.short_of_votes(topology, node.name, working(topology, report))
-    if found and (advice := next_command(topology, report)):
-        found.append(f"repair the cloud first: {advice}")
-    return found
-
-
-def working(topology: Topology, report: Report) -> dict[str, frozenset[str]]:
-    """The voters that count now, by the name of their cluster or service."""
-    online = frozenset(line.name for line in report.nodes if line.cluster == "online")
-    found = {cluster.name: online & {member.name for member in cluster.members} for cluster in topology.clusters}
-    found |= {service: report.serving(service) for service in (Service.OVN, Service.CEPH)}
-    for vote, service in TIE_BREAKERS.items():
-        found[service] = report.serving(service) | report.serving(vote)
-    return found
+def refusals(topology: Topology, node: Node, health: Report) -> list[str]:
+    """A line for each quorum that would be lost without the node, followed by the command that helps."""
+    lines = votes.lost_quorums(topology, node.name, health)
+    if lines and (advice := next_command(topology, health)):
+        lines.append(f"repair the cloud first: {advice}")
+    return lines
 
 
 def scope(workspace: Workspace, node: Node) -> tuple[str, ...]:
-    """The node's VM, its own steps, and those elsewhere that name it as a member: nothing else changes."""
+    """The resources that a replacement may change: the node's machine, its steps, and other nodes' steps about it."""
+    topology = workspace.topology
     steps = {step.name for step in workspace.plan.steps if step.node == node.name or node.name in step.members}
-    if Fence(workspace.paths).setting("port") not in (None, str(fencing.port(workspace.topology))):
+    if Fence(workspace.paths).setting("port") not in (None, str(fencing.port(topology))):
         # A cloud of halab 0.1.0: the daemon and all clusters must take the new port together.
         steps |= {"fencing", *(name for name in workspace.plan.by_name if name.startswith("pacemaker.push@"))}
-    image = pinned.recorded(workspace).get(node.image)
-    uploads = [*image.uploads(node.image)] if isinstance(image, Image) else []  # new after ./halab image update
-    uploads = [naming.on_host(name, workspace.topology, workspace.topology.host_of(node.name)) for name in uploads]
-    machine = (f"{node.name}-{part}" for part in ("root", "seed", "domain"))
+    # After ./halab image update, the node's image has yet to be uploaded.
+    image = pinned.recorded(workspace.paths).get(node.image)
+    upload_names = image.uploads(node.image) if image else ()
+    uploads = [naming.on_host(name, topology, topology.host_of(node.name)) for name in upload_names]
+    machine = [f"{node.name}-{part}" for part in ("root", "seed", "domain")]
     return (*uploads, naming.LAYERS, naming.HOST_LINK, *machine, *sorted(steps))

@@ -14,23 +14,23 @@ from typing import Any
 from rich.console import Console, Group
 from rich.text import Text
 
+from halab.components.recipes.steps import BOOT
 from halab.embedded.engine.events import Failure, Summary
 from halab.errors import HalabError
+from halab.host.files import write_json
 from halab.labels import key, label, readable
 from halab.screen import text
 from halab.screen.progress import Reporter
 from halab.snapshot.store import Snapshot
 from halab.stack import provenance
 from halab.stack.timing import RunTimes, whole
-from halab.stack.workspace import Workspace, write_json
+from halab.stack.workspace import Workspace
 from halab.status import Report
-from halab.up.times import times
+from halab.up.views.times import times
 from halab.verify import Finding
 
 #: Bytes: with less, a failed up is told of it.
 _SCARCE = 256 << 20
-#: What the error of a step says whose node lets nobody in.
-_UNANSWERED = "awaited an SSH login"
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,7 +148,8 @@ def tell(workspace: Workspace, built: Built, reporter: Reporter) -> None:
     for failure in summary.failures:
         lines = readable(failure.error).strip().splitlines()[:16] or ["no reason given"]
         reporter.say(": " + "\n    ".join(lines), "error", f"failed: {_name(failure)}")
-        if _UNANSWERED in failure.error and (node := _name(failure).partition("@")[2]):
+        if _name(failure).startswith(BOOT):
+            node = _name(failure).removeprefix(BOOT)
             reporter.say(f"    its console log: ./halab console {node} --log --stack {stack}")
     if not summary.ok:
         outcome = "interrupted" if summary.cancelled else text.counted(len(summary.failures), "failure")
@@ -158,18 +159,22 @@ def tell(workspace: Workspace, built: Built, reporter: Reporter) -> None:
         reporter.say(f"{outcome}{log}; a node's logs: ./halab logs NODE; to continue: ./halab up --stack {stack}")
 
 
-def show(result: UpResult, console: Console, *, every_step: bool = False, advice: bool = True) -> None:
-    """The last lines of `halab up`. With `advice` they say how to use a cloud that was built or changed."""
+def show_times(result: UpResult, console: Console, *, every_step: bool) -> None:
+    """Print where the time went, if the program had anything to do. By default only the slowest steps are listed."""
     if result.built.times:
         parts = ", ".join(f"{name} {text.duration(seconds)}" for name, seconds in result.parts.items())
         console.print(Group("", times(result.built.times, every_step=every_step), f"parts: {parts}"))
+
+
+def show(result: UpResult, console: Console, *, advice: bool = True) -> None:
+    """Print the last lines of `halab up`. With `advice` they say how to use a cloud that was built or changed."""
     verdict = (f"\n{result.stack} {result.verdict}", "bold green" if result.ok else "bold red")
     console.print(Text.assemble(verdict, f" after {text.duration(result.seconds)}"))
     if advice and result.ok and result.changed:
         for name, url in (result.outputs.get("endpoints") or {}).items():
             console.print(f"  {name:<10} {url}")
         console.print(f"  CA         {result.outputs.get('ca_certificate', '')}")
-        console.print(f"  next: ./halab status · ./halab ssh · ./halab down   (--stack {result.stack})")
+        console.print(f"  next: ./halab status · ./halab fault list · ./halab down   (--stack {result.stack})")
 
 
 def note_times(workspace: Workspace, found: RunTimes, accelerator: str, parts: Parts, *, ok: bool) -> None:

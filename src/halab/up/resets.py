@@ -6,24 +6,24 @@ import asyncio
 import json
 import shlex
 from collections.abc import Iterable
-from contextlib import suppress
 from dataclasses import dataclass
 from xml.etree import ElementTree as ET
 
 from halab.components.cluster import cib, pacemaker
 from halab.components.cluster.files import cib_merge
+from halab.components.model.topology import Cluster, Node, Topology
 from halab.components.plan import managed
+from halab.components.recipes.steps import on
 from halab.components.services import keystone
 from halab.components.services.files import keystone_catalog
-from halab.components.steps import on
-from halab.components.topology import Cluster, Node, Topology
 from halab.components.variant import Service
+from halab.debug import ignoring
 from halab.embedded.engine.events import Summary
 from halab.errors import HalabError
 from halab.labels import name_of
 from halab.screen.progress import Reporter
 from halab.stack.connection import Connection, connected
-from halab.stack.remote import Remote, RemoteError
+from halab.stack.connection.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 from halab.status.drift.command import end_maintenance
 
@@ -86,7 +86,7 @@ async def of_catalog(topology: Topology, remote: Remote) -> Resets:
 
 async def _first_answer(remote: Remote, nodes: Iterable[Node], script: str) -> str | None:
     for node in nodes:
-        with suppress(RemoteError):
+        with ignoring(RemoteError):
             await remote.dial(node.name, timeout=_LOGIN)
             return await remote.run(node.name, script, timeout=_ANSWER)
     return None

@@ -92,7 +92,7 @@ async def run(
     await state.together([check for check in asked if check not in CREATING], len(asked), cause_known)
     if not logins.rejection and not state.failed(health.SERVES):
         creating = sorted((check for check in asked if check in CREATING), key=lambda check: check is not LONGEST)
-        at_once = 1 if context.emulated else max(2, len(os.sched_getaffinity(0)))
+        at_once = context.kind.paced(max(2, len(os.sched_getaffinity(0))), emulated=1)
         await state.together(creating, at_once, lambda: bool(logins.rejection))
     for _ in range(_RETRIES):
         for check in asked:

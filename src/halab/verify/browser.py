@@ -10,7 +10,7 @@ import subprocess
 from pathlib import Path
 from typing import Any, Self
 
-from halab import children
+from halab import children, debug
 from halab.errors import HalabError
 from halab.host.waiting import wait_for
 
@@ -60,6 +60,7 @@ class Browser:
         try:
             self._process.wait(_END)
         except subprocess.TimeoutExpired:
+            debug.handled()
             os.killpg(self._process.pid, signal.SIGKILL)
             self._process.wait()
         self._answers.close()
@@ -103,7 +104,7 @@ class Browser:
 
     def until(self, condition: str, limit: float = 120.0) -> None:
         """Wait up to `limit` seconds until a JavaScript expression is true, also across navigations."""
-        if not wait_for(lambda: self._holds(condition), limit, 0.2):
+        if not wait_for(lambda: self._holds(condition), limit, 0.2, awaited="a state of the browser's page"):
             text = " ".join(str(self.run("document.body.innerText")).split())
             raise BrowserError(f"waited {limit:.0f} s for {condition}; the page says: {text[:300]}")
 

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
+from halab.components.model.topology import Node
 from halab.components.services import openstack
 from halab.components.services.openstack import Api
 from halab.components.services.swift import SWIFT
-from halab.components.topology import Node
 from halab.components.variant import Service
+from halab.host.waiting import Wait
 from halab.verify.context import Context, Response
 
 #: Seconds for a deletion, and at least between two polls.
@@ -208,11 +208,10 @@ async def until(poll: Callable[[], Awaitable[_T]], what: str, timeout: float) ->
 
     The pause is as long as the last poll took, or an emulated API would do nothing but answer polls.
     """
-    now = asyncio.get_running_loop().time
-    began = asked = now()
+    wait = Wait(what, timeout)
+    asked_at = wait.elapsed
     while not (answer := await poll()):
-        if now() - began > timeout:
+        if not await wait.again_async(pause=max(_PAUSE, wait.elapsed - asked_at)):
             raise Refused(f"waited {timeout:.0f} s for {what}")
-        await asyncio.sleep(max(_PAUSE, now() - asked))
-        asked = now()
+        asked_at = wait.elapsed
     return answer

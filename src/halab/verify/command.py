@@ -9,12 +9,12 @@ from functools import partial
 from pathlib import Path
 
 from halab import verify
-from halab.embedded.engine.lock import Lock
+from halab.embedded.engine.storage.lock import Lock
 from halab.screen import text
 from halab.screen.progress import Reporter
-from halab.stack import account, image, nodes
-from halab.stack.connection import Connection
-from halab.stack.workspace import now
+from halab.stack import image
+from halab.stack.connection import Connection, account
+from halab.stack.record import now
 from halab.status import waiting
 from halab.verify import Context, Finding, Report, speed
 from halab.verify.checks import CHECKS, about
@@ -49,9 +49,7 @@ def run(
 ) -> Report:
     """`tests`: tempest's tests, which run after the checks."""
     workspace, tree = connection.workspace, image.tree("tempest", reporter.console) if tests else None
-    slow = connection.domain_type == nodes.KVM and connection.wait(
-        speed.is_slow(connection.topology, connection.remote)
-    )
+    slow = connection.kind.needs_kvm and connection.wait(speed.is_slow(connection.topology, connection.remote))
     found = context(connection, settling, slow=slow)
     report = connection.wait(verify.run(found, checks, partial(show, reporter)))
     if tests and tree and report.complete:
@@ -71,7 +69,7 @@ def run(
 def context(connection: Connection, settling: float = 0.0, *, slow: bool = False) -> Context:
     """What checks need of a connection. They have to run on its event loop. `slow` nodes get more time."""
     workspace = connection.workspace
-    timeout, lag = _EMULATED if slow or connection.domain_type == nodes.EMULATED else _NATIVE
+    timeout, lag = _EMULATED if slow else connection.kind.paced(_NATIVE, emulated=_EMULATED)
     names: dict[str, frozenset[str]] = {}
     for step in workspace.plan.steps:
         names[step.node] = names.get(step.node, frozenset()).union(step.secrets)
@@ -85,8 +83,7 @@ def context(connection: Connection, settling: float = 0.0, *, slow: bool = False
         state=tuple(path for path in (state, workspace.logs) if path.exists()),
         timeout=timeout,
         secret_names=names,
-        containers=nodes.contained(workspace),
-        emulated=connection.domain_type == nodes.EMULATED,
+        kind=connection.kind,
         lag=lag + settling,
         login=account.login(workspace),
         health=partial(waiting.look, connection),

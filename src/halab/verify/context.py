@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import http.client
-import json
 import shlex
 import ssl
 import time
@@ -15,30 +13,21 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from halab import children
-from halab.components.secrets import Secrets
+from halab.backend.kinds import NodeKind
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology
 from halab.components.services import keystone
-from halab.components.topology import Topology
-from halab.stack.account import Login
+from halab.host.waiting import Wait
+from halab.stack.connection.account import Login
 from halab.status.model import Report as HealthReport
+from halab.transport.http import Response as Response
+from halab.transport.http import Target, request
 from halab.verify.report import Finding, reason
 
 #: run(node name, bash script) -> stdout; raises with the end of stderr where the script fails.
 Run = Callable[[str, str], Awaitable[str]]
 
 _T = TypeVar("_T")
-
-
-@dataclass(frozen=True, slots=True)
-class Response:
-    """`cookies`: what it sets, value by name."""
-
-    status: int
-    headers: Mapping[str, str]
-    body: bytes
-    cookies: Mapping[str, str] = field(default_factory=dict)
-
-    def json(self) -> Any:
-        return json.loads(self.body)
 
 
 @dataclass
@@ -68,8 +57,7 @@ class Context:
     state: tuple[Path, ...] = ()
     timeout: float = 890.0
     secret_names: Mapping[str, frozenset[str]] = field(default_factory=dict)
-    containers: bool = False
-    emulated: bool = False
+    kind: NodeKind = NodeKind.KVM
     lag: float = 20.0
     login: Login | None = None
     health: Callable[[], Awaitable[HealthReport]] | None = None
@@ -102,31 +90,12 @@ class Context:
         Raises OSError, which names the request.
         """
         try:
-            return await aside(lambda: self._http(method, host, port, path, body, dict(headers or {}), tls_name))
-        except (OSError, http.client.HTTPException) as error:
+            tls = ssl.create_default_context(cafile=str(self.ca)) if tls_name else None
+            target = Target(host, port, tls, tls_name)
+            return await request(method, target, path, headers=headers, body=body, timeout=self.timeout)
+        except OSError as error:
             why = f"no answer within {self.timeout:.0f} s" if isinstance(error, TimeoutError) else reason(error)
             raise OSError(f"{method} {host}:{port}{path.partition('?')[0]}: {why}") from error
-
-    def _http(
-        self, method: str, host: str, port: int, path: str, body: Any, headers: dict[str, str], tls_name: str | None
-    ) -> Response:
-        connection = http.client.HTTPConnection(host, port, timeout=self.timeout)
-        if tls_name is not None:
-            connection.connect()
-            context = ssl.create_default_context(cafile=str(self.ca))
-            connection.sock = context.wrap_socket(connection.sock, server_hostname=tls_name)
-        if isinstance(body, bytes):
-            headers = {"Content-Type": "application/octet-stream", **headers}
-        elif body is not None:
-            body, headers = json.dumps(body).encode(), {"Content-Type": "application/json", **headers}
-        try:
-            connection.request(method, path, body=body, headers=headers)
-            answer = connection.getresponse()
-            set_ = (line.partition(";")[0].partition("=") for line in answer.headers.get_all("Set-Cookie", []))
-            cookies = {name: value for name, _, value in set_}
-            return Response(answer.status, {k.lower(): v for k, v in answer.getheaders()}, answer.read(), cookies)
-        finally:
-            connection.close()
 
 
 async def aside(work: Callable[[], _T]) -> _T:
@@ -152,11 +121,13 @@ def converging(check: Check) -> Check:
     async def ask(context: Context) -> list[Finding]:
         began = time.monotonic()
         found = await check(context)
-        first, deadline = {one.check: one.evidence for one in found if not one.ok}, time.monotonic() + context.lag
-        while not all(one.ok for one in found) and time.monotonic() < deadline:
+        first = {one.check: one.evidence for one in found if not one.ok}
+        wait = Wait(f"{', '.join(first)} to converge", context.lag)
+        while failing := [finding.evidence for finding in found if not finding.ok]:
             # A slow answer is from a busy node, which needs the time between two questions to catch up.
             respite = min(time.monotonic() - began, context.lag / 8)
-            await asyncio.sleep(max(respite, min(context.lag / 20, 5.0)))
+            if not await wait.again_async(failing, pause=max(respite, min(context.lag / 20, 5.0))):
+                break
             began = time.monotonic()
             found = await check(context)
         return [

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
+from halab.host.waiting import Wait
 from halab.verify.context import Context
 
 #: The name of an entry to a digest of its content. Digests are compared and never shown.
@@ -60,9 +60,10 @@ async def compare(context: Context, read: Callable[[], Awaitable[Mapping[str, Co
     through several readings counts."""
     copies = await read()
     lasting = _differences(copies)
+    wait = Wait("differences between the nodes' copies to go away", interval=min(context.lag / 40, 2.0))
     for _ in range(_CONFIRMATIONS):
         if lasting:
-            await asyncio.sleep(min(context.lag / 40, 2.0))
+            await wait.again_async(len(lasting))
             copies = await read()
             lasting &= _differences(copies)
     changing = {name for name, _ in _differences(copies) - lasting}

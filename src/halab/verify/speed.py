@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
 
-from halab.components.topology import Topology
+from halab import debug
+from halab.components.model.topology import Topology
 from halab.components.variant import Service
+from halab.debug import ignoring
 from halab.errors import HalabError
-from halab.stack.remote import Remote
+from halab.stack.connection.remote import Remote
 
 #: Prints the processor seconds that Python takes to start: hundredths on real hardware.
 _YARDSTICK = "python3 -c 'import json, time; print(time.process_time())'"
@@ -22,10 +23,10 @@ async def is_slow(topology: Topology, remote: Remote) -> bool:
     requests = [asyncio.create_task(remote.run(node.name, _YARDSTICK, timeout=_TIMEOUT)) for node in nodes]
     try:
         for answer in asyncio.as_completed(requests):
-            with suppress(HalabError, ValueError):
+            with ignoring(HalabError, ValueError):
                 return float(await answer) > _SLOW
         return False
     finally:
         for request in requests:
             request.cancel()
-        await asyncio.gather(*requests, return_exceptions=True)
+        debug.handled_among(await asyncio.gather(*requests, return_exceptions=True))

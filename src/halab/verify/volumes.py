@@ -6,8 +6,8 @@ import json
 from collections.abc import Sequence
 from pathlib import Path
 
+from halab.components.model.topology import Topology
 from halab.components.services import cinder_volume, rbd
-from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.verify.context import Context, script
 

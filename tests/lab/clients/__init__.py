@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from halab.components.topology import digest
+from halab.components.model.topology import digest
 from halab.image import cache_root
 
 HERE = Path(__file__).parent

@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 
-from halab.stack.hypervisors import opened
+from halab.backend.libvirt import opened
 
 
 def connect(uri: str) -> None:

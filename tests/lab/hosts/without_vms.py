@@ -10,9 +10,10 @@ from types import SimpleNamespace
 ROOT = Path(__file__).resolve().parents[3]
 sys.path.insert(0, str(ROOT / "src"))
 
-from halab.components import cloud, hosts, lab, machine  # noqa: E402
-from halab.components.images import ImageFile  # noqa: E402
-from halab.components.steps import StepGraph  # noqa: E402
+from halab.components import cloud, lab, machine  # noqa: E402
+from halab.components.documents import hosts  # noqa: E402
+from halab.components.model.images import ImageFile  # noqa: E402
+from halab.components.recipes.steps import StepGraph  # noqa: E402
 
 attachments, upload = hosts.attachments, machine.Fabric._upload
 hosts.attachments = lambda *given: (replace(one, libvirt="test+unix:///default") for one in attachments(*given))

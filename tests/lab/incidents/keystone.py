@@ -19,7 +19,7 @@ from halab.components.services import keystone, memcached
 from halab.components.services.openstack import GLANCE, KEYSTONE
 from halab.components.variant import Service
 from halab.labels import name_of
-from halab.stack import account
+from halab.stack.connection import account
 from halab.up import resets
 from tests.lab.cli import cli
 from tests.lab.cloud import sh

@@ -12,7 +12,7 @@ import pytest
 from halab import Cloud, children
 from halab.fault import Scenario, checkers, faults, targets, workloads
 from halab.host.waiting import wait_for
-from halab.stack import undo
+from halab.stack.connection import undo
 from tests.lab.cli import cli
 from tests.lab.cloud import sh
 
@@ -63,7 +63,7 @@ class TestScenarios:
             scenario.kill()
         if helper == "up":
             assert "undid an interrupted fault: storage-1 resumed" in cli(cloud).run("up", "--overcommit")
-        assert wait_for(lambda: not undo.pending(cloud.workspace), 120)
+        assert wait_for(lambda: not undo.pending(cloud.workspace.paths), 120)
         assert reaches(cloud, "gateway-1", "controller-1")
         assert cloud.node("gateway-1").run("test -e /run/injected", check=False).status == 1
         cloud.wait_healthy(300)

@@ -14,10 +14,10 @@ from typing import Any
 import pytest
 
 from halab import verify
-from halab.components.secrets import Secrets
+from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology
 from halab.components.services import gateway as gateway_service
 from halab.components.services.keystone import ADMIN
-from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.status import model
 from halab.verify import Context, Report, client

@@ -13,10 +13,10 @@ from types import SimpleNamespace
 from typing import Any
 
 from halab import Cloud
-from halab.components.topology import Topology
+from halab.backend.power import PowerState
+from halab.components.model.topology import Topology
 from halab.components.variant import Service
-from halab.stack.power import PowerState
-from halab.stack.remote import Outcome
+from halab.stack.connection.remote import Outcome
 from halab.stack.workspace import Workspace
 
 

@@ -10,8 +10,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from halab.components.cluster.fencing import targets
+from halab.components.model.topology import Topology
 from halab.components.services import galera, gateway
-from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.status import model
 

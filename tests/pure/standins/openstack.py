@@ -12,7 +12,7 @@ from halab.components.services import horizon
 from halab.components.services.openstack import GNOCCHI, HEAT, KEYSTONE, TROVE
 from halab.components.services.swift import SWIFT
 from halab.components.variant import Service
-from halab.stack.account import Login
+from halab.stack.connection.account import Login
 from halab.verify.context import Response
 from tests.pure.standins.nodes import BOOT_ID, Nodes
 

@@ -7,18 +7,19 @@ import traceback
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from halab import debug
 from halab.embedded.engine import paths, state, values
 from halab.embedded.engine.errors import CancelledError, EngineError, StateError, StepError
 from halab.embedded.engine.events import Diagnostic, Failure, Op, ResourceLog
-from halab.embedded.engine.goal import Goal
-from halab.embedded.engine.journal import Entry, Journal
 from halab.embedded.engine.operations import Operations, Outcome
-from halab.embedded.engine.order import run_reversed
-from halab.embedded.engine.planner import Decision, Planner
+from halab.embedded.engine.planning.goal import Goal
+from halab.embedded.engine.planning.order import run_reversed
+from halab.embedded.engine.planning.planner import Decision, Planner
+from halab.embedded.engine.planning.targets import Targets
 from halab.embedded.engine.providers import Providers
 from halab.embedded.engine.run import Caller
 from halab.embedded.engine.state import Resource
-from halab.embedded.engine.targets import Targets
+from halab.embedded.engine.storage.journal import Entry, Journal
 from halab.provider import UNKNOWN, Props, ProviderError
 
 
@@ -266,6 +267,7 @@ class Deployment(Operations):
         try:
             self.delete(op, entry, dry_run=self.dry_run, spared=spared, after=None)
         except CancelledError:
+            debug.handled()
             return False
         except EngineError as error:
             self.fail(entry.urn, str(error))

@@ -10,21 +10,23 @@ from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import Any
 
-from halab.embedded.engine import checkpoint, values
-from halab.embedded.engine.checkpoint import Loaded, Sealer, Store
-from halab.embedded.engine.cipher import Cipher
+from halab import debug
+from halab.embedded.engine import values
 from halab.embedded.engine.config import Project, read_project, read_salt, read_stack, stack_file
 from halab.embedded.engine.deployment import Deployment
 from halab.embedded.engine.errors import StateError
 from halab.embedded.engine.events import Diagnostic, Event, Summary
-from halab.embedded.engine.journal import Journal
-from halab.embedded.engine.lock import locked
 from halab.embedded.engine.monitor import Server
+from halab.embedded.engine.planning.targets import Targets
 from halab.embedded.engine.program import Program
 from halab.embedded.engine.providers import Providers
 from halab.embedded.engine.run import Caller
+from halab.embedded.engine.storage import checkpoint
+from halab.embedded.engine.storage.checkpoint import Loaded, Sealer, Store
+from halab.embedded.engine.storage.cipher import Cipher
+from halab.embedded.engine.storage.journal import Journal
+from halab.embedded.engine.storage.lock import locked
 from halab.embedded.engine.sweep import Destroy, Refresh
-from halab.embedded.engine.targets import Targets
 from halab.provider import Provider
 
 
@@ -111,6 +113,7 @@ class Engine:
             try:
                 _, sealer, _ = self._load()
             except StateError:
+                debug.handled()
                 sealer = Sealer(self._new_cipher())
             self._store().write(sealer, (), ())
 

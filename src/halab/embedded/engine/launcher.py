@@ -23,6 +23,8 @@ REPORTED = 32
 def main() -> int:
     """The whole life of the child."""
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+    # A program's resources all live to its end, and the collector would scan them after every few hundred new objects.
+    gc.set_threshold(100_000, 20, 20)
     import pulumi
     import pulumi.runtime
 

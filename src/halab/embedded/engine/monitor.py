@@ -17,11 +17,11 @@ from pulumi.runtime.proto import (
     resource_pb2_grpc,
 )
 
-from halab.embedded.engine import goal as goals
 from halab.embedded.engine import state, values
 from halab.embedded.engine.deployment import Deployment
 from halab.embedded.engine.errors import CancelledError, EngineError, UnsupportedError
 from halab.embedded.engine.events import Diagnostic, ResourceLog, Severity
+from halab.embedded.engine.planning import goal as goals
 
 # A slow create holds its thread: there must be more of them than the program has calls under way.
 WORKERS = 1024

@@ -8,15 +8,15 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
 from halab.embedded.engine import state, values
-from halab.embedded.engine.checkpoint import Pending, now
 from halab.embedded.engine.errors import EngineError, StepError
 from halab.embedded.engine.events import Op, ResourceLog
-from halab.embedded.engine.goal import Goal
-from halab.embedded.engine.journal import Entry, Journal, marked
-from halab.embedded.engine.planner import Decision, Planner
+from halab.embedded.engine.planning.goal import Goal
+from halab.embedded.engine.planning.planner import Decision, Planner
 from halab.embedded.engine.providers import Providers
 from halab.embedded.engine.run import Caller, Run
 from halab.embedded.engine.state import Resource
+from halab.embedded.engine.storage.checkpoint import Pending, now
+from halab.embedded.engine.storage.journal import Entry, Journal, marked
 from halab.provider import UNKNOWN, Call, Created, Props, ProviderError
 
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import IO, Any
 
-from halab import children
+from halab import children, debug
 from halab.embedded.engine.config import Project
 from halab.embedded.engine.launcher import REPORTED
 
@@ -61,6 +61,7 @@ class Program:
             self._process.stdin.write(line)
             self._process.stdin.close()
         except BrokenPipeError:
+            debug.handled()
             return  # it died already; wait() says so
 
     def wait(self) -> str:

@@ -12,7 +12,6 @@ from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from halab.embedded.engine import state, values
-from halab.embedded.engine.checkpoint import Pending
 from halab.embedded.engine.errors import CancelledError, EngineError, StepError
 from halab.embedded.engine.events import (
     Change,
@@ -28,9 +27,10 @@ from halab.embedded.engine.events import (
     Severity,
     Summary,
 )
-from halab.embedded.engine.journal import Entry, Journal
 from halab.embedded.engine.providers import Providers
 from halab.embedded.engine.state import Resource
+from halab.embedded.engine.storage.checkpoint import Pending
+from halab.embedded.engine.storage.journal import Entry, Journal
 from halab.provider import Call, ProviderError, Recovers
 
 T = TypeVar("T")

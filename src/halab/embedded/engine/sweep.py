@@ -5,14 +5,15 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
+from halab import debug
 from halab.embedded.engine import paths, state, values
-from halab.embedded.engine.checkpoint import now
 from halab.embedded.engine.errors import CancelledError, EngineError
 from halab.embedded.engine.events import MASK, Change
-from halab.embedded.engine.journal import Entry, marked
-from halab.embedded.engine.order import run_reversed
+from halab.embedded.engine.planning.order import run_reversed
 from halab.embedded.engine.run import Run
 from halab.embedded.engine.state import Resource
+from halab.embedded.engine.storage.checkpoint import now
+from halab.embedded.engine.storage.journal import Entry, marked
 from halab.provider import Call, Props
 
 
@@ -91,6 +92,7 @@ class Refresh(Run):
         try:
             self.operate("refresh", None, resource, act, settle, resource.timeouts.get("read"))
         except CancelledError:
+            debug.handled()
             return
         except EngineError as error:
             self.fail(resource.urn, str(error))
@@ -134,6 +136,7 @@ class Destroy(Run):
         try:
             self.delete(op, entry, dry_run=False, spared=spared, after=None)  # type: ignore[arg-type]
         except CancelledError:
+            debug.handled()
             return False
         except EngineError as error:
             self.fail(resource.urn, str(error))

@@ -16,7 +16,6 @@ from halab.fault.explain import patterns, reading
 from halab.fault.explain.reading import Answer
 from halab.fault.explain.timers import in_force
 from halab.fault.history import Logs, NodeEvent
-from halab.stack.nodes import EMULATED
 from halab.verify.context import script
 
 _SCRIPT = Path(__file__).with_name("logs.sh")
@@ -36,7 +35,7 @@ class Collector:
 
     def __init__(self, cloud: Cloud, mask: Callable[[str], str]) -> None:
         self._cloud, self._mask = cloud, mask
-        self._timeout = _EMULATED_TIMEOUT if cloud.connection.domain_type == EMULATED else _TIMEOUT
+        self._timeout = cloud.connection.kind.paced(_TIMEOUT, emulated=_EMULATED_TIMEOUT)
         self._unread: dict[str, str] = {}
         self._began = time.time()
         self._before = self._ask_all(lambda node: self._ask(node, "begin"))

@@ -11,10 +11,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
-from halab.fault import pressure
 from halab.fault.explain.rules import RULES, UNDONE, Rule
-from halab.fault.harm import Interval, harm_of, merged
 from halab.fault.history import History, Kind, NodeEvent, Timer
+from halab.fault.measure import pressure
+from halab.fault.measure.harm import Interval, harm_of, merged
 
 UNEXPLAINED = "unexplained"
 SATURATED = "unexplained, while the host's CPUs were saturated"

@@ -10,7 +10,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from halab.components.topology import Topology
+from halab import debug
+from halab.components.model.topology import Topology
 from halab.fault.explain.patterns import ERROR, Pattern, Topic, recognise, vip_of
 from halab.fault.history import NodeEvent
 
@@ -78,6 +79,7 @@ def _entries(answer: Answer) -> Iterator[_Entry]:
             program, message = _text(fields.get("SYSLOG_IDENTIFIER")), _text(fields["MESSAGE"])
             yield _Entry(fields["_BOOT_ID"], realtime / 1e6, monotonic / 1e6, program, message)
         except (ValueError, KeyError, TypeError):
+            debug.handled()
             continue  # A power cut leaves torn entries.
 
 
@@ -116,7 +118,7 @@ def _stamp(line: str, year: int) -> float | None:
         if match := _COROSYNC_STAMP.match(line):
             return datetime.strptime(f"{year} {match[0]} +0000", "%Y %b %d %H:%M:%S %z").timestamp()
     except ValueError:
-        pass
+        debug.handled()
     return None
 
 

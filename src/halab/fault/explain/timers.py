@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from halab.components.cluster import fencing
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.components.variant import effective
 from halab.fault.history import Timer
 

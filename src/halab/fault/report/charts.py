@@ -12,11 +12,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import cycle
 from typing import Any, TypeAlias
 
-from halab.fault import pressure
 from halab.fault.explain.patterns import TOPICS, Topic
 from halab.fault.explain.phases import SATURATED, Phase
-from halab.fault.harm import Interval, harm_of, merged, stalled
 from halab.fault.history import History, Kind, NodeEvent, Operation, Track
+from halab.fault.measure import pressure
+from halab.fault.measure.harm import Interval, harm_of, merged, stalled
 
 Figure: TypeAlias = dict[str, Any]
 

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
+from halab.access import masking
 from halab.components.variant.problems import shown
 from halab.errors import DONE, HalabError, RefusedError
 from halab.fault import result, store
@@ -13,7 +14,6 @@ from halab.fault.history import History
 from halab.fault.report import page
 from halab.fault.result import Result
 from halab.host import owner
-from halab.stack import masking
 from halab.stack.workspace import Workspace
 
 _HISTORY = ".history.jsonl"

@@ -15,7 +15,7 @@ from halab.fault import display, result
 from halab.fault.explain.patterns import ERROR, TOPICS
 from halab.fault.explain.phases import Phase, phases, totals
 from halab.fault.history import History, Kind
-from halab.fault.outage import summary
+from halab.fault.measure.outage import summary
 from halab.fault.report import charts
 from halab.fault.result import Result
 

@@ -15,9 +15,8 @@ from halab.api.cloud import Cloud
 from halab.components.services import openstack
 from halab.components.variant import Service
 from halab.fault.runner import FailedError, Pace, StoppedError, Workload, reason
-from halab.stack import account
-from halab.stack.account import Login
-from halab.stack.nodes import EMULATED
+from halab.stack.connection import account
+from halab.stack.connection.account import Login
 
 #: Seconds for a TCP connection, which a node's kernel accepts however slow its programs are.
 CONNECT = 2.0
@@ -119,7 +118,7 @@ class KeystoneClient(Workload):
 
         A request waits behind that, and more frequent requests would keep keystone overloaded after the fault.
         """
-        return Pace(5.0, 5.0, 15.0, 5.0) if cloud.connection.domain_type == EMULATED else super().pace(cloud)
+        return cloud.connection.kind.paced(super().pace(cloud), emulated=Pace(5.0, 5.0, 15.0, 5.0))
 
     def setup(self, cloud: Cloud) -> None:
         self._keystone, self._timeout = self._shared or Keystone.of(cloud), self.pace(cloud).timeout
@@ -142,7 +141,7 @@ class Logins(KeystoneClient):
 
     def pace(self, cloud: Cloud) -> Pace:
         """An emulated node hashes for seconds. More frequent logins would queue in front of the other probes."""
-        return Pace(15.0, 10.0, 15.0, 8.0) if cloud.connection.domain_type == EMULATED else super().pace(cloud)
+        return cloud.connection.kind.paced(super().pace(cloud), emulated=Pace(15.0, 10.0, 15.0, 8.0))
 
     def invoke(self, n: int) -> None:
         self._keystone.log_in(self._timeout)

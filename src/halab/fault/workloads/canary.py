@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
 
@@ -13,11 +13,12 @@ import urllib3
 
 from halab.api.cloud import Cloud
 from halab.api.node import Node
+from halab.components.model.topology import Topology
 from halab.components.services import rbd
 from halab.components.services.cloud import SIZE
 from halab.components.services.openstack import NOVA
-from halab.components.topology import Topology
 from halab.components.variant import Service
+from halab.debug import ignoring
 from halab.errors import HalabError
 from halab.fault.runner import Workload
 from halab.fault.targets import busiest_compute, running
@@ -73,7 +74,7 @@ def canary(cloud: Cloud) -> Iterator[Canary]:
             raise HalabError(f"the canary instance did not boot: {error}; no fault was injected") from None
         yield booted
     finally:
-        with suppress(HalabError, OSError, ValueError):
+        with ignoring(HalabError, OSError, ValueError):
             cloud.connection.wait(user.cleanup())
 
 
@@ -155,6 +156,6 @@ class CanaryHosts(Workload):
 
     def _look(self, compute: Node) -> None:
         run = compute.power_state().id
-        with suppress(HalabError):
+        with ignoring(HalabError):
             count = compute.run(f"pgrep -fc 'qemu-system.*{self._canary.server}' || :", timeout=self._patience).stdout
             self._seen[compute] = run if int(count or 0) else ""

@@ -9,7 +9,7 @@ import amqp  # type: ignore[import-untyped]
 
 from halab.api.cloud import Cloud
 from halab.api.node import Node
-from halab.components import topology
+from halab.components.model import topology
 from halab.components.variant import Service
 from halab.errors import HalabError, RefusedError
 from halab.fault.runner import Workload, reason

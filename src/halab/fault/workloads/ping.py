@@ -7,6 +7,7 @@ import socket
 import struct
 import time
 
+from halab import debug
 from halab.api.cloud import Cloud
 from halab.components.variant import Service
 from halab.fault.explain.patterns import vip_of
@@ -41,6 +42,7 @@ def _icmp() -> socket.socket:
     try:
         wire = socket.socket(socket.AF_INET, socket.SOCK_DGRAM, socket.IPPROTO_ICMP)
     except PermissionError:
+        debug.handled()
         wire = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
     return wire
 

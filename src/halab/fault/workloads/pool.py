@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Generic, TypeVar
 
+from halab.debug import ignoring
 from halab.fault.runner import FailedError, reason
 
 _T = TypeVar("_T")
@@ -41,5 +42,5 @@ class Pool(Generic[_T]):
         with self._lock:
             surplus, self._idle = self._idle[keep:], self._idle[:keep]
         for connection in surplus:
-            with suppress(Exception):
+            with ignoring(Exception):
                 self._drop(connection)

@@ -9,7 +9,6 @@ from halab.api.cloud import Cloud
 from halab.components.services import memcached
 from halab.fault.runner import FailedError, Pace
 from halab.fault.workloads.api import Keystone, KeystoneClient
-from halab.stack.nodes import EMULATED
 
 #: Each project rests for longer than a cache may keep it, so that a later read shows a copy that outlived its time.
 _PROJECTS, _EMULATED_PROJECTS = 8, 5
@@ -33,14 +32,14 @@ class ProjectUpdates(KeystoneClient):
         self._paths: list[str] = []
 
     def pace(self, cloud: Cloud) -> Pace:
-        return Pace(15.0, 15.0, 45.0, 15.0) if cloud.connection.domain_type == EMULATED else super().pace(cloud)
+        return cloud.connection.kind.paced(super().pace(cloud), emulated=Pace(15.0, 15.0, 45.0, 15.0))
 
     def setup(self, cloud: Cloud) -> None:
         super().setup(cloud)
-        emulated = cloud.connection.domain_type == EMULATED
-        self._cached_for = memcached.EMULATED.lifetime if emulated else memcached.LIFETIME
+        kind = cloud.connection.kind
+        self._cached_for = kind.paced(memcached.LIFETIME, emulated=memcached.EMULATED.lifetime)
         prefix = f"halab-fault-{secrets.token_hex(4)}"
-        for number in range(_EMULATED_PROJECTS if emulated else _PROJECTS):
+        for number in range(kind.paced(_PROJECTS, emulated=_EMULATED_PROJECTS)):
             project = {"name": f"{prefix}-{number}", "description": "0", "domain_id": "default"}
             created = self._ask("POST", "/v3/projects", _PATIENCE, project)
             self._paths.append(f"/v3/projects/{created['id']}")

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Iterable
-from contextlib import suppress
 from typing import Any
 
 from halab.api.cloud import Cloud
+from halab.components.model.topology import Topology
 from halab.components.services.cloud import GUEST
-from halab.components.topology import Topology
 from halab.components.variant import Service
+from halab.debug import ignoring
 from halab.fault.runner import Workload
 from halab.host.waiting import wait_for
 
@@ -46,13 +46,13 @@ class _Lifecycle(Workload):
             stuck = {line: moving for line, moving in self._stuck() if line not in self._before}
             return not any(stuck.values())
 
-        wait_for(settled, _GRACE, 2 * _POLL)
+        wait_for(settled, _GRACE, 2 * _POLL, awaited=f"the work on {self._name} to end")
         return sorted(stuck)
 
     def teardown(self) -> None:
         for resource in self._all():
             if resource.name == self._name:
-                with suppress(Exception):
+                with ignoring(Exception):
                     self._remove(resource)
 
     def _own_network(self) -> Any:
@@ -151,7 +151,12 @@ class Servers(_Lifecycle):
     def teardown(self) -> None:
         super().teardown()
         # A network with a server's port cannot be deleted.
-        wait_for(lambda: all(server.name != self._name for server in self._all()), _GRACE, _POLL)
+        wait_for(
+            lambda: all(server.name != self._name for server in self._all()),
+            _GRACE,
+            _POLL,
+            awaited="the servers to be gone",
+        )
         self._api.network.delete_network(self._network)
 
     def _all(self) -> Iterable[Any]:

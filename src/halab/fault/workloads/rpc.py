@@ -7,16 +7,16 @@ import socket
 import threading
 import time
 from collections.abc import Iterable
-from contextlib import suppress
 from pathlib import Path
 
 from halab.api.cloud import Cloud
 from halab.api.node import Node
+from halab.components.model.topology import Topology
 from halab.components.own.node.merge import merge
 from halab.components.services import messaging, openstack
-from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.components.variant.own import OPENSTACK
+from halab.debug import ignoring
 from halab.errors import HalabError
 from halab.fault.explain.patterns import RPC_CLIENT
 from halab.fault.runner import FailedError, Workload
@@ -84,7 +84,7 @@ class RpcCalls(Workload):
                 raise HalabError(reply or f"the probe on {self._node} ended")
 
     def teardown(self) -> None:
-        with suppress(HalabError):
+        with ignoring(HalabError):
             self._run("stop")
         own = [f"{kind}_halab:{_NAME}:{number}" for kind in ("reply", f"{_NAME}_fanout") for number in (1, 2)]
         with channel(self._cloud, brokers(self._cloud, None)[0]) as opened:

@@ -9,10 +9,11 @@ from typing import Any
 
 import pymysql
 
+from halab import debug
 from halab.api.cloud import Cloud
 from halab.api.node import Node
 from halab.components import services
-from halab.components.recipe import PLAIN_CLIENTS
+from halab.components.recipes.recipe import PLAIN_CLIENTS
 from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.fault.runner import Workload
@@ -72,6 +73,7 @@ class _Table(Workload):
             try:
                 found[member.name] = list(map(int, _run(member, f"{_CAUSAL}; USE {self.name}; {self.query}").split()))
             except HalabError:
+                debug.handled()
                 found[member.name] = None
         return found
 

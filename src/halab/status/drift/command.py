@@ -9,11 +9,11 @@ from typing import Any
 
 from rich.text import Text
 
-from halab.components.topology import Node, Topology
+from halab.components.model.topology import Node, Topology
 from halab.errors import DONE, FAILED
 from halab.screen import text
 from halab.stack.connection import Connection, connected
-from halab.stack.remote import Remote, RemoteError
+from halab.stack.connection.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 from halab.status.drift import Difference, Drift, Fix, compare, facts
 from halab.status.drift.facts import Facts

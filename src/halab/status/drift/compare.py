@@ -7,8 +7,8 @@ from dataclasses import replace
 from xml.etree import ElementTree as ET
 
 from halab.components.cluster.files import cib_merge
-from halab.components.steps import StepGraph
-from halab.components.topology import Cluster, Node, Topology
+from halab.components.model.topology import Cluster, Node, Topology
+from halab.components.recipes.steps import StepGraph
 from halab.components.variant import Service
 from halab.status.drift import Difference, Drift, Fix, Kind, Unknown, facts
 from halab.status.drift.facts import Facts

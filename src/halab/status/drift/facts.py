@@ -1,4 +1,4 @@
-"""A node's files, units and packages, and what halab's steps recorded about them (components/lib.sh)."""
+"""A node's files, units and packages, and what halab's steps recorded about them (components/recipes/lib.sh)."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from halab.components.parts import Resource
+from halab.components.model.topology import Node, Topology
 from halab.components.plan import managed
-from halab.components.steps import StepGraph
-from halab.components.topology import Node, Topology
+from halab.components.recipes.parts import Resource
+from halab.components.recipes.steps import StepGraph
 from halab.components.variant import Membership, Service
-from halab.status.script import sections
+from halab.status.polling.script import sections
 
 _SCRIPT = Path(__file__).with_name("gather.sh")
 #: The units of the resources whose agent has no parameter `unit`.

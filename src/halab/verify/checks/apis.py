@@ -7,8 +7,8 @@ import secrets as random
 from collections.abc import Mapping, Sequence
 
 from halab.components import services
-from halab.components.parts import Listener
-from halab.components.topology import Node
+from halab.components.model.topology import Node
+from halab.components.recipes.parts import Listener
 from halab.components.variant import Service
 from halab.verify.client import get_token, member_token
 from halab.verify.context import Context

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 
 from halab.components.cluster.fencing import devices, key_file, targets
-from halab.components.topology import Cluster
+from halab.components.model.topology import Cluster
 from halab.verify.context import Context, converging
 from halab.verify.report import Finding, all_of
 

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pymysql
 
+from halab import debug
 from halab.components.services import galera
 from halab.components.variant import Service
 from halab.screen.text import counted
@@ -101,6 +102,7 @@ def _writer(context: Context) -> str:
             cursor.execute("SELECT @@wsrep_node_name")
             return str(cursor.fetchall()[0][0])
     except pymysql.Error:
+        debug.handled()
         return ""
 
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import secrets as random
-from contextlib import suppress
 
 import amqp  # type: ignore[import-untyped]
 
+from halab import debug
 from halab.components.services import cloud, messaging
 from halab.components.services.openstack import GLANCE, TROVE
 from halab.components.variant import Service
@@ -32,6 +32,7 @@ def _deaf(context: Context) -> list[str]:
                     queue = connection.channel().queue_declare(f"{topic}.{node.ip}", passive=True)
                     listens = queue.consumer_count > 0
                 except amqp.NotFound:
+                    debug.handled()
                     listens = False
                 if not listens:
                     found.append(f"{node.name}: its {name} does not consume its queue")
@@ -49,7 +50,7 @@ async def workers(context: Context) -> list[Finding]:
         problems[:] = await aside(lambda: _deaf(context))
         return not problems
 
-    with suppress(Refused):
+    with debug.ignoring(Refused):
         await until(listening, "trove's workers", _TASK)
     names = ", ".join(node.name for node in nodes)
     return [all_of("trove: a task manager and a conductor on every node", problems, f"listening on {names}")]

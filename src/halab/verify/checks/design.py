@@ -9,7 +9,7 @@ from halab.verify.report import Finding
 
 async def design(context: Context) -> list[Finding]:
     """The known limitations of the architecture and the kind of node."""
-    found = limits(context.topology, containers=context.containers)
+    found = limits(context.topology, context.kind)
     return [Finding(one.name, True, one.text, by_design=one.source) for one in found]
 
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 from ipaddress import IPv4Address
 
+from halab import debug
+from halab.components.model.topology import Node
 from halab.components.services import egress, gateway
-from halab.components.topology import Node
 from halab.components.variant import Service
 from halab.verify.context import Context, script
 from halab.verify.report import Finding, all_of
@@ -23,6 +24,7 @@ async def _open(address: IPv4Address, port: int, gate: asyncio.Semaphore, limit:
         try:
             _, writer = await asyncio.wait_for(asyncio.open_connection(str(address), port), limit)
         except (TimeoutError, OSError):
+            debug.handled()
             return False
         writer.close()
         return True
@@ -43,7 +45,7 @@ async def ports(context: Context) -> list[Finding]:
     """From the outer network exactly the declared ports answer."""
     found: list[Finding] = []
     asked = sorted(set(range(1, 1025)) | await _listening(context) | set(gateway.ports(context.topology)))
-    gate, limit = asyncio.Semaphore(_AT_ONCE), _OF_CONTAINERS if context.containers else _TIMEOUT
+    gate, limit = asyncio.Semaphore(_AT_ONCE), _TIMEOUT if context.kind.has_own_kernel else _OF_CONTAINERS
     for node in context.topology.running(Service.GATEWAY):
         answers = await asyncio.gather(*(_open(_outside(node), port, gate, limit) for port in asked))
         seen = {port for port, answered in zip(asked, answers, strict=True) if answered}

@@ -9,8 +9,8 @@ import asyncio
 from collections.abc import Iterable
 from pathlib import Path
 
+from halab.components.model.topology import Node
 from halab.components.services.openstack import BODY_LIMIT, apis
-from halab.components.topology import Node
 from halab.components.variant import Service
 from halab.components.variant.own import OPENSTACK, Setting
 from halab.verify.context import Context, script

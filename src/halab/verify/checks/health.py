@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
 
+from halab.debug import ignoring
 from halab.status.advice import next_command
 from halab.status.model import Reason
 from halab.verify.client import Rejected
@@ -18,7 +18,7 @@ HEALTHY = "health: every node, member and backend is healthy"
 async def _first_login(context: Context) -> None:
     """The health model logs in too, and must not repeat a rejected login. It waits for the first, unless that hangs."""
     await asyncio.sleep(0)
-    with suppress(TimeoutError):
+    with ignoring(TimeoutError):
         async with asyncio.timeout(context.lag / 2), context.logins.first:
             pass
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets as random
 from typing import Any
 
+from halab import debug
 from halab.components.services import cloud, gateway, nova_novncproxy, openstack, provider
 from halab.components.variant import Service
 from halab.verify import volumes
@@ -52,6 +53,7 @@ async def says(context: Context, address: str, path: str) -> str:
     try:
         answer = await context.http("GET", address, 80, path)
     except OSError:
+        debug.handled()
         return ""
     return answer.body.decode().strip() if answer.status == 200 else ""
 

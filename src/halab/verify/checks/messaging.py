@@ -7,8 +7,9 @@ import secrets as random
 
 import amqp  # type: ignore[import-untyped]
 
+from halab import debug
+from halab.components.model.topology import Node
 from halab.components.services.messaging import PORT
-from halab.components.topology import Node
 from halab.components.variant import Service
 from halab.verify.context import Context, aside, converging
 from halab.verify.report import Finding, all_of
@@ -53,6 +54,7 @@ def _round(nodes: tuple[Node, ...], password: str) -> list[str]:
                     amqp.Message(body, delivery_mode=2), exchange="", routing_key=queue, timeout=_CONFIRM
                 )
             except TimeoutError:
+                debug.handled()
                 # A member with an alarm reads nothing more from a publisher, not even a request to close.
                 connections.pop(index).collect()
                 return [*problems, f"{node.name} did not confirm a message within {_CONFIRM} s"]

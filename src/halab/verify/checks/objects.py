@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import asyncio
 import hashlib
 import secrets as random
 
 from halab.components.services import swift, swift_storage
 from halab.components.services.swift import SWIFT
 from halab.components.variant import Service
+from halab.host.waiting import Wait
 from halab.verify.client import admin
 from halab.verify.context import Context, script
 from halab.verify.report import Finding
@@ -31,11 +31,10 @@ async def _copies(context: Context, path: str, want: str) -> tuple[list[str], li
 
 async def _settled(context: Context, path: str, want: str) -> tuple[list[str], list[str]]:
     """Like `_copies`, but waits until all copies are there or the time is up."""
-    deadline = asyncio.get_running_loop().time() + _LATE
+    wait = Wait(f"all copies of {path}", _LATE, interval=2)
     while len((seen := await _copies(context, path, want))[0]) < swift.COPIES:
-        if asyncio.get_running_loop().time() > deadline:
+        if not await wait.again_async(seen):
             break
-        await asyncio.sleep(2)
     return seen
 
 

@@ -7,8 +7,8 @@ import secrets as random
 from typing import Any
 from urllib.parse import urlsplit
 
+from halab.components.model.topology import Topology
 from halab.components.services.openstack import HEAT
-from halab.components.topology import Topology
 from halab.components.variant import Service
 from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context

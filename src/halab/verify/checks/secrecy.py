@@ -6,7 +6,7 @@ import asyncio
 import base64
 from pathlib import Path
 
-from halab.components.secrets import KEYS, NAMED
+from halab.components.model.secrets import KEYS, NAMED
 from halab.verify.context import Context
 from halab.verify.report import Finding, all_of
 

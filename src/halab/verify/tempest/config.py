@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from halab.backend.kinds import NodeKind
+from halab.components.model.topology import Topology
 from halab.components.services import cinder_volume, cloud, openstack, rbd
-from halab.components.topology import Topology
 from halab.components.variant import Service
-from halab.stack.account import Login
+from halab.stack.connection.account import Login
 
 #: The files that run.sh puts into the tree's /run.
 CA, DISK = "ca.pem", "guest.raw"
@@ -100,9 +101,9 @@ def _of_volumes(topology: Topology) -> dict[str, dict[str, str]]:
     }
 
 
-def config(topology: Topology, account: Login, seen: Observed, *, emulated: bool) -> str:
+def config(topology: Topology, account: Login, seen: Observed, kind: NodeKind) -> str:
     """It contains the account's password. On emulated nodes a request takes minutes, and a boot many more."""
-    answer, build = ("600", "1800") if emulated else ("180", "300")
+    answer, build = kind.paced(("180", "300"), emulated=("600", "1800"))
     sections: dict[str, dict[str, str]] = {
         "DEFAULT": {"debug": "false", "log_file": "/run/tempest.log", "resource_name_prefix": seen.prefix},
         "auth": {

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.components.variant import Service
 from halab.screen.text import counted
 from halab.verify.report import Finding, Status, TempestResult

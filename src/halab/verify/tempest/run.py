@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from halab import children
+from halab import children, debug
 from halab.components.services import cloud
 from halab.components.services.openstack import GLANCE, NEUTRON, NOVA
 from halab.components.services.swift import SWIFT
@@ -110,7 +110,7 @@ class Run:
         """Fills `results`, and returns the exit code."""
         context, topology = self.context, self.context.topology
         async with self._process(given) as (process, send, answers):
-            send(config.config(topology, context.account, seen, emulated=context.emulated) + ".")
+            send(config.config(topology, context.account, seen, context.kind) + ".")
             if not (listed := await answers.readline()):
                 raise Refused(f"tempest exited with {await process.wait()} before it had listed its tests")
             reasons = exclusions(topology, serving=bool(seen.url))
@@ -134,7 +134,7 @@ class Run:
         shutil.copyfile(_HERE / "runner.py", given / "runner.py")
         (given / "hosts").write_text(config.hosts(self.context.topology))
         # Tests mostly wait for the cloud. Emulated nodes are busy with two tests already.
-        concurrency = 2 if self.context.emulated else min(2 * len(os.sched_getaffinity(0)), 6)
+        concurrency = self.context.kind.paced(min(2 * len(os.sched_getaffinity(0)), 6), emulated=2)
         values = {"IMAGES": SOURCES, "TREE": self.tree, "ROOT": root, "GIVEN": given, "LOG": self.log}
         environment = children.environment(CONCURRENCY=str(concurrency), **{k: str(v) for k, v in values.items()})
         pipe = asyncio.subprocess.PIPE
@@ -162,6 +162,7 @@ async def _serving(context: Context, folder: Path) -> AsyncIterator[str]:
     try:
         server = await asyncio.start_server(partial(_answer, image.read_bytes()), address, 80)
     except OSError:
+        debug.handled()
         yield ""
         return
     async with server:
@@ -175,6 +176,6 @@ async def _answer(content: bytes, request: asyncio.StreamReader, response: async
         response.write(b"" if head.startswith(b"HEAD") else content)
         await response.drain()
     except (OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
-        pass  # the client has gone
+        debug.handled()  # the client has gone
     finally:
         response.close()

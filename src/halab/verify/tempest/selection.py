@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from halab.components.topology import Topology
+from halab.components.model.topology import Topology
 from halab.components.variant import Service
 from halab.components.variant.problems import did_you_mean, shown
 from halab.errors import RefusedError

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import selectors
 import signal
@@ -11,6 +10,7 @@ import time
 from collections.abc import Mapping
 
 from halab import children
+from halab.debug import ignoring
 from halab.embedded.providers.command.output import Capture
 from halab.provider import Call, ProviderError
 
@@ -70,7 +70,7 @@ def _pump(call: Call, process: subprocess.Popen[bytes], capture: Capture, deadli
             if ended is not None and time.monotonic() > ended + DRAIN:
                 break
         while True:
-            with contextlib.suppress(subprocess.TimeoutExpired):
+            with ignoring(subprocess.TimeoutExpired):
                 process.wait(POLL)
                 return
             _stop_at(call, deadline)
@@ -85,7 +85,7 @@ def _stop_at(call: Call, deadline: float | None) -> None:
 
 def _end(process: subprocess.Popen[bytes]) -> None:
     for sign in (signal.SIGTERM, signal.SIGKILL):
-        with contextlib.suppress(ProcessLookupError):
+        with ignoring(ProcessLookupError):
             os.killpg(process.pid, sign)
-        with contextlib.suppress(subprocess.TimeoutExpired):
+        with ignoring(subprocess.TimeoutExpired):
             process.wait(GRACE)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import hashlib
 import shlex
 from collections.abc import Mapping
@@ -11,6 +10,7 @@ from pathlib import Path
 
 import asyncssh
 
+from halab.debug import ignoring
 from halab.embedded.providers.command.output import Capture
 
 OPENING = 60.0
@@ -74,7 +74,7 @@ class Session(asyncssh.SSHClientSession[bytes]):
     async def finished(self) -> None:
         """Returns when the command has ended and its output is here."""
         await self.exited.wait()
-        with contextlib.suppress(TimeoutError):
+        with ignoring(TimeoutError):
             async with asyncio.timeout(DRAIN):
                 await self.ended.wait()
 
@@ -116,7 +116,7 @@ async def start(
         return channel, session
     except asyncio.CancelledError:
         if opened.is_set():
-            with contextlib.suppress(asyncssh.Error, OSError, TimeoutError):
+            with ignoring(asyncssh.Error, OSError, TimeoutError):
                 async with asyncio.timeout(ENDING):
                     channel, _session = await starting
                 await end(connection, channel, session)
@@ -134,7 +134,7 @@ async def end(
     connection: asyncssh.SSHClientConnection, channel: asyncssh.SSHClientChannel[bytes], session: Session
 ) -> None:
     """End the remote session's processes."""
-    with contextlib.suppress(asyncssh.Error, OSError, TimeoutError):
+    with ignoring(asyncssh.Error, OSError, TimeoutError):
         async with asyncio.timeout(ENDING):
             await session.announced.wait()
             if session.leader is not None:

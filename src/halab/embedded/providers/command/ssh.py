@@ -15,11 +15,13 @@ from typing import Any, TypeVar
 
 import asyncssh
 
-from halab.embedded.providers.command.connections import Attempt, Connections, words
+from halab import debug
 from halab.embedded.providers.command.endpoint import Endpoint, Patience
+from halab.embedded.providers.command.login import Attempt, words
 from halab.embedded.providers.command.output import Capture
-from halab.embedded.providers.command.session import ENDING, end, session_guard, start
+from halab.embedded.providers.command.session import ENDING, Session, end, session_guard, start
 from halab.provider import Call, ProviderError
+from halab.transport.ssh_pool import Link, Pool
 
 IDLE = 60.0
 CLOSING = 60.0
@@ -33,7 +35,7 @@ class Ssh:
 
     def __init__(self, idle: float = IDLE) -> None:
         asyncssh.set_log_level(logging.WARNING)  # it logs commands and environments at INFO
-        self._connections = Connections(idle)
+        self._pool = Pool(idle)
         self._start = threading.Lock()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._thread: threading.Thread | None = None
@@ -92,32 +94,42 @@ class Ssh:
         self, attempt: Attempt, command: str, capture: Capture, stdin: bytes, environment: Mapping[str, str]
     ) -> int:
         while True:
-            async with self._connections.use(attempt) as (link, reused), link.sessions:
-                opened = await start(link.connection, command, capture, environment, reused=reused)
-                if opened is None:
-                    link.retired = True  # it went away while idle, and nothing was started on it
-                    attempt.connected = False
-                    continue
-                channel, session = opened
-                try:
-                    if stdin:
-                        channel.write(stdin)
-                    channel.write_eof()
-                    await session.finished()
-                except asyncio.CancelledError:
-                    await end(link.connection, channel, session)
-                    raise
-                except (asyncssh.Error, OSError):
-                    await session.finished()  # it ended without reading its input
-                finally:
-                    channel.close()
-                if session.status is None:
-                    raise ProviderError(f"ssh {attempt.endpoint}: the connection was lost while the command ran")
-                return session.status
+            link, is_reused = await attempt.log_in(self._pool)
+            try:
+                async with link.sessions:
+                    opened = await start(link.connection, command, capture, environment, reused=is_reused)
+                    if opened is not None:
+                        return await _finish(attempt, link, *opened, stdin)
+                link.retire()  # It went away while idle, and nothing was started on it.
+                attempt.connected = False
+            finally:
+                self._pool.release(link)
 
     async def _close_all(self) -> None:
-        await self._connections.close()
+        await self._pool.close()
         await asyncio.get_running_loop().shutdown_default_executor()
+
+
+async def _finish(
+    attempt: Attempt, link: Link, channel: asyncssh.SSHClientChannel[bytes], session: Session, stdin: bytes
+) -> int:
+    """Give a started command its input, and return its exit status."""
+    try:
+        if stdin:
+            channel.write(stdin)
+        channel.write_eof()
+        await session.finished()
+    except asyncio.CancelledError:
+        await end(link.connection, channel, session)
+        raise
+    except (asyncssh.Error, OSError):
+        debug.handled()
+        await session.finished()  # It ended without reading its input.
+    finally:
+        channel.close()
+    if session.status is None:
+        raise ProviderError(f"ssh {attempt.endpoint}: the connection was lost while the command ran")
+    return session.status
 
 
 async def _bounded(attempt: Attempt, coroutine: Coroutine[Any, Any, T]) -> T:

@@ -6,6 +6,7 @@ from typing import Any, ClassVar
 
 from lxml import etree
 
+from halab import debug
 from halab.embedded.providers.libvirt.domain_live import live, machines, paused, set_paused
 from halab.embedded.providers.libvirt.domain_xml import VolumeRef, command_line, domain_xml, seed_disk
 from halab.embedded.providers.libvirt.host import Host, api, define, find, gone, said
@@ -156,9 +157,9 @@ def switch_off(domain: Any) -> None:
     try:
         if domain.OSType() == "exe":
             domain.sendProcessSignal(1, libvirt.VIR_DOMAIN_PROCESS_SIGNAL_KILL)
-            wait_for(lambda: not domain.isActive(), 2.0)
+            wait_for(lambda: not domain.isActive(), 2.0, awaited=f"{domain.name()} to be off")
     except libvirt.libvirtError:
-        pass  # it has ended already
+        debug.handled()  # it has ended already
     try:
         domain.destroy()
     except libvirt.libvirtError:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import importlib
 import re
 import threading
@@ -11,6 +10,7 @@ from collections import defaultdict
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from halab import debug
 from halab.embedded.providers.libvirt import ssh
 from halab.provider import Call, ProviderError
 
@@ -61,7 +61,7 @@ class Host:
         with self._lock:
             connection, self._connection = self._connection, None
         if connection is not None:
-            with contextlib.suppress(api().libvirtError):  # the daemon may be gone, the connection with it
+            with debug.ignoring(api().libvirtError):  # the daemon may be gone, the connection with it
                 connection.close()
 
     def pool_lock(self, pool: str) -> threading.RLock:
@@ -135,6 +135,7 @@ def alive(connection: Any) -> bool:
     try:
         return bool(connection.isAlive())
     except api().libvirtError:
+        debug.handled()
         return False
 
 

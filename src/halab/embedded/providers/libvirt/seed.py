@@ -10,6 +10,7 @@ from typing import Any, ClassVar
 import pycdlib
 from pycdlib.pycdlibexception import PyCdlibException
 
+from halab import debug
 from halab.embedded.providers.libvirt.host import Host, api, find
 from halab.embedded.providers.libvirt.upload import upload
 from halab.embedded.providers.libvirt.volume import delete_volume, new_volume, present, volume_xml
@@ -75,6 +76,7 @@ def seed_texts(host: Host, volume: Any) -> Props:
     try:
         return seed_files(_download(host, volume))
     except ProviderError:
+        debug.handled()
         return {key: "" for key, _, _ in FILES}
 
 

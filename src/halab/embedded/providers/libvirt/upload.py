@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import os
 import socket
@@ -12,6 +11,7 @@ from collections.abc import Iterator
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
+from halab import debug
 from halab.embedded.providers.libvirt.host import Host, api
 from halab.provider import Call, ProviderError
 
@@ -63,6 +63,7 @@ def _copied(host: Host, call: Call, pool: Any, volume: Any, source: int, size: i
     try:
         target = os.open(seen, os.O_WRONLY | os.O_CLOEXEC | os.O_NOFOLLOW)
     except OSError:
+        debug.handled()
         return False
     try:
         empty = os.fstat(target)
@@ -89,6 +90,7 @@ def daemon_view(uri: str, path: str) -> str | None:
             peer.connect(address)
             credentials = peer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
     except OSError:
+        debug.handled()
         return None
     pid: int = struct.unpack("3i", credentials)[0]
     return f"/proc/{pid}/root{path}" if pid > 0 else None
@@ -151,6 +153,6 @@ def _streamed(host: Host, volume: Any, source: int, size: int, watch: Watch) -> 
         stream.sparseSendAll(data, section, skip, None)
         stream.finish()
     except BaseException:
-        with contextlib.suppress(libvirt.libvirtError):  # sendAll may have aborted it already
+        with debug.ignoring(libvirt.libvirtError):  # sendAll may have aborted it already
             stream.abort()
         raise

@@ -1,0 +1,5 @@
+"""`components.parts`, as copies of the `__main__.py` of halab 0.1.0 and 0.2.0 import it."""
+
+from halab.components.recipes.parts import endpoints
+
+__all__ = ["endpoints"]

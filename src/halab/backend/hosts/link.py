@@ -1,0 +1,53 @@
+"""A lasting connection to a lab host's libvirtd, for polls that must not wait again and again for an absent host."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from concurrent.futures import Future
+from functools import cache
+from typing import Any, TypeVar
+
+from halab import children, debug
+from halab.embedded.providers.libvirt.host import Host, api
+from halab.provider import ProviderError
+
+_T = TypeVar("_T")
+#: Seconds for an answer, the login included.
+_TIMEOUT = 20.0
+
+
+class Link:
+    def __init__(self, uri: str) -> None:
+        self._host = Host(uri)
+        self._retry: Future[Any] | None = None
+
+    def read(self, request: Callable[[Any], _T]) -> _T | None:
+        """None if the host does not answer. From then on it is retried in the background, and None comes at once."""
+        if self._retry is not None:
+            if not self._retry.done():
+                return None
+            if self._retry.exception():
+                self._retry = children.in_thread(lambda: self._ask(request))
+                return None
+        attempt = children.in_thread(lambda: self._ask(request))
+        try:
+            answer = attempt.result(_TIMEOUT)
+        except (TimeoutError, ProviderError, api().libvirtError):
+            debug.handled()
+            self._retry = attempt
+            return None
+        self._retry = None
+        return answer
+
+    def _ask(self, request: Callable[[Any], _T]) -> _T:
+        """Only a failed request reveals that an idle connection has ended."""
+        try:
+            return request(self._host.connection())
+        except api().libvirtError:
+            debug.handled()
+            return request(self._host.connection())
+
+
+@cache
+def to(uri: str) -> Link:
+    return Link(uri)

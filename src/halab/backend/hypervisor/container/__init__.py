@@ -1,0 +1,46 @@
+"""The programs that start a container of libvirt's LXC driver, and whether this host can run them."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import sys
+from functools import cache
+from pathlib import Path
+
+from halab import children
+from halab.backend.hypervisor.paths import Paths
+
+_HERE = Path(__file__).parent
+_EMULATORS = ("/usr/lib/libvirt/libvirt_lxc", "/usr/libexec/libvirt_lxc")
+#: What libvirt starts no container without, as /proc/cgroups names it.
+_CONTROLLERS = ("memory", "devices", "cpuacct")
+
+
+def emulator() -> str:
+    """libvirt's program that serves a container, "" where the driver is not installed."""
+    return next(filter(os.path.exists, _EMULATORS), "")
+
+
+def programs(paths: Paths) -> dict[str, bytes]:
+    """What is copied to /etc/libvirt, by name: a fenced node starts again whatever became of the checkout."""
+    settings = {"HALAB_ROOT": paths.root, "PYTHON": sys.executable, "EMULATOR": emulator() or _EMULATORS[0]}
+    text = "".join(f"{name}={shlex.quote(os.path.realpath(str(path)))}\n" for name, path in settings.items())
+    names = ("start.sh", "init.sh", "mount-shared.sh", "cpuset.sh", "idmap.py", "cgroup2.py")
+    return {"settings": text.encode(), **{name: (_HERE / name).read_bytes() for name in names}}
+
+
+@cache
+def lacking(images: Path, state: Path) -> str:
+    """Why no container could run with its image and its own files in these existing folders, "" if one could."""
+    if os.geteuid() != 0:
+        return "not root"
+    if not Path("/dev/fuse").exists():
+        return "no /dev/fuse"
+    groups = (line.split() for line in Path("/proc/cgroups").read_text().splitlines()[1:])
+    if off := [name for name, *_, enabled in groups if enabled == "0" and name in _CONTROLLERS]:
+        return f"the kernel has no cgroup {off[0]}"
+    if not any(os.access(folder, os.W_OK) for folder in ("/sys/fs/cgroup", "/sys/fs/cgroup/memory")):
+        return "/sys/fs/cgroup is read-only"
+    done = children.ask(["unshare", "--mount", "sh", _HERE / "trial.sh", sys.executable, images, state])
+    return (done.stderr.strip().splitlines() or ["a container's mounts fail"])[0] if done.returncode else ""

@@ -1,0 +1,1 @@
+"""Decides which operations a program's resources need, and in which order."""

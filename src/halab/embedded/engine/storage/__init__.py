@@ -1,0 +1,1 @@
+"""A stack's state on disk: the checkpoint, its encryption, its journal and its lock."""

@@ -1,0 +1,1 @@
+"""Figures computed from a scenario's history: outages, seconds of lost service, stale reads, CPU pressure. Pure."""

@@ -1,0 +1,108 @@
+"""Reads the files that a stack names, for the commands that plan a change."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+
+from halab.components.model.topology import Topology
+from halab.components.own import review
+from halab.components.own.paths import Written
+from halab.components.own.programs import PROJECTS
+from halab.components.own.steps import RECIPE
+from halab.components.plan import plan
+from halab.components.variant import RoleSpec
+from halab.components.variant.own import Bundle, Contents
+from halab.components.variant.problems import shown
+from halab.errors import RefusedError
+from halab.overlay import bundles, wheels
+from halab.overlay.bundles import Entry, InputError
+
+#: In a bundle of packages: the file with the names to download.
+NAMES = "names"
+#: A node names the copy of a file after its whole path.
+_LONGEST_PATH = 250
+
+
+def read(topology: Topology, project: Path, roles: tuple[str, ...]) -> Contents:
+    """`roles`: those that have had changes before. Raises RefusedError."""
+    if refusals := review.refusals(topology):
+        raise RefusedError("\n".join(refusals))
+    # An installed halab generates its project, with a link to the user's stacks/.
+    base = (project / "stacks").readlink().parent if (project / "shipped").is_symlink() else project
+    found = [bundle for spec in topology.stack.roles for bundle in _of_role(topology, spec, base)]
+    contents = Contents(tuple(sorted([*found, *_code(topology, base)])), roles)
+    steps = plan(replace(topology, stack=replace(topology.stack, contents=contents))).steps
+    changed = {str(topology.node(step.node).role) for step in steps if step.recipe is RECIPE}
+    return replace(contents, roles=tuple(sorted(changed)))
+
+
+@contextmanager
+def _named(key: str, value: str, base: Path) -> Iterator[Path]:
+    try:
+        yield Path(os.path.normpath(base / os.path.expanduser(value)))
+    except InputError as error:
+        raise RefusedError(f"{key}: {shown(value, 200)}: {error}") from None
+    except OSError as error:
+        seen = f"{error.filename}: {error.strerror}"
+        raise RefusedError(f"{key}: {shown(value, 200)}: {seen}; a relative path starts at {base}") from None
+
+
+def _code(topology: Topology, base: Path) -> Iterator[Bundle]:
+    running = {service.partition("-")[0] for spec in topology.stack.roles for service in spec.services}
+    for value in topology.stack.code:
+        with _named("code", value, base) as path:
+            wheels.check(path)
+    given: dict[str, str] = {}
+    for value in topology.stack.code:
+        with _named("code", value, base) as path:
+            name = (bundle := wheels.bundle(path)).key.removeprefix("code.")
+            if name in PROJECTS - running:
+                raise InputError(f"no role runs {name}")
+            if given.setdefault(name, value) != value:
+                raise InputError(f"{shown(given[name], 200)} is {name} too; only one version can run")
+        yield bundle
+
+
+def _of_role(topology: Topology, spec: RoleSpec, base: Path) -> Iterator[Bundle]:
+    if spec.packages:
+        key, files = f"roles.{spec.role}.packages", [value for value in spec.packages if value.endswith(".deb")]
+        entries = {NAMES: Entry(" ".join(value for value in spec.packages if value not in files).encode())}
+        for index, value in enumerate(files):
+            with _named(key, value, base) as path:
+                if not (content := bundles.content(path)).startswith(b"!<arch>\ndebian-binary"):
+                    raise InputError("a Debian package is needed")
+            entries[f"{index}.deb"] = Entry(content)
+        yield Bundle(key, bundles.pack(entries))
+    if spec.files:
+        with _named(key := f"roles.{spec.role}.files", spec.files, base) as path:
+            entries = bundles.read(path, bundles.walk(path, (".git", ".DS_Store")))
+            _check_tree(topology, spec, [f"/{name}" for name in entries])
+        yield Bundle(key, bundles.pack(entries))
+    if spec.script:
+        with _named(key := f"roles.{spec.role}.script", spec.script, base) as path:
+            script = _script(bundles.content(path))
+        yield Bundle(key, bundles.pack({"script": Entry(script, 0o755)}))
+
+
+def _check_tree(topology: Topology, spec: RoleSpec, paths: list[str]) -> None:
+    written = Written.on(topology, spec.role)
+    for path in paths:
+        if path in written:
+            raise InputError(f"halab writes {path} itself; {written.advice(path)}")
+        if re.match("/(dev|proc|run|sys|tmp)/", path):
+            raise InputError(f"{shown(path, 200)} would not outlast a reboot; write it in the role's script")
+        if not path.isprintable() or len(os.fsencode(path)) > _LONGEST_PATH:
+            raise InputError(f"{shown(path)}: a path of at most {_LONGEST_PATH} printable characters is needed")
+
+
+def _script(content: bytes) -> bytes:
+    """Accepts a script as Windows saves it. Without a first line #! it is for bash, and stops at an error."""
+    if b"\0" in content:
+        raise InputError("a text in UTF-8 is needed")
+    text = content.removeprefix(b"\xef\xbb\xbf").replace(b"\r\n", b"\n")
+    return text if text.startswith(b"#!") else b"#!/bin/bash -e\n" + text

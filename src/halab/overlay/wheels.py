@@ -1,0 +1,124 @@
+"""From a checkout or a wheel to a bundle of code. Nodes have no pip, so the host builds, in a copy of the checkout."""
+
+from __future__ import annotations
+
+import io
+import json
+import os
+import re
+import sys
+import tempfile
+import zipfile
+import zlib
+from dataclasses import astuple
+from pathlib import Path
+
+from halab import children
+from halab.components.variant.own import Bundle
+from halab.overlay import bundles
+from halab.overlay.bundles import Entries, Entry, InputError
+
+_SKIPPED = frozenset({".git", ".tox", ".venv", "venv", ".eggs", ".stestr", "__pycache__", "node_modules"})
+_GENERATED = re.compile(r"(build|dist|\.\w+_cache)/|.*\.egg-info/|.*(\.pyc|\.sw[op]|~)$")
+_MIGRATION = re.compile(r"(?!.*/tests/).*(migrat|alembic)[^/]*/")
+_BUILD_TIMEOUT = 900
+
+
+def check(path: Path) -> None:
+    """Raises InputError or OSError, without building anything."""
+    path.stat()
+    if not (path.suffix == ".whl" or any((path / name).is_file() for name in ("pyproject.toml", "setup.py"))):
+        raise InputError("a .whl file, or a folder with pyproject.toml or setup.py, is needed")
+
+
+def bundle(path: Path) -> Bundle:
+    """Raises InputError or OSError."""
+    source = _source(path) if path.is_dir() else {"": Entry(bundles.content(path))}
+    digest = bundles.digest(source)
+    if not (bundles.cached(digest) and bundles.cached(f"{digest}.json")):
+        entries = _built(path, source) if path.is_dir() else _unzipped(source[""].content)
+        names = [found[1] for name in entries if (found := re.fullmatch(r"([^/-]+)-[^/]+\.dist-info/METADATA", name))]
+        if len(names) != 1:
+            raise InputError("a wheel with exactly one .dist-info/METADATA is needed")
+        migrations = bundles.digest({name: entry for name, entry in entries.items() if _MIGRATION.match(name)})
+        made = Bundle(f"code.{re.sub(r'[^a-z0-9]+', '-', names[0].lower())}", bundles.pack(entries, digest), migrations)
+        bundles.store(f"{digest}.json", json.dumps(astuple(made)).encode())
+    return Bundle(*json.loads(bundles.path(f"{digest}.json").read_text()))
+
+
+def _source(folder: Path) -> Entries:
+    """Uncommitted and new files count; those that git ignores do not."""
+    asked = ("ls-files", "-z", "--cached", "--others", "--exclude-standard")
+    if (folder / ".git").exists() and not (listed := children.git(folder, *asked)).returncode:
+        names = iter([name for name in listed.stdout.split("\0") if os.path.isfile(f"{folder}/{name}")])
+    else:
+        names = bundles.walk(folder, _SKIPPED)
+    return bundles.read(folder, (name for name in names if not _GENERATED.match(name)))
+
+
+def _unzipped(wheel: bytes) -> dict[str, Entry]:
+    """The files that belong on Python's path. A wheel's scripts and data files are left out."""
+    try:
+        with zipfile.ZipFile(io.BytesIO(wheel)) as archive:
+            members = {re.sub(r"^[^/]+\.data/(pure|plat)lib/", "", info.filename): info for info in archive.infolist()}
+            if any(name.startswith("/") or ".." in name.split("/") for name in members):
+                raise InputError("a path in the wheel leads out of its folder")
+            if sum(info.file_size for info in members.values()) > bundles.MOST_MIB << 20:
+                raise InputError(f"at most {bundles.MOST_MIB} MiB are allowed")
+            return {
+                name: Entry(archive.read(info), 0o755 if info.external_attr >> 16 & 0o100 else 0o644)
+                for name, info in members.items()
+                if not info.is_dir() and not re.match(r"[^/]+\.data/", name)
+            }
+    except (zipfile.BadZipFile, zlib.error) as error:
+        raise InputError(f"an intact wheel is needed ({error})") from None
+
+
+def _built(folder: Path, source: Entries) -> Entries:
+    """The last build is reused if only files have changed that it copied as they were."""
+    last = "build-" + bundles.digest({name: Entry(b"") for name in source})
+
+    def rest(copied: dict[str, str]) -> str:
+        return "wheel-" + bundles.digest({name: Entry(b"") if name in copied else source[name] for name in source})
+
+    copied = json.loads(bundles.path(last).read_text()) if bundles.cached(last) else {}
+    if not bundles.cached(rest(copied)):
+        entries = _unzipped(wheel := _build(folder, source))
+        places = {name: name.removeprefix("src/") for name in source}
+        copied = {name: place for name, place in places.items() if entries.get(place) == source[name]}
+        bundles.store(rest(copied), wheel)
+        bundles.store(last, json.dumps(copied).encode())
+    return _unzipped(bundles.path(rest(copied)).read_bytes()) | {place: source[name] for name, place in copied.items()}
+
+
+def _version(folder: Path, source: Entries) -> str:
+    """The copy has no git history, from which pbr and setuptools-scm would take the version."""
+    stated = re.search(rb"^Version: (\S+)", source.get("PKG-INFO", Entry(b"")).content, re.MULTILINE)
+    asked = ("describe", "--tags", "--abbrev=0", "--match=[0-9]*", "--exclude=*-*")
+    tag = children.git(folder, *asked).stdout.strip() if (folder / ".git").exists() else ""
+    # Without either, a version that satisfies every requirement.
+    return os.environ.get("PBR_VERSION") or tag or (stated[1].decode() if stated else "999.0.0")
+
+
+def _build(folder: Path, source: Entries) -> bytes:
+    with tempfile.TemporaryDirectory() as scratch:
+        copy, out = Path(scratch, "source"), Path(scratch, "out")
+        # Without git, pbr would leave out the files that are not modules, such as migrations.
+        manifest = Entry(b"global-include *\n" + source.get("MANIFEST.in", Entry(b"")).content)
+        for name, entry in {**source, "MANIFEST.in": manifest}.items():
+            (file := copy / name).parent.mkdir(parents=True, exist_ok=True)
+            if entry.is_link:
+                file.symlink_to(os.fsdecode(entry.content))
+            else:
+                file.write_bytes(entry.content)
+                file.chmod(entry.mode)
+        version = _version(folder, source)
+        variables = children.environment(PBR_VERSION=version, SETUPTOOLS_SCM_PRETEND_VERSION=version)
+        pip = ("-m", "pip", "wheel", "--no-deps", "--use-pep517", "--ignore-requires-python")
+        done = children.ask(["timeout", str(_BUILD_TIMEOUT), sys.executable, *pip, "-w", out, copy], env=variables)
+        if done.returncode:
+            bundles.store(log := f"build-{folder.name}.log", (done.stdout + done.stderr).encode())
+            raise InputError(
+                f"pip could not build a wheel of it (exit code {done.returncode}); see {bundles.path(log)}"
+            )
+        return next(out.glob("*.whl")).read_bytes()

@@ -1,0 +1,1 @@
+"""The files that a snapshot consists of: disk layers and RAM images of VMs, archives of containers."""

@@ -1,0 +1,182 @@
+"""One poll of a cloud: a script on each node, and the host's requests."""
+
+from __future__ import annotations
+
+import asyncio
+import ssl
+import time
+from collections.abc import Awaitable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from statistics import median_low
+
+from halab.backend.kinds import NodeKind
+from halab.components.model.topology import Node, Topology, Vip
+from halab.components.services import PARTS, galera, horizon, memcached, nova_novncproxy, rabbitmq, redis, swift_storage
+from halab.components.services.openstack import CHECK_PATH, HEAT, KEYSTONE, Api
+from halab.components.variant import Service
+from halab.stack.connection.remote import Remote, RemoteError
+from halab.stack.keys import Keys
+from halab.status.answers import CloudAnswer, NodeAnswer, Reply
+from halab.status.polling import brokers, clients
+from halab.status.polling.apis import AUTHENTICATED, Apis
+from halab.status.polling.script import script, sections
+
+#: Seconds for a request, and those added for each API backend: they share the host's processors.
+_REQUEST, _EACH_BACKEND = 3.0, 0.25
+#: How many times longer emulated nodes get.
+_EMULATED = 15
+#: A request gets at least this many times the duration of a typical node's last script.
+_SCRIPTS = 10
+#: Seconds that a node's script gets beyond a request, and those added for each node.
+_SCRIPT, _EACH_NODE = 5.0, 1.0
+#: Processor seconds that a poll costs for each node, about.
+_COST = 0.2
+_BROKERS = (Service.RABBITMQ, Service.TIEBREAKER)
+
+
+def request_timeout(topology: Topology, kind: NodeKind) -> float:
+    """Seconds after which a request counts as unanswered."""
+    backends = sum(len(topology.running(api.service)) for api in AUTHENTICATED)
+    return (_REQUEST + _EACH_BACKEND * backends) * kind.paced(1, emulated=_EMULATED)
+
+
+def gentle_spacing(cores: int) -> float:
+    """The spacing with which a poll takes a quarter of the host. Every node has an equal share of the processors, so
+    scripts on all nodes at once leave the APIs too little to answer in time."""
+    return 4 * _COST / cores
+
+
+def stretched(timeout: float, earlier: Iterable[NodeAnswer]) -> float:
+    """The timeout after a poll with these answers. On an overloaded host the usual one might never be enough."""
+    seconds = [answer.seconds for answer in earlier if not answer.problem and not answer.hung]
+    return min(max(timeout, _SCRIPTS * median_low(seconds or [0.0])), _EMULATED * timeout)
+
+
+@dataclass(frozen=True)
+class Poll:
+    """`vms`: libvirt's state of each node. `spacing`: seconds between the starts of two nodes' scripts.
+
+    A poll with a spacing is gentle, and sends no messages between RabbitMQ's members. `tls` trusts the stack's CA.
+    """
+
+    topology: Topology
+    remote: Remote
+    keys: Keys
+    tls: ssl.SSLContext
+    vms: Mapping[str, str]
+    timeout: float
+    spacing: float = 0.0
+
+    async def collect(self, apis: Apis) -> tuple[dict[str, NodeAnswer], CloudAnswer]:
+        """Every request has ended when this returns."""
+        nodes = [node for node in self.topology.nodes if self.vms.get(node.name) == "running"]
+        async with asyncio.TaskGroup() as group:
+            scripts = {node.name: group.create_task(self._script(node)) for node in self.topology.nodes}
+            vips = {
+                service: group.create_task(self._through_vip(service))
+                for vip in self.topology.vips
+                for service in vip.services
+            }
+            members = {
+                (service, node.name): group.create_task(self._reply(request))
+                for node in nodes
+                for service in node.services
+                if (request := self._request(service, node))
+            }
+
+            async def obstacle(api: Api) -> str:
+                if (await vips[Service.GALERA]).reason:
+                    return "the database's VIP does not answer"
+                if api is not KEYSTONE and (await vips[Service.KEYSTONE]).reason:
+                    return "keystone's VIP does not answer"
+                if api is HEAT:
+                    engines = [await scripts[node.name] for node in self.topology.running(Service.HEAT)]
+                    if not any(_runs(answer, "heat-engine") for answer in engines):
+                        return "no heat-engine runs"
+                return ""
+
+            group.create_task(apis.poll(obstacle))
+            publishes = [task for (service, _), task in members.items() if service in _BROKERS]
+            cut_off = group.create_task(self._cut_off(publishes))
+        replies = {(str(service), name): task.result() for (service, name), task in members.items()} | apis.replies
+        answers = {
+            name: replace(task.result(), replies={key[0]: reply for key, reply in replies.items() if key[1] == name})
+            for name, task in scripts.items()
+        }
+        through = {str(service): task.result() for service, task in vips.items()}
+        through |= {service: reply for service, reply in apis.through_vip.items() if not through[service].reason}
+        listed, stranded = frozenset(apis.listed), tuple(apis.stranded)
+        return answers, CloudAnswer(through, apis.reporting, listed, stranded, apis.endpoints, cut_off.result())
+
+    async def _cut_off(self, publishes: Sequence[Awaitable[Reply]]) -> Mapping[str, Reply]:
+        """Only among members that all answer: a new queue waits for one that is gone."""
+        hosts = {node.name: str(node.ip) for node in self.topology.voters(Service.RABBITMQ)}
+        answering = [reply for reply in await asyncio.gather(*publishes) if reply.reason is None]
+        if self.spacing or len(answering) < max(2, len(hosts)):
+            return {}
+        return await asyncio.to_thread(self._broker.cut_off, hosts)
+
+    @property
+    def _broker(self) -> brokers.Client:
+        return brokers.Client(rabbitmq.PORT, rabbitmq.USER, self.keys.secrets.value(rabbitmq.PASSWORD), self.timeout)
+
+    async def _script(self, node: Node) -> NodeAnswer:
+        await asyncio.sleep(self.spacing * self.topology.nodes.index(node))
+        vm, began = self.vms.get(node.name, "absent"), time.monotonic()
+        if vm == "unknown":
+            return NodeAnswer(vm, problem=f"its host {self.topology.placement[node.name]} does not answer")
+        if vm != "running":
+            return NodeAnswer(vm, problem=vm)
+        limit = self.timeout + _SCRIPT + _EACH_NODE * len(self.vms)
+        questions = script(self.topology, node, self.timeout, gently=bool(self.spacing))
+        try:
+            done = await self.remote.execute(node.name, questions, timeout=limit)
+        except RemoteError as error:
+            return NodeAnswer(vm, problem=str(error).removeprefix(f"{node.name}: "))
+        said = sections(done.stdout)
+        if done.status or "addresses" not in said:
+            return NodeAnswer(vm, problem=f"its status script exited with {done.status}")
+        return NodeAnswer(vm, said, seconds=time.monotonic() - began)
+
+    async def _reply(self, request: Awaitable[Reply]) -> Reply:
+        return await clients.within(self.timeout, request)
+
+    def _request(self, service: Service, node: Node) -> Awaitable[Reply] | None:
+        """The request to a member that needs no token, if the service has one."""
+        host, secret = str(node.ip), self.keys.secrets.value
+        match service:
+            case Service.GALERA:
+                return clients.galera_check(host, galera.CHECK_PORT)
+            case Service.RABBITMQ | Service.TIEBREAKER:
+                return asyncio.to_thread(self._broker.publish, host)
+            case Service.MEMCACHED:
+                return clients.memcached(host, memcached.PORT)
+            case Service.REDIS:
+                ports = (redis.PORT, redis.SENTINEL_PORT)
+                return clients.redis(host, *ports, secret(redis.PASSWORD), self.topology.stack.cloud)
+            case Service.GATEWAY:
+                named: list[Node | Vip] = [node, *self.topology.vips]
+                return clients.dns(host, 53, {f"{each.name}.{self.topology.domain}": str(each.ip) for each in named})
+            case Service.HORIZON:
+                headers = {"Host": self.topology.endpoint_host(service), "X-Forwarded-Proto": "https"}
+                return clients.page(host, horizon.HORIZON.port, horizon.LOGIN, headers)
+            case Service.CONSOLE:
+                return clients.page(host, nova_novncproxy.PORT, "/vnc_lite.html")
+            case Service.SWIFT_STORAGE:
+                return clients.page(host, swift_storage.PORTS["object"], CHECK_PATH)
+        return None
+
+    async def _through_vip(self, service: Service) -> Reply:
+        make = PARTS[service].listener
+        assert make is not None, "a service on a VIP has a listener"
+        host, listener = str(self.topology.vip(service).ip), make(self.topology)
+        if service is Service.GALERA:
+            ((user, secret),) = KEYSTONE.schemas.items()
+            account = (user, self.keys.secrets.value(secret), self.keys.ca)
+            return await self._reply(asyncio.to_thread(clients.query, host, listener.port, *account, self.timeout))
+        tls = self.tls if listener.tls else None
+        return await self._reply(clients.proxied(host, listener.port, listener.check, tls))
+
+
+def _runs(answer: NodeAnswer, unit: str) -> bool:
+    return answer.pairs("units").get(unit) == "active" and unit not in answer.pairs("frozen")
