@@ -8,6 +8,7 @@ from halab import pytest_plugin
 
 pytest_plugins = ["pytester"]
 pytest.register_assert_rewrite("tests.lab.cli", "tests.lab.cloud", "tests.lab.incidents")
+pytest.register_assert_rewrite(*(f"tests.{tier}.support" for tier in ("pure", "recipe", "engine", "lab")))
 
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:

@@ -9,6 +9,11 @@ import pytest
 
 from halab.embedded.engine.storage import cipher
 from tests.engine.harness import Lab
+from tests.engine.support.crash_engine import world, worlds
+from tests.engine.support.libvirt_provider import fake, host, pool, qemu
+
+#: Fixtures that are defined beside their helpers.
+__all__ = ["fake", "host", "pool", "qemu", "world", "worlds"]
 
 
 @pytest.fixture

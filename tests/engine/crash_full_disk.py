@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from tests.engine.test_crash_engine import World, opened
+from tests.engine.support.crash_engine import World, opened
 
 #: KiB of the file system, and of it what is left to each up.
 SIZE, LEFT = 24 << 10, (0, 8, 300, 900)

@@ -13,7 +13,7 @@ from pathlib import Path
 from halab.host.waiting import wait_for
 from halab.snapshot import store
 from tests.engine.counting_vms import Counting
-from tests.engine.test_crash_snapshots import check, run, spread
+from tests.engine.support.crash_snapshots import check, run, spread
 
 #: Bytes of the file system: RAM images may take as much as RAM, 96 MiB, and a save wants that to be free.
 SIZE = 224 << 20

@@ -48,7 +48,7 @@ def main(note: Path, who: str, at: int, *command: str) -> int:
     signal.signal(signal.SIGINT, signal.default_int_handler)
     if command[0] == "settle":
         found = workspace(command[1])
-        golden.settle(found, hypervisors.choose(found), reporter())
+        golden.settle(found, hypervisors.expected(found), reporter())
         return 0
     points = Points(at, "", act)
     points.around_libvirt()

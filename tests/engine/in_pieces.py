@@ -19,7 +19,7 @@ def main(name: str, *killed: str) -> None:
     tiny = workspace("tiny")
     hypervisor = Hypervisor("tiny", tiny.state, kvm=False)
     place = store.named(tiny.state, "tiny", name)
-    with golden.returning(tiny, hypervisors.choose(tiny), place, reporter()):
+    with golden.returning(tiny, hypervisors.expected(tiny), place, reporter()):
         for node in tiny.topology.nodes:
             subprocess.run(["virsh", "--quiet", "-c", hypervisor.uri, "destroy", node.domain], check=True)
         store.note_fenced(place, {"controller-1": 8.5})

@@ -21,6 +21,7 @@ from halab.components.variant import load
 from halab.embedded.providers.libvirt.host import define
 from halab.errors import RefusedError
 from halab.stack.workspace import Workspace
+from tests.backends import backend_of
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
 
 ROOT = Path(__file__).parents[2]
@@ -62,7 +63,7 @@ def define_network(connection: libvirt.virConnect, name: str, bridge: str, rest:
 
 
 def clashes(workspace: Workspace, host: Hypervisor) -> tuple[str, ...]:
-    return admission.look(workspace, host.uri, emulated=True).clashes
+    return tuple(map(str, admission.look(workspace, backend_of(workspace, host.uri)).clashes))
 
 
 def test_on_an_empty_libvirt_nothing_is_in_the_way(
@@ -138,7 +139,7 @@ def test_another_stack_that_is_up_there_is_in_the_way_and_told_once(
 
 def test_where_no_libvirt_answers_nothing_can_come_up(mine: Workspace) -> None:
     with pytest.raises(RefusedError, match=r"mine: libvirt at qemu.* does not answer: .*doctor; nothing was created"):
-        admission.refuse(mine, "qemu+unix:///system?socket=/nonexistent", emulated=True, overcommit=False)
+        admission.refuse(mine, backend_of(mine, "qemu+unix:///system?socket=/nonexistent"), overcommit=False)
 
 
 def test_an_up_that_meets_a_network_is_refused_at_once_with_one_that_is_free(

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from halab.backend import cpu
+from halab.backend import libvirt
+from halab.up import building
 
 pytestmark = pytest.mark.thorough
 ROOT = Path(__file__).parents[2]
@@ -39,11 +40,11 @@ def test_a_bench_prints_and_keeps_the_same_figures_with_the_machine_they_were_ta
 
 def test_cpu_seconds_of_domains_come_from_libvirt_by_name() -> None:
     pytest.importorskip("libvirt")
-    first = cpu.of_domains("test:///default", ["test", "other"])
+    first = libvirt.cpu_seconds("test:///default", ["test", "other"])
     assert first is not None
     assert first.keys() == {"test"}
     time.sleep(0.05)
-    second = cpu.of_domains("test:///default", ["test"])
+    second = libvirt.cpu_seconds("test:///default", ["test"])
     assert second is not None
     assert second["test"] > first["test"] > 0, "libvirt's test driver has a domain that is always busy"
 
@@ -51,10 +52,10 @@ def test_cpu_seconds_of_domains_come_from_libvirt_by_name() -> None:
 @pytest.mark.parametrize("uri", ["qemu+ssh://root@lab.invalid/system", "qemu+unix:///system?socket=/nowhere/sock"])
 def test_cpu_seconds_of_another_host_or_of_a_libvirt_that_does_not_answer_are_unknown(uri: str) -> None:
     pytest.importorskip("libvirt")
-    assert cpu.of_domains(uri, ["test"]) is None
+    assert libvirt.cpu_seconds(uri, ["test"]) is None
 
 
 def test_halab_s_own_cpu_seconds_grow_with_its_work_and_with_that_of_its_children() -> None:
-    before = cpu.own()
+    before = building._own_cpu()
     subprocess.run(["python3", "-c", "sum(range(3_000_000))"], check=True)
-    assert cpu.own() > before
+    assert building._own_cpu() > before

@@ -20,9 +20,8 @@ from halab.embedded.providers.command import CommandProvider, session
 from halab.embedded.providers.command.ssh import Ssh
 from halab.provider import UNKNOWN, Call, Created, DiffKind, Props, ProviderError, Secret, unwrap
 from tests.engine.ssh_server import CLIENT, HOST, PEM, SSHD, Library, Server, Sshd, until
+from tests.engine.support.command_provider import LOCAL, REMOTE, running
 from tests.recipe.stand_in import reserved
-
-LOCAL, REMOTE = "command:local:Command", "command:remote:Command"
 
 
 class Log:
@@ -61,14 +60,6 @@ def marked(mark: object) -> list[int]:
             if f"HALAB_MARK={mark}".encode() in place.read_bytes().split(b"\0"):
                 found.append(int(place.parent.name))
     return found
-
-
-def running(pid: int) -> bool:
-    try:
-        state = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0]
-    except (FileNotFoundError, ProcessLookupError):
-        return False
-    return state != "Z"
 
 
 # Check and Diff
@@ -336,8 +327,8 @@ def test_an_idle_connection_is_closed(server: Server) -> None:
     provider._ssh = Ssh(idle=0.2)
     try:
         create(provider, REMOTE, {"connection": to(server), "create": "true"})
-        (slot,) = provider._ssh._connections._slots.values()
-        until(lambda: slot.link is not None and slot.link.connection.is_closed(), "the idle connection's end")
+        (link,) = provider._ssh._pool._links.values()
+        until(lambda: link is not None and link.connection.is_closed(), "the idle connection's end")
         create(provider, REMOTE, {"connection": to(server), "create": "true"})
         assert server.logins() == 2
     finally:

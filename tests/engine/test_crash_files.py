@@ -21,6 +21,7 @@ from halab.screen.progress import Reporter
 from halab.stack import image, pinned
 from halab.stack.workspace import Workspace
 from halab.up import down
+from tests.backends import backend_of
 
 ROOT = Path(__file__).parents[2]
 
@@ -93,10 +94,10 @@ def test_a_down_removes_what_killed_commands_had_begun_to_write_and_other_stacks
     for path in [*begun, workspace.state / "passphrase", other]:
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text("x")
-    down._forget(workspace)
+    down.forget_stack(workspace)
     assert (workspace.state / "passphrase").exists(), "another stack comes up with it"
     other.unlink()
-    down._forget(workspace)
+    down.forget_stack(workspace)
     assert not [path for path in workspace.state.rglob("*") if path.is_file()]
 
 
@@ -113,11 +114,11 @@ def test_an_image_that_was_cut_short_is_named_and_built_again(
     built: list[str] = []
     monkeypatch.setattr(image, "_build", lambda layers, _: built.extend(x.name for x in layers if not cache.built(x)))
     said = Console(record=True, width=300, file=open(os.devnull, "w"))  # noqa: SIM115
-    image.ensure(workspace, Reporter(said))
+    image.ensure(workspace, backend_of(workspace), Reporter(said))
     assert built == []
     cut = cache.image_directory("controller") / "root.qcow2"
     os.truncate(cut, 4000)
-    image.ensure(workspace, Reporter(said))
+    image.ensure(workspace, backend_of(workspace), Reporter(said))
     assert built == ["controller"]
     assert f"image controller is damaged: {cut} has 4000 bytes, 5000 were written" in said.export_text()
 

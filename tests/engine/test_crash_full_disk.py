@@ -8,9 +8,12 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.engine.test_crash_engine import ROOT, pytestmark
+import pytest
 
-__all__ = ["pytestmark"]
+from tests.engine.private_libvirt import needs_libvirt
+from tests.engine.support.crash_engine import ROOT
+
+pytestmark = [pytest.mark.thorough, pytest.mark.timeout(600), needs_libvirt]
 
 
 def test_an_up_on_a_full_disk_says_so_and_goes_on_when_there_is_room_and_a_down_needs_none(tmp_path: Path) -> None:

@@ -18,9 +18,10 @@ from halab.backend.hypervisor import Hypervisor
 from halab.host.processes import end
 from halab.host.waiting import wait_for
 from tests.engine import inventory
-from tests.engine.test_crash_engine import ROOT, SEED, pytestmark
+from tests.engine.private_libvirt import needs_libvirt
+from tests.engine.support.crash_engine import ROOT, SEED
 
-__all__ = ["pytestmark"]
+pytestmark = [pytest.mark.thorough, pytest.mark.timeout(600), needs_libvirt]
 CODE = """
 import sys
 from pathlib import Path

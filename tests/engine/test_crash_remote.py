@@ -15,7 +15,7 @@ import pytest
 from halab.embedded.providers.command import CommandProvider, session
 from halab.provider import Call, Props
 from tests.engine.ssh_server import CLIENT, HOST, PEM, SSHD, Sshd, until
-from tests.engine.test_command_provider import REMOTE, running
+from tests.engine.support.command_provider import REMOTE, running
 
 ROOT = Path(__file__).parents[2]
 pytestmark = [

@@ -14,7 +14,6 @@ import pytest
 
 from halab.backend import objects
 from halab.backend.hypervisor import Hypervisor
-from halab.backend.objects import Owner
 from halab.cli.down import take_down
 from halab.components.model.identity import object_uuid
 from halab.components.model.topology import derive
@@ -25,6 +24,7 @@ from halab.embedded.engine.storage.cipher import Cipher
 from halab.embedded.providers.libvirt.host import define as define_domain
 from halab.embedded.providers.libvirt.seed import seed_iso
 from halab.snapshot.storage import disks
+from halab.stack import hypervisors
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
@@ -45,7 +45,7 @@ def owner(name: str) -> str:
 
 
 def named(workspace: Workspace, hypervisor: Hypervisor) -> list[objects.Object]:
-    return objects.named(workspace.topology, hypervisor.uri, Owner.of(workspace))
+    return objects.named(workspace.topology, hypervisor.uri, hypervisors.owner_of(workspace))
 
 
 def define(workspace: Workspace, uri: str, mark: str) -> str:

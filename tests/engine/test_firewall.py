@@ -19,6 +19,7 @@ from halab.host.doctor import Check, Verdict
 from halab.project import ROOT
 from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
+from tests.backends import backend_of
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")
 ANSWERS = "iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT"
@@ -41,7 +42,7 @@ def sh(script: str) -> None:
 
 
 def objections(stack: str = "collapsed", engine: str = "embedded") -> list[Check]:
-    found = sharing.checks(Workspace.load(ROOT, stack), SYSTEM, engine)
+    found = sharing.checks(backend_of(Workspace.load(ROOT, stack), SYSTEM), engine)
     return [check for check in found if check.verdict is not Verdict.OK]
 
 

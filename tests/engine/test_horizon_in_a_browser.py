@@ -27,7 +27,7 @@ from halab.components.services import horizon
 from halab.verify import Context, Finding
 from halab.verify.browser import PROGRAM
 from halab.verify.checks.dashboard import seen
-from tests.recipe.test_horizon import with_horizon
+from tests.recipe.support.horizon import with_horizon
 
 pytestmark = [
     pytest.mark.thorough,

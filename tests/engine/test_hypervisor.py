@@ -31,24 +31,19 @@ from halab.host.packages.install import exists
 from halab.host.processes import Process
 from halab.host.waiting import wait_for
 from tests.engine.private_libvirt import needs_libvirt
+from tests.engine.support.hypervisor import (
+    ADDRESS,
+    BRIDGE,
+    DOMAIN,
+    GUEST,
+    NETWORK,
+    fence_xvm,
+    guest_on_the_bridge,
+    one,
+    with_vm,
+)
 
 pytestmark = [pytest.mark.thorough, needs_libvirt]
-BRIDGE = "halabtest0"
-ADDRESS = "198.18.70.1"
-NETWORK = f"""
-<network>
-  <name>lab</name><bridge name='{BRIDGE}' stp='off' delay='0'/><dns enable='no'/>
-  <ip address='{ADDRESS}' netmask='255.255.255.0'/>
-</network>"""
-DOMAIN = """
-<domain type='qemu'>
-  <name>tiny</name><memory unit='MiB'>32</memory><vcpu>1</vcpu>
-  <os><type arch='x86_64' machine='pc'>hvm</type></os>
-  <devices>
-    <interface type='network'><source network='lab'/><model type='virtio'/></interface>
-    <serial type='pty'><log file='/var/log/libvirt/qemu/tiny-console.log'/></serial>
-  </devices>
-</domain>"""
 
 
 @pytest.fixture
@@ -71,23 +66,8 @@ def stack(tmp_path: Path) -> Iterator[Callable[[str], Hypervisor]]:
         yield make
 
 
-def with_vm(hypervisor: Hypervisor) -> libvirt.virDomain:
-    """Starts `tiny` on the network `lab`; the connection lives as long as the domain object."""
-    connection = libvirt.open(hypervisor.uri)
-    connection.networkDefineXML(NETWORK).create()
-    domain = define(connection, DOMAIN)
-    domain.create()
-    return domain
-
-
 def running(hypervisor: Hypervisor) -> bool:
     return answers(hypervisor.paths.socket, 10.0)
-
-
-def one(hypervisor: Hypervisor, role: str) -> Process:
-    found = [process for process in hypervisor.processes() if process.role == role]
-    assert len(found) == 1, [process.role for process in hypervisor.processes()]
-    return found[0]
 
 
 def kill(process: Process) -> None:
@@ -337,36 +317,6 @@ def test_a_process_left_in_the_network_namespace_is_reported(stack: Callable[[st
 def test_a_stack_that_does_not_run_cannot_be_entered(stack: Callable[[str], Hypervisor]) -> None:
     with pytest.raises(HypervisorError, match="hypervisor of stack absent is not running"):
         stack("absent").enter_thread()
-
-
-GUEST = "198.18.70.11"
-GUEST_SETUP = f"""
-set -e
-ip link add guest0 type veth peer name eth0 netns "$GUEST_PID"
-ip link set guest0 master {BRIDGE} up
-nsenter --target "$GUEST_PID" --net sh -c '
-    ip link set lo up; ip address add {GUEST}/24 dev eth0; ip link set eth0 up; ip route add default dev eth0'
-"""
-
-
-def guest_on_the_bridge(hypervisor: Hypervisor) -> list[str]:
-    """A network namespace cabled to the stack's bridge as a VM would be; what to put before a command to run in it."""
-    holder = one(hypervisor, "holder")
-    subprocess.run([*hypervisor.inside(), "setsid", "--fork", "unshare", "--net", "sleep", "600"], check=True)
-
-    def is_in_another() -> bool:
-        return [p.netns != holder.netns for p in hypervisor.processes() if p.role == "sleep"] == [True]
-
-    assert wait_for(is_in_another, 60)
-    guest = one(hypervisor, "sleep")
-    environment = {**os.environ, "GUEST_PID": str(guest.pid)}
-    subprocess.run([*hypervisor.inside(), "sh", "-c", GUEST_SETUP], check=True, env=environment)
-    return ["nsenter", "--target", str(guest.pid), "--mount", "--net", "--"]
-
-
-def fence_xvm(guest: list[str], key: Path, *arguments: str, limit: int = 60) -> subprocess.CompletedProcess[str]:
-    command = [*guest, "fence_xvm", "-k", str(key), "-t", str(limit), *arguments]
-    return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
 @pytest.mark.skipif(not exists("fence_xvm"), reason="needs fence_xvm, which `halab doctor --test` installs")

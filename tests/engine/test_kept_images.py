@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from halab.admission import impact
+from halab.backend.kinds import NodeKind
 from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.embedded.engine.engine import Engine
@@ -136,4 +137,4 @@ def test_containers_whose_image_was_deleted_are_refused_with_the_way_on(released
     workspace, _ = released
     shutil.rmtree(next(cache.cache_root().glob("layers/storage-*")))
     with pytest.raises(RefusedError, match=r"its image storage was deleted .* ./halab image update storage"):
-        pinned.select(workspace, workspace.resources(), containers=True)
+        pinned.select(workspace.topology, workspace.paths, workspace.resources(), NodeKind.CONTAINERS.images)

@@ -16,22 +16,21 @@ import libvirt  # type: ignore[import-untyped]
 import pytest
 
 from halab.backend.hypervisor import FenceConfig, FenceGroup, Hypervisor
-from halab.backend.network import repair as networks
+from halab.backend.network import repair
 from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.errors import HalabError, RefusedError
 from halab.host.files import write_json
 from halab.host.packages.install import exists
 from halab.host.waiting import wait_for
-from halab.stack.hypervisors import Choice
 from halab.stack.workspace import Workspace
+from tests.backends import backend_of
 from tests.engine import inventory
 from tests.engine.crash_world import PROJECT, STACK
 from tests.engine.private_libvirt import needs_libvirt
-from tests.engine.test_crash_engine import World, made, world, worlds
-from tests.engine.test_hypervisor import BRIDGE, GUEST, fence_xvm, guest_on_the_bridge, with_vm
+from tests.engine.support.crash_engine import World, made
+from tests.engine.support.hypervisor import BRIDGE, GUEST, fence_xvm, guest_on_the_bridge, with_vm
 
-__all__ = ["world", "worlds"]
 ROOT = Path(__file__).parents[2]
 pytestmark = [pytest.mark.thorough, pytest.mark.timeout(600), needs_libvirt]
 
@@ -94,7 +93,7 @@ def resources(world: World) -> list[dict[str, Any]]:
 
 
 def restore(world: World) -> dict[str, str]:
-    return networks.restore(resources(world), world.hypervisor.uri, world.hypervisor.inside())
+    return repair.restore(resources(world), world.hypervisor.uri, world.hypervisor.inside())
 
 
 def network_xml(world: World) -> str:
@@ -158,7 +157,7 @@ def test_where_bridges_are_out_of_reach_it_is_said_what_puts_the_vms_on_the_netw
     world.good("up", running="a")
     stopped(world)
     with pytest.raises(HalabError, match=r"network n was stopped; it runs again, .*systemctl restart libvirtd"):
-        networks.restore(resources(world), world.hypervisor.uri, None)
+        repair.restore(resources(world), world.hypervisor.uri, None)
     os.kill(world.libvirtd(), signal.SIGKILL)
     world.hypervisor.start()
     assert wait_for(lambda: "master hlcrash0" in ip(world.hypervisor, "link", "show", "type", "tun"), 60)
@@ -180,14 +179,14 @@ def test_fencing_hears_the_nodes_again_on_a_bridge_that_was_made_anew() -> None:
             guest, key = guest_on_the_bridge(hypervisor), hypervisor.fence.key_file
             note(workspace, network.UUIDString())
             workspace.note(hypervisor="embedded", verified="2026-11-21T10:00:00Z")
-            choice = Choice(True, hypervisor.uri, "")
-            assert networks.repair(workspace, choice, workspace.resources()) == []
+            backend = backend_of(workspace)
+            assert backend.repair_networks(workspace.resources()) == []
             record = workspace.record()
             assert record is not None
             assert record.verified
 
             ip(hypervisor, "link", "delete", BRIDGE)
-            assert networks.repair(workspace, choice, workspace.resources()) == ["network lab had lost its bridge"]
+            assert backend.repair_networks(workspace.resources()) == ["network lab had lost its bridge"]
             record = workspace.record()
             assert record is not None
             assert not record.verified, "what was verified was on another bridge"

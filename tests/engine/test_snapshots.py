@@ -305,7 +305,7 @@ def test_ctrl_c_is_heeded_when_nothing_that_was_begun_on_a_vm_is_under_way_any_m
         ended.append(domain.name())
 
     handler = signal.signal(signal.SIGINT, signal.default_int_handler)
-    live = Live(host := Host(tiny.hypervisor.uri), tiny.workspace.topology.prefix, tiny.hypervisor.paths)
+    live = Live(host := Host(tiny.hypervisor.uri), tiny.workspace.topology.prefix, tiny.hypervisor.paths.pool)
     try:
         with pytest.raises(KeyboardInterrupt):
             live.each("waiting", NODES, do)

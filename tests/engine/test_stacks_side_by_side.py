@@ -25,6 +25,7 @@ from halab.embedded.providers.libvirt.host import define
 from halab.host import budget
 from halab.stack.record import now
 from halab.stack.workspace import Workspace
+from tests.backends import backend_of
 from tests.engine.private_libvirt import needs_libvirt
 
 ROOT = Path(__file__).parents[2]
@@ -96,7 +97,7 @@ def test_what_runs_is_told_apart_counted_and_held_against_the_host(
 
     monkeypatch.setattr("halab.host.capacity.memory", lambda: 4096)
     monkeypatch.setattr("halab.host.capacity.free", lambda folder: 1 << 50)
-    (line,) = admission.look(stacks["off-1"], EMBEDDED, emulated=True).shortages
+    (line,) = admission.look(stacks["off-1"], backend_of(stacks["off-1"])).shortages
     assert f", stack left {2 * one} MiB" in line
     assert f", stack right {one} MiB" in line
     assert "off-2" not in line

@@ -8,9 +8,7 @@ import pytest
 
 from halab.provider import Props, Recovers
 from tests.engine.private_libvirt import needs_libvirt
-from tests.engine.test_libvirt_provider import DOMAIN, NETWORK, POOL, SEED, VOLUME, Driver, fake, host, pool, qemu
-
-__all__ = ["fake", "host", "pool", "qemu"]
+from tests.engine.support.libvirt_provider import DOMAIN, NETWORK, POOL, SEED, VOLUME, Driver
 
 
 @needs_libvirt

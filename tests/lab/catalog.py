@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from halab import Cloud
+from halab.backend.kinds import NodeKind
 from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.fault import store
@@ -21,7 +22,7 @@ _COLLAPSED = derive(load(ROOT, "collapsed"))
 ON_HOSTS = ["host-off", "host-cut"]
 WITH_REDIS = ["redis-hang", "redis-port-cut"]
 _ELSEWHERE = [entry for entry in FAULTS if entry.name not in ON_HOSTS + WITH_REDIS]
-IN_CONTAINERS = [entry.name for entry in FAULTS if not entry.why_not(_COLLAPSED, "lxc")]
+IN_CONTAINERS = [entry.name for entry in FAULTS if not entry.why_not(_COLLAPSED, NodeKind.CONTAINERS)]
 WITH_CEPH = [entry.name for entry in _ELSEWHERE if entry.lacking(derive(load(ROOT, "instances")))]
 WITH_INSTANCES = [entry.name for entry in _ELSEWHERE if entry.lacking(_COLLAPSED) and entry.name not in WITH_CEPH]
 ON_VMS = [entry.name for entry in _ELSEWHERE if entry.name not in IN_CONTAINERS + WITH_CEPH + WITH_INSTANCES]

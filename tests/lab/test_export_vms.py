@@ -17,8 +17,8 @@ from halab.host.waiting import wait_for
 from halab.snapshot import manifest
 from halab.snapshot.passphrase import VARIABLE
 from tests.lab.cli import require_host
+from tests.lab.support.system_libvirtd import FILE, SystemTrial
 from tests.lab.system_libvirtd import system_libvirtd
-from tests.lab.test_system_libvirtd import FILE, SystemTrial
 from tests.lab.trial import LIMIT, STACK, Trial, hand_on
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]

@@ -22,8 +22,8 @@ from halab.components.services import galera, haproxy
 from halab.components.variant import Service, load
 from halab.components.variant.timers import Profile
 from halab.image import build, spec
-from tests.pure.test_own_settings import having
-from tests.recipe.test_service_files import PLACED, PROJECT, SECRETS
+from tests.pure.support.own_settings import having
+from tests.recipe.support.service_files import PLACED, PROJECT, SECRETS
 
 pytestmark = [pytest.mark.thorough, pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")]
 INSIDE = Path(__file__).with_name("inside")

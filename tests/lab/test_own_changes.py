@@ -10,19 +10,17 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-import yaml
 
 from halab import children
-from halab.components.arguments import merge
 from tests.engine.cli import home
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
-from tests.lab.test_plain_pulumi import pulumi
-from tests.pure.test_own_files import put
-from tests.recipe.test_own_node import deb
+from tests.lab.support.own_changes import UP, change
+from tests.lab.support.plain_pulumi import pulumi
+from tests.pure.support.own_files import put
+from tests.recipe.support.own_node import deb
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
-UP = ("up", "--no-fence-proof", "--no-golden", "--overcommit")
 SETTINGS = "settings: {galera: {mariadbd: {max_connections: 777}}, keystone: {DEFAULT: {debug: true}}}"
 IN_FORCE = "mysql -NBe 'SELECT @@max_connections'; journalctl -I -u keystone | grep -m1 -ow DEBUG"
 FILES = "{code: [keystone], roles: {controller: {packages: [strace, tool-1.deb], files: tree, script: setup.sh}}}"
@@ -33,13 +31,6 @@ revision, down_revision = 'a1b2c3d4e5f6', '47147121'
 def upgrade():
     op.execute('CREATE TABLE mine (id INT PRIMARY KEY)')
 """
-
-
-def change(cloud: Cli, keys: str) -> None:
-    """Merges the keys into the stack file; null removes a key."""
-    file = cloud.folder / "p/stacks" / f"Pulumi.{cloud.stack}.yaml"
-    tree = merge(yaml.safe_load(file.read_text()), {"config": {"halab:stack": yaml.safe_load(keys)}})
-    file.write_text(yaml.safe_dump(tree))
 
 
 def everywhere(cloud: Cli, command: str) -> set[str]:

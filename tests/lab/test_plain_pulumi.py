@@ -15,7 +15,6 @@ from pathlib import Path
 
 import pytest
 
-from halab import children
 from halab.host.probe import virt_type
 from halab.image import build as build_images
 from halab.image import cache_root, spec
@@ -23,9 +22,9 @@ from tests.engine.cli import build, home
 from tests.engine.example_project import changes
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
+from tests.lab.support.plain_pulumi import UP, pulumi
 
 pytestmark = [*build.needed(), pytest.mark.timeout(LIMIT)]
-UP = "up --yes --parallel 64"
 DATA = "mysql -N -e 'SHOW DATABASES LIKE \"kept\"'; cat /var/lib/glance/images/kept"
 
 
@@ -53,16 +52,6 @@ def cloud() -> Iterator[Cli]:
         if virt_type(made.folder / "s").kvm:
             pulumi(made, "config set --path stack.hypervisor.domain_type lxc")
         yield made
-
-
-def pulumi(cloud: Cli, line: str, code: int = 0, **settings: str) -> str:
-    environment = {name: value for name, value in cloud.environment.items() if not name.startswith("PYTHON")}
-    command = [f"{cloud.settings['PULUMI_HOME']}/bin/pulumi", *line.split(), "--non-interactive", "--color=never"]
-    began = time.monotonic()
-    done = children.ask(command, cwd=cloud.folder / "p", env=environment | settings, timeout=LIMIT)
-    print(f"[lab] pulumi {line}: {time.monotonic() - began:.1f} s", flush=True)
-    assert done.returncode == code, done.stdout[-6000:] + done.stderr[-6000:]
-    return done.stdout + done.stderr
 
 
 def has_its_data(cloud: Cli) -> bool:

@@ -14,7 +14,7 @@ from halab.components.variant.own import SECTIONED
 from halab.host.waiting import wait_for
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
-from tests.lab.test_own_changes import UP, change
+from tests.lab.support.own_changes import UP, change
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
 

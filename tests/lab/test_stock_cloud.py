@@ -22,7 +22,7 @@ pytestmark = [
 
 @contextmanager
 def lab_host(*, containers: bool) -> Iterator[StockHost]:
-    places = cached(spec.top(name, containers=containers) for name in ("controller", "compute"))
+    places = cached(spec.root(name) if containers else spec.disk(name) for name in ("controller", "compute"))
     with booted(places, 6144, real_time=not containers) as host:
         # In real time the host is too slow for the probe behind `auto`.
         kind = f"    hypervisor: {{domain_type: {'lxc' if containers else 'kvm'}}}"

@@ -8,7 +8,7 @@ from tests.engine.cli import build, home
 from tests.engine.example_project import changes
 from tests.lab.cli import LIMIT
 from tests.lab.cloud import described, shipped
-from tests.lab.test_plain_pulumi import UP, pulumi
+from tests.lab.support.plain_pulumi import UP, pulumi
 
 pytestmark = [*build.needed(), pytest.mark.long, pytest.mark.timeout(LIMIT)]
 

@@ -26,8 +26,9 @@ from halab.host.packages.requirements import Need, missing
 from halab.host.probe import virt_type
 from halab.host.waiting import wait_for
 from tests.engine.cli import build, home
+from tests.lab.support.system_libvirtd import FILE, SystemTrial
 from tests.lab.system_libvirtd import system_libvirtd
-from tests.lab.trial import ALL, LIMIT, ROOT, STACK, UP, Trial, hand_on
+from tests.lab.trial import ALL, LIMIT, ROOT, UP, hand_on
 
 LACKING = [one.name for one in missing(exists, [Need.ALWAYS, Need.EMBEDDED])]
 pytestmark = [
@@ -37,7 +38,6 @@ pytestmark = [
         os.geteuid() != 0 or bool(LACKING), reason=f"needs root and what `halab doctor` installs; missing: {LACKING}"
     ),
 ]
-FILE = "stacks/Pulumi.bare.yaml"
 #: Of somebody else, in the way of nothing.
 FOREIGN = """
 <network><name>lab</name><bridge name='virbr77'/><dns enable='no'/><ip address='192.168.77.1' prefix='24'/></network>
@@ -47,56 +47,6 @@ NAMESAKE = """
 <domain type='qemu'><name>halab-bare-controller-2</name><memory unit='MiB'>16</memory>
 <os><type arch='x86_64' machine='pc'>hvm</type></os></domain>
 """
-
-
-class SystemTrial(Trial):
-    """On a libvirtd that halab finds by itself. `host`: the folder that has what this libvirtd keeps."""
-
-    def __init__(self, folder: Path, inside: tuple[str, ...]) -> None:
-        super().__init__(folder, STACK.replace("uri: embedded, ", ""), inside)
-        self.host = folder / "host"
-
-    @property
-    def uri(self) -> str:
-        return "qemu:///system"
-
-    @property
-    def pool(self) -> Path:
-        return self.host / "var/lib/libvirt/images/halab-bare"
-
-    def halab(self, *arguments: str, code: int = 0) -> str:
-        """What a command says that is not told which stack it is about."""
-        command = [*self.inside, str(ROOT / "halab"), *arguments]
-        done = subprocess.run(command, env=self.environment, capture_output=True, text=True, timeout=LIMIT)
-        assert done.returncode == code, done.stdout + done.stderr
-        return done.stdout + done.stderr
-
-    def define(self, xml: str, what: str = "define") -> None:
-        file = self.state.parent / "foreign.xml"
-        file.write_text(xml)
-        self.virsh(what, str(file))
-
-    def kept(self) -> tuple[list[str], ...]:
-        """The names of all VMs, networks and pools that libvirt has."""
-        return tuple(sorted(self.virsh(kind, "--all", "--name").split()) for kind in ("list", "net-list", "pool-list"))
-
-    def programs(self) -> set[str]:
-        """The names of all processes of its host."""
-        command = [*self.inside, "sh", "-c", "cat /proc/[0-9]*/comm"]
-        return set(subprocess.run(command, capture_output=True, text=True, check=False).stdout.split())
-
-    def ids(self) -> dict[str, str]:
-        """Each VM's number, of which a VM that was switched off and on has another."""
-        return {name: self.virsh("domid", f"halab-bare-{name}").strip() for name in ALL}
-
-    def wait_for_sshd(self, node: str) -> None:
-        ip = derive(load(self.project, "bare")).node(node).ip
-        until = f"until (exec 3<>/dev/tcp/{ip}/22 && read -r -t 10 <&3) 2>/dev/null; do sleep 1; done"
-        subprocess.run([*self.inside, "bash", "-c", until], check=True, timeout=LIMIT)
-
-    def ssh(self, node: str, command: str) -> subprocess.CompletedProcess[str]:
-        line = [*self.inside, str(ROOT / "halab"), "ssh", "--stack", "bare", node, "--", command]
-        return subprocess.run(line, env=self.environment, capture_output=True, text=True, timeout=LIMIT)
 
 
 @pytest.fixture(scope="module")

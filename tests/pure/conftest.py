@@ -11,10 +11,15 @@ import pytest
 
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology, derive
-from halab.components.variant import Variant, load
+from halab.components.variant import load
+from tests.pure.support.faults import cloud, on_host
+from tests.pure.support.many_stacks import project
+from tests.pure.support.own_files import own_cache
+from tests.pure.support.pair import rivals
+from tests.pure.support.stacks import PROJECT, STACKS
 
-PROJECT = Path(__file__).resolve().parents[2]
-STACKS = sorted(Variant)
+#: Fixtures that are defined beside their helpers.
+__all__ = ["cloud", "on_host", "own_cache", "project", "rivals"]
 
 
 @pytest.fixture(params=STACKS)

@@ -12,28 +12,32 @@ from typing import Any
 import pytest
 from rich.console import Console
 
+from halab.backend.interface import Backend
 from halab.components.model.topology import Topology
 from halab.embedded.engine.events import Summary
 from halab.screen.progress import Reporter
 from halab.snapshot import golden
 from halab.snapshot.store import Snapshot
-from halab.stack.hypervisors import Choice
 from halab.stack.timing import RunTimes
 from halab.stack.workspace import Workspace
 from halab.status import Health, Reason, ServiceLine, failures, waiting
 from halab.status import Report as Seen
 from halab.up import acceptance
-from halab.up.acceptance import accept
+from halab.up.acceptance import Acceptance
 from halab.up.fence_proof import targets
 from halab.up.options import UpOptions
 from halab.up.report import Accepted, Built, Parts
 from halab.verify import Finding, Report
 from halab.verify import command as verify
+from tests.backends import backend_of
 
 GOLDEN = Snapshot(Path("/state/golden/ab"), "", True)
 DONE = Summary({}, (), (), 1.0)
 NOTHING, CHANGED = Built(DONE, None, None), Built(DONE, RunTimes((), 2), None)
-SWITCHED_ON = replace(CHANGED, summary=replace(DONE, steps=(("update", "libvirt:index/domain:Domain::a-domain", {}),)))
+SWITCHED_ON = replace(
+    CHANGED,
+    summary=replace(DONE, steps=(("update", "urn:pulumi:a::halab::libvirt:index/domain:Domain::a-domain", {}),)),
+)
 VERIFIED = "2026-01-01T00:00:00Z"
 HEALTHY = Seen("collapsed", (), (), (), (), (), ())
 
@@ -67,12 +71,12 @@ class Played:
         workspace.note(verified=VERIFIED if self.works else "")
         return Report("collapsed", (Finding("token", self.works, "", 1.0),))
 
-    def keep(self, workspace: Workspace, choice: Choice, reporter: Reporter, *, anew: bool) -> Snapshot | None:
+    def keep(self, workspace: Workspace, backend: Backend, reporter: Reporter, *, anew: bool) -> Snapshot | None:
         self.story.append("keep anew" if anew else "keep")
         return GOLDEN if self.room and workspace.untouched else None
 
     @contextmanager
-    def returning(self, workspace: Workspace, choice: Choice, place: Snapshot, reporter: Reporter) -> Iterator[None]:
+    def returning(self, workspace: Workspace, backend: Backend, place: Snapshot, reporter: Reporter) -> Iterator[None]:
         assert place == GOLDEN
         yield
         self.story.append("bring back")
@@ -90,10 +94,9 @@ class Played:
         return {node: 8.0 for node in nodes if node != self.stuck}
 
     def accept(self, built: Built, source: Snapshot | None = None, **options: Any) -> Accepted:
-        choice = Choice(True, "", "")
-        return accept(
-            self.workspace, UpOptions(**options), choice, built, source, Parts(), Reporter(Console(file=self.said))
-        )
+        reporter = Reporter(Console(file=self.said))
+        backend = backend_of(self.workspace)
+        return Acceptance(self.workspace, backend, UpOptions(**options), Parts(), reporter).run(built, source)
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from halab.host.files import write_text
 from halab.stack.connection import account
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 TOPOLOGY = example("full")
 (BOOTSTRAP,) = (step for step in plan(TOPOLOGY).steps if step.name.startswith("keystone.bootstrap@"))

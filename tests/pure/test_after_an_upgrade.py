@@ -12,6 +12,7 @@ import pytest
 import yaml
 
 from halab.backend.hypervisor.paths import EMBEDDED
+from halab.backend.kinds import NodeKind
 from halab.cli.app import run
 from halab.components.model.topology import derive
 from halab.components.variant import Role, Service, load
@@ -22,7 +23,7 @@ from halab.snapshot import manifest, store
 from halab.stack import hypervisors
 from halab.stack.record import STATE_VERSION
 from halab.stack.workspace import Workspace
-from tests.pure.conftest import PROJECT
+from tests.pure.support.stacks import PROJECT
 
 #: Of the stack file that the cloud was made from, what a later release might forbid, and none does that made it.
 TIGHTENED: dict[str, Any] = {
@@ -150,6 +151,6 @@ def test_a_snapshot_of_a_newer_halab_is_not_called_damaged(tmp_path: Path) -> No
 def test_the_manifest_of_containers_opens_as_it_was_stored(tmp_path: Path) -> None:
     stored = Path(__file__).parent / "fixtures" / "snapshot-3"
     read = manifest.read(stored)
-    assert (read.containers, len(read.guests)) == (True, 6)
+    assert (read.kind, len(read.guests)) == (NodeKind.CONTAINERS, 6)
     manifest.write(tmp_path, read)
     assert (tmp_path / "manifest.json").read_text() == (stored / "manifest.json").read_text()

@@ -21,6 +21,7 @@ import pytest
 import halab
 from halab import Cloud, HalabError, RefusedError, children, engines
 from halab.admission import admission
+from halab.backend.kinds import NodeKind
 from halab.cli import app
 from halab.embedded.engine.events import Failure, Summary
 from halab.screen.progress import Callback, Reporter
@@ -32,6 +33,7 @@ from halab.status import command as status
 from halab.up import down, up
 from halab.up.options import UpOptions
 from halab.up.report import Accepted, Built
+from tests.backends import backend_of
 
 ROOT = Path(__file__).parents[2]
 #: libvirt's own mock of a hypervisor.
@@ -53,7 +55,9 @@ class Host:
     def build(
         self, workspace: Workspace, _: UpOptions, reporter: Reporter, first: Callable[[], None]
     ) -> halab.UpResult:
-        with admission.admitted(workspace, URI, "embedded", emulated=False, overcommit=True, first=first):
+        with admission.admitted(
+            workspace, backend_of(workspace, URI, NodeKind.KVM), "embedded", overcommit=True, first=first
+        ):
             Keys.create(workspace.stack, workspace.state)
             self.built.append(workspace)
             reporter.warn("two\nlines", "note: ")
@@ -76,7 +80,7 @@ def host(tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch) -> Host:
     monkeypatch.setattr(admission, "refuse", lambda *arguments, **options: [])
     monkeypatch.setattr(admission.tags, "write", lambda workspace: None)
     monkeypatch.setattr(hypervisors, "SOCKETS", ())
-    monkeypatch.setattr(down, "_where", lambda workspace: workspace.paths.uri)
+    monkeypatch.setattr(down, "_backend_of", backend_of)
     monkeypatch.setattr("halab.access.logs.connected", lambda workspace, work: {"controller-1": "its journal"})
     return found
 
@@ -186,7 +190,7 @@ def test_a_failed_start_names_its_cause_and_saves_the_nodes_logs(host: Host) -> 
 
 def test_a_start_that_finds_the_stack_locked_leaves_it_alone(host: Host) -> None:
     workspace = Workspace.load(host.project, "mine", host.state)
-    with admission.admitted(workspace, URI, "embedded", emulated=False, overcommit=True):
+    with admission.admitted(workspace, backend_of(workspace, URI, NodeKind.KVM), "embedded", overcommit=True):
         with pytest.raises(RefusedError, match="locked"):
             host.up("mine")
         assert host.running == ["mine"]
@@ -252,7 +256,7 @@ def test_a_closed_connection_ends_its_requests_with_an_error(host: Host) -> None
 def test_the_program_is_told_the_handle_s_state_folder(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HALAB_STATE", "/var/tmp/another")
     host.up("mine")
-    assert engines.environment(host.built[0], URI, None)["HALAB_STATE"] == str(host.state)
+    assert engines.environment(backend_of(host.built[0], URI))["HALAB_STATE"] == str(host.state)
 
 
 def test_signal_handlers_are_only_set_on_the_main_thread() -> None:

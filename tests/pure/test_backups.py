@@ -19,7 +19,7 @@ from halab.components.variant import Service
 from halab.verify import Finding
 from halab.verify.checks import backups
 from tests.pure.apis import Apis
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 SIZE = 4096
 

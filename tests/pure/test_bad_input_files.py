@@ -12,8 +12,8 @@ import pytest
 from halab.components.variant import StackError, load
 from halab.components.variant.document import LIMIT, read
 from halab.engines import config
+from tests.pure.support.bad_input_files import COLLAPSED
 
-COLLAPSED = (Path(__file__).parents[2] / "stacks" / "Pulumi.collapsed.yaml").read_text()
 HEAD = "config:\n  halab:stack:\n    variant: collapsed\n"
 
 

@@ -14,6 +14,7 @@ from halab.embedded.engine.storage.checkpoint import Sealer, Store
 from halab.embedded.engine.storage.cipher import Cipher
 from halab.stack import consistency
 from halab.stack.workspace import Workspace
+from tests.backends import backend_of
 
 ROOT = Path(__file__).parents[2]
 
@@ -33,7 +34,7 @@ def standing(monkeypatch: pytest.MonkeyPatch) -> Iterator[Workspace]:
 
 def test_the_right_passphrase_opens_it(standing: Workspace, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PULUMI_CONFIG_PASSPHRASE", "right")
-    consistency.require(standing, embedded=False)
+    consistency.require(standing, backend_of(standing))
 
 
 @pytest.mark.parametrize("given", ["wrong", "", None], ids=["another", "empty", "this host's own, which is new"])
@@ -44,7 +45,7 @@ def test_another_one_is_refused_before_anything_is_started(
         monkeypatch.setenv("PULUMI_CONFIG_PASSPHRASE", given)
     before = sorted(standing.state.rglob("*"))
     with pytest.raises(PassphraseError):
-        consistency.require(standing, embedded=False)
+        consistency.require(standing, backend_of(standing))
     assert run(["preview", "--json"]) == 2
     said = capsys.readouterr()
     assert said.out == ""

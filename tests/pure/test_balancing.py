@@ -19,7 +19,7 @@ from halab.verify.checks import instances
 from halab.verify.client import Refused, User
 from halab.verify.context import Response
 from tests.pure.apis import Apis
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 FLOATING = "172.20.1.130"
 

@@ -10,7 +10,7 @@ from halab.components.variant import Variant, load
 from halab.embedded.engine.events import Op, PropertyDiff, ResourceFinished
 from halab.errors import HalabError
 from halab.up.boots import Boots, boot_order
-from tests.pure.conftest import PROJECT
+from tests.pure.support.stacks import PROJECT
 
 STEP = "urn:pulumi:x::halab::halab:command:Stage$command:remote:Command::machine.ready@{}"
 VM = "urn:pulumi:x::halab::halab:libvirt:Machine$libvirt:index/domain:Domain::{}-domain"

@@ -6,6 +6,7 @@ import random
 
 import pytest
 
+from halab.backend.kinds import NodeKind
 from halab.backend.machines import root_of, sizes
 from halab.components.model.topology import Topology
 from halab.host import budget
@@ -17,12 +18,12 @@ GIB = 1024**3
 
 def test_a_vm_takes_its_memory_qemu_and_under_emulation_the_translated_code(collapsed: Topology) -> None:
     plain = sum(node.memory + budget.QEMU_OVERHEAD for node in collapsed.nodes)
-    assert budget.memory(collapsed, emulated=False) == plain
-    assert budget.memory(collapsed, emulated=True) == plain + sum(node.translations for node in collapsed.nodes)
+    assert NodeKind.KVM.memory(collapsed) == plain
+    assert NodeKind.EMULATED.memory(collapsed) == plain + sum(node.translations for node in collapsed.nodes)
 
 
 def test_the_default_stack_fits_24_gib_emulated_and_two_of_it_do_not(collapsed: Topology) -> None:
-    need = budget.memory(collapsed, emulated=True)
+    need = NodeKind.EMULATED.memory(collapsed)
     assert short_of_memory(need, [], 24_000) is None
     line = short_of_memory(need, [Use("stack other", need)], 24_000)
     assert line is not None

@@ -10,26 +10,19 @@ from typing import Any
 import pytest
 
 from halab import Cloud, children
-from halab.backend import kinds as nodes
+from halab.backend.kinds import NodeKind
 from halab.compare import campaign, command, figures
 from halab.compare.campaign import Campaign
-from halab.compare.comparison import compare
-from halab.compare.figures import Figures
 from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.errors import RefusedError
 from halab.fault import experiment, result
 from halab.fault.catalog import find
 from halab.fault.result import Result
-from halab.stack import provenance
+from halab.stack import hypervisors, provenance
 from halab.stack.workspace import Workspace
-from tests.pure.test_comparison import ROOT, run
-
-COLLAPSED = derive(load(ROOT, "collapsed"))
-
-
-def measured(*results: Result) -> Figures:
-    return Figures(faults=compare({"collapsed": COLLAPSED}, results, {"collapsed": 1}, {}, Figures()).faults)
+from tests.pure.support.campaign import COLLAPSED, measured
+from tests.pure.support.comparison import ROOT, run
 
 
 @pytest.mark.parametrize(("stack", "runs", "each"), [("collapsed", 12, [4] * 3), ("endpoint", 1, [1] * 6)])
@@ -60,7 +53,7 @@ def test_an_interrupted_campaign_resumes_and_only_a_failed_run_is_followed_by_a_
         result.write(workspace, found)
         return [found]
 
-    monkeypatch.setattr(nodes, "expected", lambda workspace: "lxc")
+    monkeypatch.setattr(hypervisors, "expected_kind", lambda workspace: NodeKind.CONTAINERS)
     monkeypatch.setattr(provenance, "versions", lambda workspace: {"halab": "abc"})
     monkeypatch.setattr(experiment, "run", inject)
     monkeypatch.setattr(Cloud, "update", lambda cloud, **_: done.append("up"))

@@ -14,7 +14,7 @@ from halab.components.model.topology import derive
 from halab.components.services import keystone, openstack
 from halab.components.services.files.keystone_catalog import MARK, changes, losses
 from halab.components.variant import load
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 SMALL = json.loads(keystone.catalog(derive(load(Path(__file__).parents[2], "collapsed"))))
 FULL = json.loads(keystone.catalog(example("full")).replace(example("full").domain, SMALL["domain"]))

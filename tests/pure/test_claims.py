@@ -37,8 +37,8 @@ def test_a_fork_meets_its_original_on_one_libvirt_and_not_on_hypervisors_of_thei
     assert clashes(Claim.of(fork, EMBEDDED), [Claim.of(collapsed, EMBEDDED)]) == []
     assert clashes(Claim.of(fork, EMBEDDED), [Claim.of(collapsed, SYSTEM)]) == []
     found = clashes(Claim.of(fork, SYSTEM), [Claim.of(collapsed, SYSTEM)])
-    assert found[0] == f"cloud: 'collapsed': stack collapsed has that name on {SYSTEM}"
-    assert [line.partition(":")[0] for line in found[1:]] == ["networks.cloud", "networks.outer"]
+    assert found[0].text == f"cloud: 'collapsed': stack collapsed has that name on {SYSTEM}"
+    assert [clash.text.partition(":")[0] for clash in found[1:]] == ["networks.cloud", "networks.outer"]
 
 
 @pytest.mark.parametrize(
@@ -60,7 +60,7 @@ def test_a_clash_is_told_by_key_value_and_holder(collapsed: Topology) -> None:
     cloud = collapsed.cloud
     wide = Taken(cloud.cidr.supernet(new_prefix=10), "the route to somewhere (wg0)", "wg0")
     same = Taken(IPv4Network("192.0.2.0/24"), "192.0.2.0/24 of libvirt's network lab", collapsed.outer.bridge)
-    assert clashes(Claim.of(collapsed, SYSTEM), [], [wide, same]) == [
+    assert [clash.text for clash in clashes(Claim.of(collapsed, SYSTEM), [], [wide, same])] == [
         f"networks.cloud: '{cloud.cidr}': overlaps the route to somewhere (wg0)",
         f"networks.outer: '{collapsed.outer.cidr}': its bridge {collapsed.outer.bridge} is that of "
         "192.0.2.0/24 of libvirt's network lab",

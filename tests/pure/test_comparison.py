@@ -14,7 +14,7 @@ import pytest
 from rich.console import Console, RenderableType
 
 from halab import Cloud
-from halab.backend import kinds as nodes
+from halab.backend.kinds import NodeKind
 from halab.compare import command as action
 from halab.compare import comparison, display, figures, headline, page
 from halab.compare.campaign import Campaign
@@ -28,60 +28,16 @@ from halab.fault import display as display_fault
 from halab.fault.catalog import FAULTS, find
 from halab.fault.result import Result
 from halab.host.files import write_json
+from halab.stack import hypervisors
 from halab.stack.timing import CpuTime, RunTimes, StepTime
 from halab.stack.workspace import Workspace
 from halab.up.report import Parts, note_times
-from tests.pure.test_scale import example
+from tests.pure.support.comparison import HOST, ROOT, probe, run
+from tests.pure.support.scale import example
 
-ROOT = Path(__file__).parents[2]
 NAMES = ("collapsed", "keepalived")
 
 
-def probe(outage: float) -> dict[str, Any]:
-    latency = {"median": 0.02, "worst": 1.0}
-    return {
-        "asked": 100,
-        "failures": int(outage * 2),
-        "outage": outage,
-        "total": outage,
-        "over": True,
-        "outages": [],
-        "before": latency,
-        "during": latency,
-    }
-
-
-def run(stack: str, fault: str, outage: float, well: float | None = 100.0, **more: Any) -> Result:
-    found = Result(
-        fault=fault,
-        stack=stack,
-        variant=stack,
-        began="2026-11-21T15:00:00Z",
-        seed=1,
-        ok=True,
-        problem="",
-        victims=("controller-1",),
-        goals={"ping": 25, "api": 30, "token": 30, "database": 30},
-        probes={name: probe(outage) for name in ("ping", "api", "token", "database")},
-        fenced={"controller-1": 31.0},
-        steady=outage,
-        well=well,
-        ended=140.0,
-        hands=(),
-        events=((0.0, "controller-1 switched off"),),
-        acknowledged=200,
-        lost=0,
-        checks=(),
-        probe_limit=5.0,
-        accelerator="qemu",
-        host={"cpu": "Some CPU", "cores": 2, "memory_gib": 23.5, "kernel": "6.1"},
-        versions={"halab": "abc"},
-        key="0123",
-    )
-    return replace(found, **more)
-
-
-HOST = {"cpu": "Some CPU", "cores": 2, "memory_gib": 23.5, "kernel": "6.1"}
 URN = "urn:pulumi:x::halab::halab:command:Stage$command:remote:Command::{}"
 
 
@@ -324,7 +280,7 @@ def test_an_outcome_names_the_goals_that_were_missed_and_why() -> None:
     assert "vip-owner-off: survived" in text
 
 
-NO_LOSS = find("all-off").limitation("lxc")
+NO_LOSS = find("all-off").limitation(NodeKind.CONTAINERS)
 
 
 def printed(shown: RenderableType) -> str:
@@ -334,7 +290,7 @@ def printed(shown: RenderableType) -> str:
 
 
 def test_two_faults_have_a_limitation_and_only_in_containers() -> None:
-    limited = {kind: [fault.name for fault in FAULTS if fault.limitation(kind)] for kind in ("lxc", "kvm", "qemu")}
+    limited = {kind: [fault.name for fault in FAULTS if fault.limitation(kind)] for kind in NodeKind}
     assert limited == {"lxc": ["all-off", "storage-cut"], "kvm": [], "qemu": []}
 
 
@@ -342,12 +298,12 @@ def test_two_faults_have_a_limitation_and_only_in_containers() -> None:
 def test_a_fault_with_a_limitation_is_accepted_and_listed_with_it(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(nodes, "expected", lambda workspace: "lxc")
+    monkeypatch.setattr(hypervisors, "expected_kind", lambda workspace: NodeKind.CONTAINERS)
     workspace = Workspace(ROOT, example("full"), tmp_path)
-    limitation = experiment.applicable(workspace, name).limitation("lxc")
+    limitation = experiment.applicable(workspace, name).limitation(NodeKind.CONTAINERS)
     (row,) = (row for row in command.listing(workspace) if row["name"] == name)
     assert (row["applies"], row["why_not"], row["limitation"]) == (True, "", limitation)
-    assert f"inconclusive here: {limitation}" in printed(display_fault.listing(workspace.topology, "lxc"))
+    assert f"inconclusive here: {limitation}" in printed(display_fault.listing(workspace.topology, NodeKind.CONTAINERS))
 
 
 def test_a_run_with_a_limitation_is_inconclusive_and_never_survived() -> None:
@@ -384,7 +340,7 @@ def test_compare_runs_no_fault_that_has_a_limitation(
         done.append(entries[0].name)
         return [run("collapsed", entries[0].name, 1.0)]
 
-    monkeypatch.setattr(nodes, "expected", lambda workspace: kind)
+    monkeypatch.setattr(hypervisors, "expected_kind", lambda workspace: NodeKind(kind))
     monkeypatch.setattr(experiment, "run", inject)
     monkeypatch.setattr(Cloud, "update", lambda cloud, **_: done.append("up"))
     monkeypatch.setattr(Cloud, "down", lambda cloud: done.append("down"))

@@ -1,7 +1,6 @@
 """Comparisons use lost service, keep victims of different roles apart, and leave starved runs out."""
 
 # The fixture `project` is imported, and each test that uses it names it again.
-# ruff: noqa: F811
 
 from __future__ import annotations
 
@@ -9,7 +8,6 @@ import json
 from collections import Counter
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 import pytest
 from rich.console import Console
@@ -23,15 +21,12 @@ from halab.components.variant import load
 from halab.fault.catalog import find
 from halab.fault.result import Result
 from halab.project import ROOT
-from tests.pure.test_campaign import measured
-from tests.pure.test_comparison import probe, run
-from tests.pure.test_pair import FAST, SLOW, project, store  # noqa: F401
+from tests.pure.support.campaign import measured
+from tests.pure.support.comparison import probe, run
+from tests.pure.support.comparison_roles import lost
+from tests.pure.support.pair import FAST, SLOW, store
 
 ROLES = ("database", "messaging", "keystone", "proxy")
-
-
-def lost(seconds: float, outage: float | None = None) -> dict[str, Any]:
-    return {**probe(seconds if outage is None else outage), "lost": seconds, "span": seconds, "stalls": 0}
 
 
 def losses(broker_lost: float) -> list[Result]:
@@ -121,30 +116,30 @@ def test_two_stacks_get_their_runs_for_the_victims_of_each_role() -> None:
 
 
 def test_a_starved_run_is_not_compared_not_published_and_run_again(
-    project: Path,
+    rivals: Path,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    store(project, "collapsed", FAST)
-    store(project, "collapsed", SLOW, day=2, starved="saturated")
-    store(project, "mine", FAST)
+    store(rivals, "collapsed", FAST)
+    store(rivals, "collapsed", SLOW, day=2, starved="saturated")
+    store(rivals, "mine", FAST)
     assert halab(["compare", "collapsed", "mine"]) == 0
     printed = capsys.readouterr().out
     assert "The stacks show no clear difference." in printed
     assert "Left out: 5 runs of collapsed during which this host was starved." in printed
     assert halab(["compare", "--write"]) == 0
-    published = json.loads((project / "docs/comparison.json").read_text())["faults"]["collapsed"]["node-lost"]
+    published = json.loads((rivals / "docs/comparison.json").read_text())["faults"]["collapsed"]["node-lost"]
     assert published["seconds"]["ping"] == 3.4
     starved = run("collapsed", "api-kill", 1, starved="saturated")
     planned = [campaign.Run(find("api-kill"), "", starved.seed)]
     assert campaign.pending(planned, [starved], starved.versions) == planned
 
 
-def test_what_compare_prints_as_json_is_a_baseline(project: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    store(project, "mine", FAST)
+def test_what_compare_prints_as_json_is_a_baseline(rivals: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    store(rivals, "mine", FAST)
     assert halab(["compare", "-s", "mine", "--json"]) == 0
-    (file := project / "baseline.json").write_text(capsys.readouterr().out)
+    (file := rivals / "baseline.json").write_text(capsys.readouterr().out)
     assert halab(["compare", "-s", "mine", "--baseline", str(file)]) == 0
-    store(project, "mine", SLOW)
+    store(rivals, "mine", SLOW)
     assert halab(["compare", "-s", "mine", "--baseline", str(file)]) == 1
 
 
@@ -157,7 +152,7 @@ def test_what_compare_prints_as_json_is_a_baseline(project: Path, capsys: pytest
     ],
 )
 def test_a_useless_baseline_is_refused_before_any_run(
-    project: Path,
+    rivals: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
     text: str,
@@ -165,7 +160,7 @@ def test_a_useless_baseline_is_refused_before_any_run(
     rule: str,
 ) -> None:
     monkeypatch.setattr("halab.compare.command._all", lambda *_: pytest.fail("a campaign began"))
-    with (file := project / "baseline.json").open("w") as opened:
+    with (file := rivals / "baseline.json").open("w") as opened:
         opened.write(text)
         opened.truncate(size)
     assert halab(["compare", "--run", "--baseline", str(file)]) == 2

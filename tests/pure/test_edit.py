@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from halab.admission.edit import EditError, put
-from tests.pure.conftest import PROJECT, STACKS
+from tests.pure.support.stacks import PROJECT, STACKS
 
 ODD = """\
 a: 1 # one

@@ -15,9 +15,8 @@ from halab.components.plan import plan
 from halab.components.variant import StackError
 from halab.components.variant.loading import described
 from halab.errors import RefusedError
-from halab.stack.workspace import Workspace
 from tests.lab.trial import STACK
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 OFF = example("full")
 ON = derive(replace(OFF.stack, networks=replace(OFF.stack.networks, egress=True)))
@@ -36,9 +35,9 @@ def test_it_needs_root_and_a_local_hypervisor(
     uid: int, uri: str, rule: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("os.geteuid", lambda: uid)
-    egress.require(Workspace(tmp_path, OFF, tmp_path), uri)
+    egress.require(OFF, uri)
     with pytest.raises(RefusedError, match=f"networks.egress: true: .*{rule}"):
-        egress.require(Workspace(tmp_path, ON, tmp_path), uri)
+        egress.require(ON, uri)
 
 
 def test_a_stack_without_a_gateway_is_refused() -> None:

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from halab import Cloud
+from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology
 from halab.errors import HalabError, NewerError, RefusedError
 from halab.fault import Event, History, Operation, Outcome, Report, Track, Verdict, checkers, experiment, result, store
@@ -389,6 +390,6 @@ def test_a_named_fault_ends_with_the_health_check_that_goes_a_user_s_way(trouble
         if trouble:
             raise HalabError(trouble)
 
-    cloud = SimpleNamespace(connection=SimpleNamespace(domain_type="lxc"), wait_healthy=wait_healthy)
+    cloud = SimpleNamespace(connection=SimpleNamespace(kind=NodeKind.CONTAINERS), wait_healthy=wait_healthy)
     served = experiment.serves_users(cloud)
     assert (served.ok, served.evidence) == (not trouble, trouble)

@@ -22,7 +22,7 @@ from halab.fault.history import Kind, Logs, NodeEvent
 from halab.fault.measure.harm import harm_of
 from halab.fault.workloads.rpc import config
 from halab.project import ROOT
-from tests.pure.test_fault_harm import requests
+from tests.pure.support.fault_harm import requests
 
 COLLAPSED = derive(load(ROOT, "collapsed"))
 ORIGIN = datetime(2030, 12, 31, 23, 59, 50, tzinfo=UTC).timestamp()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import random
 import time
-from collections.abc import Callable
 from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
@@ -20,23 +19,8 @@ from halab.fault.measure.harm import harm
 from halab.fault.nodes import observers
 from halab.fault.runner import Pace, Runner, Workload, stopwatch
 from halab.host.waiting import wait_for
-from tests.pure.test_fault_runner import running
-
-TIMEOUT = 2.0
-
-
-def requests(interval: float, seconds: float, answer: Callable[[int, float], float | None]) -> list[Operation]:
-    """`answer` gives the time of the answer to a request's number and start, or None for an error at once."""
-    operations = []
-    for number in range(round(seconds / interval)):
-        start = number * interval
-        if (end := answer(number, start)) is None:
-            operations.append(Operation(number, start, start + 0.01, Outcome.FAILED))
-        elif end - start > TIMEOUT:
-            operations.append(Operation(number, start, start + TIMEOUT, Outcome.UNKNOWN))
-        else:
-            operations.append(Operation(number, start, end))
-    return operations
+from tests.pure.support.fault_harm import requests
+from tests.pure.support.fault_runner import running
 
 
 def random_history(chance: random.Random) -> list[Operation]:

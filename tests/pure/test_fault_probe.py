@@ -20,6 +20,7 @@ from typing import Any
 import pytest
 import urllib3
 
+from halab.backend.kinds import NodeKind
 from halab.components.model.secrets import Secrets
 from halab.fault import FailedError, StoppedError, Workload
 from halab.fault.nodes import observers
@@ -29,7 +30,7 @@ from halab.fault.workloads.ping import echo, replies
 from halab.fault.workloads.pool import Pool
 from halab.stack.connection.account import Login
 
-CLOUD: Any = SimpleNamespace(connection=SimpleNamespace(domain_type="qemu"))
+CLOUD: Any = SimpleNamespace(connection=SimpleNamespace(kind=NodeKind.EMULATED))
 #: Made now: their certificates are checked by the clock.
 SECRETS = Secrets(bytes(32), datetime.now(UTC))
 NAME = "keystone.test.halab"

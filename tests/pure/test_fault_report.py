@@ -1,7 +1,6 @@
 """`halab fault report` and the last line of a run."""
 
 # The fixture `project` is imported, and each test that uses it names it again.
-# ruff: noqa: F811
 
 from __future__ import annotations
 
@@ -12,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from halab.backend.kinds import NodeKind
 from halab.cli.app import run as halab
 from halab.fault import experiment, result, store
 from halab.fault.result import Result
@@ -22,12 +22,11 @@ from halab.stack.workspace import Workspace
 from halab.verify.browser import PROGRAM
 from halab.verify.checks.messaging import SECRET
 from tests.engine.browser import Browser
-from tests.pure.test_comparison import run
-from tests.pure.test_pair import project  # noqa: F401
+from tests.pure.support.comparison import run
 
 RECORDED = ROOT / "tests/pure/fixtures/node-lost-collapsed.history.jsonl"
 HOSTILE = "<img src=x onerror=document.title=1></script><a href='//example.invalid'>%{x}</a>"
-pytestmark = pytest.mark.usefixtures("project")
+pytestmark = pytest.mark.usefixtures("rivals")
 
 
 def stored(folder: Path, state: Path, stack: str, planted: str = "") -> Path:
@@ -65,13 +64,13 @@ def draw(browser: Browser, file: Path) -> None:
 
 @pytest.mark.thorough
 def test_the_reports_are_drawn_in_a_browser_without_a_network_and_log_lines_stay_text(
-    project: Path,
+    rivals: Path,
     state: Path,
     browser: Browser,
 ) -> None:
-    history = store.load(result.read(stored(project, state, "collapsed", HOSTILE)).history)
-    assert halab(["fault", "report", "--output", str(project / "run.html")]) == 0
-    draw(browser, project / "run.html")
+    history = store.load(result.read(stored(rivals, state, "collapsed", HOSTILE)).history)
+    assert halab(["fault", "report", "--output", str(rivals / "run.html")]) == 0
+    draw(browser, rivals / "run.html")
     marks = "document.querySelectorAll('.chart')[1].querySelectorAll('.scatterlayer .point').length"
     assert browser.run(marks) > sum(len(track.operations) for track in history.tracks.values() if track.probe)
     labels = browser.run("[...document.querySelectorAll('.chart text')].map((label) => label.textContent.trim())")
@@ -90,29 +89,29 @@ def test_the_reports_are_drawn_in_a_browser_without_a_network_and_log_lines_stay
     assert browser.run("document.querySelectorAll('img, a').length") == 0
     assert browser.run("document.title") == "node-lost on collapsed · halab"
 
-    stored(project, state, "mine", HOSTILE)
-    assert halab(["compare", "collapsed", "mine", "--report", str(project / "pair.html")]) == 0
-    draw(browser, project / "pair.html")
+    stored(rivals, state, "mine", HOSTILE)
+    assert halab(["compare", "collapsed", "mine", "--report", str(rivals / "pair.html")]) == 0
+    draw(browser, rivals / "pair.html")
     assert browser.run("document.body.dataset.drawn") == "4"
     assert "timers.token" in browser.run("document.querySelector('#files').textContent")
 
 
-def test_a_report_has_none_of_the_stack_s_secrets(project: Path, state: Path) -> None:
+def test_a_report_has_none_of_the_stack_s_secrets(rivals: Path, state: Path) -> None:
     secret = Keys.create("collapsed", state).secrets.value(SECRET)
-    stored(project, state, "collapsed", f"rabbit://nova:{secret}@controller-1")
-    assert halab(["fault", "report", "-o", str(project / "run.html")]) == 0
-    page = (project / "run.html").read_text()
+    stored(rivals, state, "collapsed", f"rabbit://nova:{secret}@controller-1")
+    assert halab(["fault", "report", "-o", str(rivals / "run.html")]) == 0
+    page = (rivals / "run.html").read_text()
     assert secret not in page
     assert "rabbit://nova:[secret]@controller-1" in page
 
 
 def test_a_result_or_a_history_is_taken_from_any_folder(
-    project: Path,
+    rivals: Path,
     state: Path,
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    file = stored(project, state, "mine")
-    moved = Path(shutil.move(file.parent, project / "artifacts"))
+    file = stored(rivals, state, "mine")
+    moved = Path(shutil.move(file.parent, rivals / "artifacts"))
     (history,) = moved.glob("*.jsonl")
     for given in (moved / file.name, history):
         assert halab(["fault", "report", str(given)]) == 0
@@ -135,28 +134,28 @@ def test_a_result_or_a_history_is_taken_from_any_folder(
     ],
 )
 def test_bad_input_is_refused_in_one_line_and_nothing_is_written(
-    project: Path,
+    rivals: Path,
     state: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
     arguments: str,
     rule: str,
 ) -> None:
-    stored(project, state, "collapsed")
-    monkeypatch.chdir(project)
+    stored(rivals, state, "collapsed")
+    monkeypatch.chdir(rivals)
     Path("cut.jsonl").write_text("{\n")
     with Path("huge.jsonl").open("w") as huge:
         huge.truncate(1 << 30)
     assert halab(["fault", "report", *arguments.split()]) == 2
     (line,) = capsys.readouterr().err.splitlines()
     assert rule in line
-    assert not [*project.rglob("*.html"), *state.rglob("*.html")]
+    assert not [*rivals.rglob("*.html"), *state.rglob("*.html")]
 
 
 @pytest.mark.parametrize(("options", "code"), [([], 0), (["--json"], 0), (["--strict"], 1)])
 @pytest.mark.parametrize("faults", [["freeze"], ["freeze", "api-kill"]])
 def test_the_last_line_names_a_missed_goal_and_only_strict_fails_for_it(
-    project: Path,
+    rivals: Path,
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
     faults: list[str],
@@ -167,8 +166,8 @@ def test_the_last_line_names_a_missed_goal_and_only_strict_fails_for_it(
         yield from (run("collapsed", name, 27 if name == "freeze" else 1) for name in faults)
 
     monkeypatch.setattr(experiment, "run", runs)
-    monkeypatch.setattr("halab.backend.kinds.expected", lambda workspace: "lxc")
-    monkeypatch.setattr("halab.cli.options.deployed", lambda stack: Workspace.load(project, stack))
+    monkeypatch.setattr("halab.stack.hypervisors.expected_kind", lambda workspace: NodeKind.CONTAINERS)
+    monkeypatch.setattr("halab.cli.options.deployed", lambda stack: Workspace.load(rivals, stack))
     assert halab(["fault", "run", *faults, *options]) == code
     printed = capsys.readouterr()
     last = (printed.err if options else printed.out).splitlines()[-1]

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from halab.backend.kinds import NodeKind
 from halab.fault.workloads import Servers, resources
 
 
@@ -21,7 +22,7 @@ def stuck(*listings: list[SimpleNamespace]) -> list[str]:
     image, session = SimpleNamespace(find_image=compute.find_flavor), SimpleNamespace(additional_headers={})
     network = SimpleNamespace(create_network=compute.find_flavor, create_subnet=compute.find_flavor)
     api = SimpleNamespace(compute=compute, image=image, network=network, session=session)
-    cloud: Any = SimpleNamespace(openstack=lambda **_: api, connection=SimpleNamespace(domain_type="lxc"))
+    cloud: Any = SimpleNamespace(openstack=lambda **_: api, connection=SimpleNamespace(kind=NodeKind.CONTAINERS))
     workload = Servers()
     workload.setup(cloud)
     result = workload.final_read()

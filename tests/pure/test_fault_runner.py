@@ -4,29 +4,14 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 
 import pytest
 
-from halab.fault import FailedError, Operation, StoppedError, Workload
-from halab.fault.runner import Pace, Runner, reason, stopwatch
+from halab.fault import FailedError, StoppedError
+from halab.fault.runner import Pace, reason
 from halab.host.waiting import wait_for
-
-
-@contextmanager
-def running(
-    invoke: Callable[[int], object], pace: Pace, concurrency: int = 32, **attributes: object
-) -> Iterator[tuple[Runner, list[Operation]]]:
-    workload = type("Load", (Workload,), {"invoke": staticmethod(invoke), "concurrency": concurrency, **attributes})()
-    recorded: list[Operation] = []
-    runner = Runner(workload, pace, stopwatch(), recorded.append)
-    runner.start()
-    try:
-        yield runner, recorded
-    finally:
-        runner.stop(abandon=True)
-        runner.join()
+from tests.pure.support.fault_runner import running
 
 
 def test_a_request_that_hangs_delays_no_other_and_keeps_the_probe_from_being_steady() -> None:

@@ -15,9 +15,10 @@ from typing import Any
 import pytest
 
 from halab import HalabError, Node, RefusedError, children
+from halab.backend.kinds import NodeKind
 from halab.components.model.topology import derive
 from halab.components.variant import Service, load
-from halab.fault import FailedError, Scenario, StoppedError, Workload, bridge, checkers, experiment, faults, workloads
+from halab.fault import FailedError, Scenario, StoppedError, Workload, checkers, experiment, faults, workloads
 from halab.fault import runner as runners
 from halab.fault import scenario as scenarios
 from halab.fault.catalog import FAULTS, core, find
@@ -26,10 +27,10 @@ from halab.fault.nodes import observers, shares
 from halab.fault.targets import Targets, active_backend, bystander, galera_writer, vip_owner
 from halab.stack.connection import undo
 from halab.stack.connection.remote import RemoteError
-from tests.pure.conftest import PROJECT, STACKS
 from tests.pure.standins.hypervisor import StandIn
-from tests.pure.test_policy import changed
-from tests.pure.test_scale import example
+from tests.pure.support.faults import stand_in
+from tests.pure.support.policy import changed
+from tests.pure.support.stacks import PROJECT, STACKS
 
 #: How much faster than the wall clock a scenario's time passes.
 SPEED = 20
@@ -55,34 +56,9 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(experiment, "_LEAST", 0.1)
 
 
-def stand_in(stack: str, state: Path) -> StandIn:
-    topology = example(stack) if stack == "instances" else derive(load(PROJECT, stack))
-    timers = replace(topology.stack.timers, token=1000)
-    return StandIn(replace(topology, stack=replace(topology.stack, timers=timers)), state)
-
-
-@pytest.fixture
-def cloud(state: Path) -> StandIn:
-    return stand_in("collapsed", state)
-
-
 @pytest.fixture(params=[*STACKS, "instances"])
 def every(request: pytest.FixtureRequest, state: Path) -> StandIn:
     return stand_in(request.param, state)
-
-
-@pytest.fixture
-def on_host(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """What would have been run on the host, with its input."""
-    commands: list[str] = []
-
-    def ask(command: list[str], input: str = "", **_: object) -> SimpleNamespace:
-        commands.append(" ".join(command) + f"\n{input}")
-        return SimpleNamespace(returncode=0)
-
-    monkeypatch.setattr(children, "ask", ask)
-    monkeypatch.setattr(bridge, "os", SimpleNamespace(geteuid=lambda: 0))
-    return commands
 
 
 class Client(Workload):
@@ -225,7 +201,7 @@ def test_a_fault_with_bad_arguments_is_refused(cloud: StandIn, make: Callable[[N
 
 
 def test_containers_refuse_a_full_disk_before_anything_is_done(cloud: StandIn) -> None:
-    cloud.hypervisor.domain_type = "lxc"
+    cloud.hypervisor.kind = NodeKind.CONTAINERS
     with (
         Scenario(cloud) as run,
         pytest.raises(RefusedError, match="FillDisk needs VMs"),
@@ -628,7 +604,7 @@ def restart(run: Scenario, cloud: StandIn, node: str) -> None:
 
 @pytest.fixture
 def containers(cloud: StandIn) -> StandIn:
-    cloud.hypervisor.domain_type = "lxc"
+    cloud.hypervisor.kind = NodeKind.CONTAINERS
     return cloud
 
 

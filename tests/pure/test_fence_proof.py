@@ -96,7 +96,7 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     """Limits are of looks at a clock, of which each is a hundredth of a second: no busy host is late for them."""
     clock = SimpleNamespace(monotonic=count(0.0, 0.01).__next__)
     monkeypatch.setattr(fence_proof, "_PAUSE", 0)
-    monkeypatch.setattr(fence_proof, "time", clock)
+    monkeypatch.setattr("halab.host.waiting.time", clock)
 
 
 def test_every_vm_is_fenced_once_and_the_dc_last(collapsed: Topology) -> None:
@@ -257,7 +257,7 @@ def test_a_disposable_cloud_is_idle_and_a_node_spared_its_apis_before_anything_i
     assert any("maintenance-mode --update true" in script for script in order[:first])
     for target in played.fenced:
         fenced = next(i for i, script in enumerate(order) if script.startswith(f"stonith_admin --reboot {target} "))
-        spared = played.said.index((target, fence_proof._SPARE))
+        spared = played.said.index((target, fence_proof._SHORTEN_BOOT))
         assert spared < fenced
 
 

@@ -12,7 +12,7 @@ from halab.errors import HalabError
 from halab.fault import hosts
 from halab.fault.history import Kind
 from halab.fault.nodes.observers import PowerStates
-from tests.pure.test_lab_hosts import BMC, example
+from tests.pure.support.lab_hosts import BMC, example
 
 
 class Scenario:

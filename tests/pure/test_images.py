@@ -5,20 +5,14 @@ from __future__ import annotations
 import json
 import os
 import shutil
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from halab.components.model.topology import derive
+from halab.backend.kinds import NodeKind
 from halab.components.services import keystone
-from halab.components.variant import load
-from halab.components.variant.model import Hypervisor
 from halab.image import cache, spec
 from halab.image.kernel import KernelError, zstd_payload
-from halab.project import ROOT
-from halab.stack import pinned
-from halab.stack.workspace import Workspace
 
 
 @pytest.fixture
@@ -106,8 +100,7 @@ def test_only_the_disks_of_emulated_vms_need_a_compiled_kernel(tmp_path: Path) -
 
 @pytest.mark.parametrize(("kind", "suffix"), [("kvm", ""), ("lxc", "-root"), ("qemu", "-emulated")])
 def test_a_stack_gets_the_image_for_its_kind_of_node(kind: str, suffix: str, tmp_path: Path) -> None:
-    stack = replace(load(ROOT, "instances"), hypervisor=Hypervisor(domain_type=kind))
-    layer = pinned.layer(Workspace(ROOT, derive(stack), tmp_path), "controller-full", containers=kind == "lxc")
+    layer = NodeKind(kind).images.layer("controller-full")
     assert layer.name == f"controller-full{suffix}"
 
 

@@ -9,7 +9,7 @@ import pytest
 from halab.admission.impact import Change, change, quorum, short_of_votes, sole_copy, too_many, words
 from halab.components.model.topology import Topology, derive
 from halab.components.variant import load, parse
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 ROOT = Path(__file__).parents[2]
 URN = "urn:pulumi:collapsed::halab::halab:lab:Lab$"

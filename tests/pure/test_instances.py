@@ -14,17 +14,17 @@ import yaml
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature
 
+from halab.backend.kinds import NodeKind
 from halab.components.model.secrets import OVN_PEM, Secrets
 from halab.components.model.topology import Topology
 from halab.components.plan import plan
 from halab.components.services import cinder_volume, evacuator, messaging, nova_compute, nova_novncproxy, provider
 from halab.components.variant import CONFIG_KEY, Service, StackError, parse
 from halab.errors import HalabError
-from halab.host import budget
 from halab.image import spec
 from halab.verify.checks import instances
 from tests.pure.apis import Apis
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 PROJECT = Path(__file__).resolve().parents[2]
 
@@ -80,7 +80,7 @@ def test_an_instance_can_be_asked_for_once_all_it_needs_is_there(cloud: Topology
 
 
 def test_the_whole_cloud_fits_22_gib_emulated(cloud: Topology) -> None:
-    assert budget.memory(cloud, emulated=True) <= 22 * 1024
+    assert NodeKind.EMULATED.memory(cloud) <= 22 * 1024
 
 
 def test_no_gateway_has_an_address_among_the_floating_ips(cloud: Topology) -> None:

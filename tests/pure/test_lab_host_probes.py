@@ -16,8 +16,8 @@ from halab.components.services import ceph
 from halab.components.variant import parse
 from halab.errors import HalabError
 from halab.host.doctor import Check, Verdict
-from tests.pure.test_lab_hosts import example, host
-from tests.pure.test_policy import edited
+from tests.pure.support.lab_hosts import example, host
+from tests.pure.support.policy import edited
 
 MACHINES = list(hosts.attachments(example()))
 LAB_1, LAB_2, LAB_3 = (machine.address for machine in MACHINES)

@@ -22,7 +22,7 @@ from halab.backend.hosts import link
 from halab.components.cluster import cib, fencing
 from halab.components.documents import dot, hosts
 from halab.components.model import bmc
-from halab.components.model.topology import Topology, derive
+from halab.components.model.topology import Topology
 from halab.components.plan import managed, plan
 from halab.components.variant import CONFIG_KEY, Bmc, StackError, parse
 from halab.components.variant.placement import overfull, place, shared_quorums
@@ -35,25 +35,11 @@ from halab.status import Health, Reason, assess
 from halab.status.advice import next_command
 from halab.status.answers import NodeAnswer
 from policy.rules import RULES, as_planned
-from tests.pure.conftest import PROJECT
 from tests.pure.status_answers import healthy
-from tests.pure.test_policy import edited
+from tests.pure.support.lab_hosts import BMC, described, example, host
+from tests.pure.support.stacks import PROJECT
 
 EXAMPLE = yaml.safe_load((PROJECT / "stacks/examples/Pulumi.three-hosts.yaml").read_text())["config"][CONFIG_KEY]
-BMC = {"address": "192.0.2.103", "user": "admin", "password_file": "~/bmc"}
-
-
-def host(number: int, memory: int = 16384) -> dict[str, Any]:
-    uri = {"uri": f"qemu+ssh://root@lab-{number}.invalid/system"} if number > 1 else {}
-    return {"address": f"192.0.2.{10 + number}", "memory": memory, **uri}
-
-
-def described(**changes: Any) -> dict[str, Any]:
-    return edited("examples/Pulumi.three-hosts.yaml", changes)
-
-
-def example(**changes: Any) -> Topology:
-    return derive(parse("any", described(**changes)))
 
 
 @pytest.mark.parametrize(

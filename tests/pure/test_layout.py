@@ -9,7 +9,7 @@ from halab.components.variant import StackError
 from halab.components.variant.document import tree
 from halab.components.variant.loading import described
 from halab.errors import RefusedError
-from tests.pure.test_bad_input_files import COLLAPSED
+from tests.pure.support.bad_input_files import COLLAPSED
 
 LINES = COLLAPSED.splitlines()
 

@@ -12,7 +12,7 @@ import pytest
 from rich.console import Console
 
 from halab.admission.impact import Change, refusal
-from halab.components.model.topology import derive
+from halab.components.model.topology import Topology, derive
 from halab.components.variant import Variant, load
 from halab.errors import HalabError
 from halab.screen.progress import Reporter
@@ -20,7 +20,7 @@ from halab.stack.connection import remote
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 from halab.up import leave
-from tests.recipe.test_cib import sized
+from tests.recipe.support.cib import sized
 
 ROOT = Path(__file__).parents[2]
 QUEUE = "rabbitmq-server"
@@ -112,8 +112,8 @@ def test_up_refuses_to_empty_or_remove_a_node_that_alone_holds_data() -> None:
 class Remote:
     """Notes who is asked; one does not answer."""
 
-    def __init__(self, workspace: Workspace, asked: list[str]) -> None:
-        self.nodes, self.asked = {node.name for node in workspace.topology.nodes}, asked
+    def __init__(self, topology: Topology, asked: list[str]) -> None:
+        self.nodes, self.asked = {node.name for node in topology.nodes}, asked
 
     async def __aenter__(self) -> Remote:
         return self
@@ -132,7 +132,7 @@ def test_a_node_that_cannot_be_reached_goes_as_it_is_and_the_others_leave(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     asked: list[str] = []
-    monkeypatch.setattr(remote.Remote, "of", lambda workspace, keys: Remote(workspace, asked))
+    monkeypatch.setattr(remote.Remote, "of", lambda topology, keys: Remote(topology, asked))
     console = Console(width=200, record=True, file=io.StringIO())
     workspace = Workspace(ROOT, derive(load(ROOT, "keepalived")), tmp_path)
     workspace.note(hypervisor="test:///default")

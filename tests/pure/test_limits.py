@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, StackError, load, parse
 from halab.status.limits import limits
@@ -53,7 +54,7 @@ def test_a_trial_has_one_controller_and_says_what_that_means() -> None:
 @pytest.mark.parametrize("name", ["keepalived", "endpoint", "cloned"])
 def test_verify_tells_each_with_its_source_and_the_manual_names_it(name: str) -> None:
     class Asked:
-        topology, containers = stack(name), False
+        topology, kind = stack(name), NodeKind.KVM
 
     found = asyncio.run(design.design(Asked()))  # type: ignore[arg-type]
     page = (PROJECT / "docs" / "architectures.md").read_text()

@@ -12,14 +12,15 @@ from pathlib import Path
 
 import pytest
 
-from halab.access.console import log_file, plain
+from halab.access.console import plain
 from halab.cli.app import run
 from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.stack import connection
+from halab.stack import connection, hypervisors
 from halab.stack.connection.remote import Outcome, Remote, RemoteError
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
+from tests.backends import backend_of
 
 ROOT = Path(__file__).parents[2]
 
@@ -54,7 +55,7 @@ def workspace(state: Path, monkeypatch: pytest.MonkeyPatch) -> Workspace:
     folder.mkdir(parents=True)
     for node in found.topology.nodes:
         (folder / f"{node.domain}-console.log").write_text(f"\x1b[1mlast words of {node.name}\x1b[0m\r\n")
-    monkeypatch.setattr(connection, "running", lambda _: None)
+    monkeypatch.setattr(connection, "running", lambda stack: backend_of(stack, "qemu:///system"))
     monkeypatch.setattr(Remote, "of", lambda *_: Nodes(own.secrets.value("KEYSTONE_DB")))
     return found
 
@@ -148,7 +149,7 @@ def test_a_console_on_another_host_says_where_its_log_is(
     workspace: Workspace, capsys: pytest.CaptureFixture[str]
 ) -> None:
     workspace.note(hypervisor="qemu+ssh://root@lab/system")
-    assert log_file(workspace, workspace.topology.nodes[0]) is None
+    assert hypervisors.recorded(workspace).console_log(workspace.topology.nodes[0]) is None
     assert run(["console", "controller-3", "--log"]) == 2
     assert "on the hypervisor's host" in capsys.readouterr().err
 

@@ -16,8 +16,8 @@ import pytest
 import yaml
 
 from halab.admission import admission, doctor, survey
-from halab.backend import kinds as nodes
 from halab.backend.hypervisor.paths import EMBEDDED
+from halab.backend.kinds import NodeKind
 from halab.backend.machines import Running
 from halab.backend.network import routes
 from halab.backend.network.claims import Taken
@@ -33,32 +33,9 @@ from halab.host.files import write_json
 from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
 from halab.up import down
-from tests.pure.conftest import PROJECT
-
-
-@pytest.fixture
-def project(tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A checkout with two of halab's stack files, on a host with room, where nothing runs and no libvirt answers."""
-    (tmp_path / "stacks").mkdir()
-    for name in ("collapsed", "keepalived"):
-        shutil.copy(PROJECT / "stacks" / f"Pulumi.{name}.yaml", tmp_path / "stacks")
-    shutil.copy(PROJECT / "Pulumi.yaml", tmp_path)
-    monkeypatch.setenv("HALAB_PROJECT", str(tmp_path))
-    monkeypatch.setenv("HALAB_STATE", str(state / "s"))
-    monkeypatch.setenv("HALAB_CACHE", str(state / "c"))
-    monkeypatch.delenv("HALAB_STACK", raising=False)
-    monkeypatch.setattr(hypervisors, "SOCKETS", ())
-    monkeypatch.setattr(hypervisors, "choose", lambda workspace, **_: hypervisors.Choice(True, "test:///", "a test"))
-    monkeypatch.setattr(routes, "routes", list)
-    monkeypatch.setattr(capacity, "free", lambda folder: 1 << 50)
-    for module in ("admission", "survey"):
-        monkeypatch.setattr(f"halab.admission.{module}.running", list)
-    monkeypatch.setattr("halab.admission.new.running", list)
-    return tmp_path
-
-
-def written(project: Path, name: str) -> Path:
-    return project / "stacks" / f"Pulumi.{name}.yaml"
+from tests.backends import backend_of
+from tests.pure.support.many_stacks import written
+from tests.pure.support.stacks import PROJECT
 
 
 def description(project: Path, name: str) -> Any:
@@ -148,7 +125,9 @@ def test_networks_that_a_route_meets_are_others_written_into_the_file(
     project: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     office = IPv4Network("10.0.0.0/8")
-    monkeypatch.setattr(routes, "routes", lambda: [Taken(office, "the route to 10.0.0.0/8 (wg0)", "wg0")])
+    monkeypatch.setattr(
+        routes, "routes", lambda: [Taken(office, "the route to 10.0.0.0/8 (wg0)", "wg0", is_route=True)]
+    )
     assert run(["new", "mine"]) == 0
     networks = description(project, "mine")["networks"]
     assert set(networks) == {"cloud"}
@@ -287,8 +266,8 @@ def test_its_vms_are_no_one_else_s(project: Path, monkeypatch: pytest.MonkeyPatc
     vms = [Running(index, node.domain, 1024, 0, 1 << 20, None) for index, node in enumerate(cloud.topology.nodes)]
     monkeypatch.setattr(admission, "running", lambda: vms)
     monkeypatch.setattr(capacity, "memory", lambda: 8192)
-    assert admission.look(cloud, EMBEDDED, emulated=False).shortages == ()
-    (line,) = admission.look(other, EMBEDDED, emulated=False).shortages
+    assert admission.look(cloud, backend_of(cloud, EMBEDDED, NodeKind.KVM)).shortages == ()
+    (line,) = admission.look(other, backend_of(other, EMBEDDED, NodeKind.KVM)).shortages
     assert f"stack collapsed {len(vms) * (1024 + budget.QEMU_OVERHEAD)} MiB" in line
     assert "other VMs" not in line
 
@@ -305,9 +284,11 @@ def test_a_stack_that_pulumi_destroyed_takes_nothing_and_says_what_is_left(
     monkeypatch.setattr(capacity, "free", lambda folder: 1 << 30)
     monkeypatch.setattr(capacity, "memory", lambda: 1 << 20)
     other = Workspace.load(project, "keepalived")
-    assert "stack mine (expected growth)" in "".join(admission.look(other, EMBEDDED, emulated=False).shortages)
+    assert "stack mine (expected growth)" in "".join(
+        admission.look(other, backend_of(other, EMBEDDED, NodeKind.KVM)).shortages
+    )
     state_of(mine)
-    assert "stack mine" not in "".join(admission.look(other, EMBEDDED, emulated=False).shortages)
+    assert "stack mine" not in "".join(admission.look(other, backend_of(other, EMBEDDED, NodeKind.KVM)).shortages)
     assert listed(capsys)["mine"]["condition"] == "destroyed"
     assert run(["list"]) == 0
     assert "./halab down -s mine" in capsys.readouterr().out
@@ -333,7 +314,7 @@ def test_a_stack_whose_vms_and_state_are_gone_was_destroyed_too(
 def test_a_cloud_that_comes_up_after_that_has_an_age_of_its_own(project: Path) -> None:
     mine = stand(project, "mine", 9)
     state_of(mine)
-    with admission.admitted(mine, EMBEDDED, "embedded", emulated=True, overcommit=True):
+    with admission.admitted(mine, backend_of(mine), "embedded", overcommit=True):
         record = mine.record()
     assert record is not None
     assert record.since > f"{datetime.now(UTC) - timedelta(minutes=5):%Y-%m-%dT%H:%M:%SZ}"
@@ -453,7 +434,7 @@ def test_an_up_without_room_is_one_line_with_the_shortfall_and_makes_nothing(
     said = capsys.readouterr().err
     assert said.count("\n") == 1
     workspace = Workspace(project, derive(load(project, "collapsed")), Path(os.environ["HALAB_STATE"]))
-    need = budget.memory(workspace.topology, emulated=nodes.expected(workspace) == nodes.EMULATED)
+    need = hypervisors.expected_kind(workspace).memory(workspace.topology)
     assert f"memory: {need + budget.RESERVE - 8192} MiB short" in said
     assert "--overcommit" in said
     assert not Path(os.environ["HALAB_STATE"]).exists()
@@ -462,7 +443,7 @@ def test_an_up_without_room_is_one_line_with_the_shortfall_and_makes_nothing(
 def test_overcommit_goes_on_and_says_what_is_short(
     project: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    def reached(*arguments: object) -> None:
+    def reached(*arguments: object, **options: object) -> None:
         raise RefusedError("reached the doctor")
 
     monkeypatch.setattr(capacity, "memory", lambda: 8192)
@@ -481,9 +462,9 @@ def test_disk_is_short_where_images_and_what_nodes_write_exceed_what_is_free(
     images = len({node.image for node in workspace.topology.nodes})
     need = sum(map(budget.allowance, workspace.topology.nodes)) + 2 * images * budget.IMAGE
     monkeypatch.setattr(capacity, "free", lambda folder: need)
-    assert admission.look(workspace, EMBEDDED, emulated=True) == admission.Obstacles()
+    assert admission.look(workspace, backend_of(workspace)) == admission.Obstacles()
     monkeypatch.setattr(capacity, "free", lambda folder: need - 1)
-    (line,) = admission.look(workspace, EMBEDDED, emulated=True).shortages
+    (line,) = admission.look(workspace, backend_of(workspace)).shortages
     assert line.startswith("disk: 1 GiB short")
 
 
@@ -492,18 +473,18 @@ def test_of_two_that_come_up_at_once_the_second_sees_what_the_first_will_take(
 ) -> None:
     assert run(["new", "mine"]) == 0
     first, second = (Workspace.load(project, name) for name in ("collapsed", "mine"))
-    need = budget.memory(first.topology, emulated=True)
+    need = NodeKind.EMULATED.memory(first.topology)
     monkeypatch.setattr(capacity, "memory", lambda: 2 * need + budget.RESERVE - 1)
-    admission.refuse(second, EMBEDDED, emulated=True, overcommit=False)
-    with admission.admitted(first, EMBEDDED, "embedded", emulated=True, overcommit=False):
+    admission.refuse(second, backend_of(second), overcommit=False)
+    with admission.admitted(first, backend_of(first), "embedded", overcommit=False):
         with pytest.raises(RefusedError, match=rf"mine: memory: 1 MiB short: .*stack collapsed {need} MiB"):
-            admission.refuse(second, EMBEDDED, emulated=True, overcommit=False)
+            admission.refuse(second, backend_of(second), overcommit=False)
         with (
             pytest.raises(LockedError, match=f"pid {os.getpid()}"),
-            admission.admitted(first, EMBEDDED, "embedded", emulated=True, overcommit=False),
+            admission.admitted(first, backend_of(first), "embedded", overcommit=False),
         ):
             pass
-    admission.refuse(second, EMBEDDED, emulated=True, overcommit=False)
+    admission.refuse(second, backend_of(second), overcommit=False)
     record = first.record()
     assert record is not None
     assert (record.hypervisor, record.owner) == (EMBEDDED, capacity.user())
@@ -517,19 +498,21 @@ def test_what_was_let_in_is_not_asked_again_while_it_runs_but_growth_is(
     one = Running(1, mine.topology.nodes[0].domain, 3072, 768, 1, mine.paths.root)
     monkeypatch.setattr(admission, "running", lambda: [one])
     monkeypatch.setattr(capacity, "memory", lambda: 4096)
-    assert admission.look(mine, EMBEDDED, emulated=True) == admission.Obstacles()
+    assert admission.look(mine, backend_of(mine)) == admission.Obstacles()
     monkeypatch.setattr(admission, "running", lambda: [replace(one, domain="")])
-    assert admission.look(mine, EMBEDDED, emulated=True).shortages
+    assert admission.look(mine, backend_of(mine)).shortages
     monkeypatch.setattr(admission, "running", lambda: [one])
     grown = written(project, "mine").read_text().replace("compute: {count: 1", "compute: {count: 2")
     written(project, "mine").write_text(grown)
-    assert admission.look(Workspace.load(project, "mine"), EMBEDDED, emulated=True).shortages
+    larger = Workspace.load(project, "mine")
+    assert admission.look(larger, backend_of(larger)).shortages
 
 
 def test_vms_of_nobody_we_know_take_memory_too(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "running", lambda: [Running(1, "windows", 4096, 0, 1, None)])
     monkeypatch.setattr(capacity, "memory", lambda: 8192)
-    (line,) = admission.look(Workspace.load(project, "collapsed"), EMBEDDED, emulated=False).shortages
+    workspace = Workspace.load(project, "collapsed")
+    (line,) = admission.look(workspace, backend_of(workspace, EMBEDDED, NodeKind.KVM)).shortages
     assert f"other VMs {4096 + budget.QEMU_OVERHEAD} MiB" in line
 
 

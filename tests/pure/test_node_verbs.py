@@ -16,10 +16,8 @@ from halab.fault.targets import Targets
 from halab.fault.verbs import Verbs
 from halab.stack.connection import undo
 from halab.stack.connection.remote import Outcome
-from tests.pure import test_faults
+from tests.backends import backend_of
 from tests.pure.standins.hypervisor import StandIn
-
-cloud, on_host = test_faults.cloud, test_faults.on_host
 
 
 def do(cloud: StandIn, verb: str, *sides: str) -> list[str]:
@@ -121,7 +119,7 @@ def test_up_undoes_a_stored_verb_but_the_start_of_a_scenario_does_not(cloud: Sta
 def test_discarding_removes_the_host_s_filters_and_touches_no_node(
     cloud: StandIn, on_host: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(undo, "running", lambda workspace: None)
+    monkeypatch.setattr(undo, "running", lambda workspace: backend_of(workspace, "qemu:///system"))
     do(cloud, "cut", "controller-1", "controller-2")
     do(cloud, "off", "gateway-1")
     undo.discard(cloud.workspace)

@@ -8,9 +8,10 @@ from pathlib import Path
 import pytest
 
 from halab import engines
-from halab.backend import kinds as nodes
+from halab.backend import selection
 from halab.backend.deployed import DOMAIN, Deployed
 from halab.backend.hypervisor import container
+from halab.backend.kinds import NodeKind
 from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.errors import RefusedError
@@ -18,6 +19,7 @@ from halab.fault.catalog import FAULTS
 from halab.host import probe
 from halab.host.files import write_json
 from halab.host.probe import Probe
+from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
 
 PROJECT = Path(__file__).parents[2]
@@ -30,8 +32,9 @@ def stack(state: Path, domain_type: str = "auto", uri: str = "auto") -> Workspac
 
 
 def host(monkeypatch: pytest.MonkeyPatch, *, kvm: bool = False, lacks: str = "") -> None:
-    monkeypatch.setattr(nodes, "virt_type", lambda state: Probe(kvm, "", "it boots" if kvm else "no /dev/kvm", 0))
+    monkeypatch.setattr(selection, "virt_type", lambda state: Probe(kvm, "", "it boots" if kvm else "no /dev/kvm", 0))
     monkeypatch.setattr(container, "lacking", lambda images, state: lacks)
+    monkeypatch.setattr(hypervisors, "SOCKETS", ())
     monkeypatch.setattr(container, "emulator", lambda: "libvirt_lxc")
 
 
@@ -47,41 +50,45 @@ def test_auto_takes_kvm_else_containers_else_emulation(
     state: Path, monkeypatch: pytest.MonkeyPatch, kvm: bool, lacks: str, line: str
 ) -> None:
     host(monkeypatch, kvm=kvm, lacks=lacks)
-    assert str(nodes.choose(stack(state))) == line
+    assert f"nodes: {hypervisors.choose(stack(state)).nodes}" == line
 
 
 def test_a_project_without_halab_s_plugins_and_a_system_libvirtd_get_vms_and_refuse_containers(
     state: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     host(monkeypatch)
-    assert nodes.choose(stack(state), containers=False).domain_type == "qemu"
-    assert nodes.choose(stack(state, uri="system")).domain_type == "qemu"
+    assert hypervisors.choose(stack(state), own_providers=False).backend.kind == "qemu"
+    assert hypervisors.choose(stack(state, uri="system")).backend.kind == "qemu"
     assert (engines.has_plugins(PROJECT), engines.has_plugins(state)) == (True, False)
     with pytest.raises(RefusedError, match="only the embedded hypervisor"):
-        nodes.choose(stack(state, "lxc", "system"))
+        hypervisors.choose(stack(state, "lxc", "system"))
 
 
 def test_a_stack_of_containers_keeps_them_when_kvm_comes(state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     host(monkeypatch, kvm=True)
     stack(state).paths.etc.mkdir(parents=True)
     stack(state).paths.lxc_conf.touch()
-    assert nodes.choose(stack(state)).domain_type == "lxc"
+    assert hypervisors.choose(stack(state)).backend.kind == "lxc"
     with pytest.raises(RefusedError, match="up with containers, which it keeps"):
-        nodes.choose(stack(state, "kvm"))
+        hypervisors.choose(stack(state, "kvm"))
 
 
 def test_a_stack_of_vms_keeps_them_where_containers_would_run(state: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     host(monkeypatch)
     stack(state).checkpoint.parent.mkdir(parents=True)
     stack(state).checkpoint.write_text('{"checkpoint": {"latest": {"resources": [{"type": "a:b:Domain"}]}}}')
-    assert nodes.choose(stack(state)).domain_type == "qemu"
+    assert hypervisors.choose(stack(state)).backend.kind == "qemu"
     with pytest.raises(RefusedError, match="up with VMs, which it keeps"):
-        nodes.choose(stack(state, "lxc"))
+        hypervisors.choose(stack(state, "lxc"))
 
 
 def test_containers_refuse_the_faults_that_need_a_disk_or_a_clock_of_their_own(state: Path) -> None:
     topology = stack(state).topology
-    refused = [fault.name for fault in FAULTS if fault.why_not(topology, "lxc") != fault.why_not(topology, "kvm")]
+    refused = [
+        fault.name
+        for fault in FAULTS
+        if fault.why_not(topology, NodeKind.CONTAINERS) != fault.why_not(topology, NodeKind.KVM)
+    ]
     assert refused == ["disk-full", "clock-jump"]
 
 
@@ -95,9 +102,9 @@ def test_vms_keep_their_kind_whatever_a_later_probe_says(
         "urn": f"urn:pulumi:a::halab::{DOMAIN}::gateway-1-domain",
         "inputs": {"type": domain_type},
     }
-    assert nodes.choose(stack(state), deployed=Deployed([domain])).domain_type == domain_type
+    assert selection.choose(hypervisors.Situation(stack(state), Deployed([domain]))).backend.kind == domain_type
     write_json(stack(state).checkpoint, {"checkpoint": {"latest": {"resources": [domain]}}})
-    assert nodes.choose(stack(state)).domain_type == nodes.expected(stack(state)) == domain_type
+    assert hypervisors.choose(stack(state)).backend.kind == hypervisors.expected_kind(stack(state)) == domain_type
 
 
 @pytest.mark.parametrize(("emulated_seconds", "usable"), [(3.0, False), (30.0, True), (300.0, True)])

@@ -22,7 +22,7 @@ from halab.errors import HalabError
 from halab.verify import Context, Finding
 from halab.verify.checks import orchestration
 from halab.verify.context import Response
-from tests.pure.test_scale import PROJECT, example
+from tests.pure.support.scale import PROJECT, example
 
 SIGNAL = "/cfn/v1/waitcondition/arn?Signature=s%3D"
 

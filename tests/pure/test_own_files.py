@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import os
 import shutil
-import zipfile
 from pathlib import Path
 
 import pytest
 import yaml
 from rich.console import Console
 
-from halab import overlay as own
+from halab import overlay
+from halab.backend.kinds import NodeKind
 from halab.components.variant.own import Bundle, Contents
 from halab.errors import RefusedError
+from halab.fault import result
 from halab.overlay import bundles, note, wheels
 from halab.project import ROOT
 from halab.screen.progress import Reporter
@@ -22,6 +23,7 @@ from halab.snapshot.key import key
 from halab.stack.workspace import Workspace
 from halab.up import replace
 from halab.up.options import UpOptions
+from tests.pure.support.own_files import put, wheel
 
 #: A build backend that needs no download, and counts its builds.
 BACKEND = """
@@ -38,25 +40,7 @@ def build_wheel(out, *rest):
 PYPROJECT = '[build-system]\nrequires = []\nbuild-backend = "backend"\nbackend-path = ["."]\n'
 
 
-@pytest.fixture(autouse=True)
-def own_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("HALAB_CACHE", str(tmp_path / "cache"))
-    monkeypatch.setenv("BUILDS", str(tmp_path / "builds"))
-
-
-def put(folder: Path, files: dict[str, str]) -> None:
-    for name, text in files.items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_bytes(text.encode())
-
-
-def wheel(file: Path, name: str, files: dict[str, str], requires: str = "", tag: str = "py3-none-any") -> Path:
-    metadata = f"Name: {name}\nVersion: 1\n" + (f"Requires-Dist: {requires}\n" if requires else "")
-    about = {f"{name}-1.dist-info/METADATA": metadata, f"{name}-1.dist-info/WHEEL": f"Tag: {tag}\n"}
-    with zipfile.ZipFile(file, "w") as archive:
-        for path, text in {**about, **files}.items():
-            archive.writestr(path, text)
-    return file
+pytestmark = pytest.mark.usefixtures("own_cache")
 
 
 def loaded(project: Path, code: object = (), **role: object) -> Workspace:
@@ -119,7 +103,13 @@ def test_the_golden_key_follows_a_scripts_content_but_not_its_line_ends(tmp_path
     keys = []
     for text in ("ls\n", "\ufeffls\r\n", "id\n"):
         put(tmp_path, {"s": text})
-        keys.append(key(loaded(tmp_path, script="s").timed("lxc").topology.stack, {}, host.here("embedded", "lxc")))
+        keys.append(
+            key(
+                loaded(tmp_path, script="s").timed(NodeKind.CONTAINERS).topology.stack,
+                {},
+                host.here("embedded", NodeKind.CONTAINERS),
+            )
+        )
     assert keys[0] == keys[1] != keys[2]
 
 
@@ -127,17 +117,18 @@ def test_a_deployed_stack_outlives_its_files_and_keeps_the_steps_that_undo_them(
     put(tmp_path, {"tree/etc/a": "a secret"})
     (workspace := loaded(tmp_path, files="tree").with_contents()).describe()
     shutil.rmtree(tmp_path / "tree")
-    assert workspace.as_deployed().timed("lxc").plan == workspace.plan
-    assert list(own.digests(workspace)) == ["roles.controller.files"]
+    assert workspace.as_deployed().timed(NodeKind.CONTAINERS).plan == workspace.plan
+    assert list(result.deployed(workspace)["changes"]) == ["roles.controller.files"]
     (without := loaded(tmp_path).with_contents()).describe()
     assert {step.action for step in without.plan.steps if step.stage == "own"} == {"prepare", "apply"}
-    assert own.digests(without) == {}
+    assert result.deployed(without)["changes"] == {}
 
 
 def test_replace_refuses_a_change_that_the_other_nodes_lack(tmp_path: Path) -> None:
     put(tmp_path, {"s": "ls"})
     loaded(tmp_path, script="s").with_contents().describe()
-    assert own.unapplied(loaded(tmp_path, script="s")) == []
+    unchanged = loaded(tmp_path, script="s").with_contents()
+    assert overlay.differing_keys(unchanged.topology.stack, unchanged.as_deployed().topology.stack) == []
     put(tmp_path, {"s": "id"})
     with pytest.raises(RefusedError, match=r"roles\.controller\.script changed since the last up"):
         replace.run(loaded(tmp_path, script="s"), "controller-1", UpOptions(), Reporter(Console()), False, lambda: True)
@@ -147,9 +138,9 @@ def test_results_after_a_failed_up_do_not_pass_for_those_of_the_change(tmp_path:
     put(tmp_path, {"s": "ls"})
     (workspace := loaded(tmp_path, script="s").with_contents()).describe()
     workspace.note(built="today")
-    finished = own.digests(workspace)
+    finished = result.deployed(workspace)["changes"]
     workspace.note(built="")
-    assert own.digests(workspace) != finished
+    assert result.deployed(workspace)["changes"] != finished
 
 
 def test_a_stored_note_of_format_1_is_read(tmp_path: Path) -> None:

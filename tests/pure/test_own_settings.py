@@ -2,43 +2,18 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from halab.components.cluster import cib
-from halab.components.model.topology import Topology, derive
 from halab.components.own.node.merge import merge
-from halab.components.own.programs import as_read
-from halab.components.own.steps import wanted_in
 from halab.components.plan import plan
-from halab.components.variant import StackError, stack_file
-from halab.components.variant.loading import described
+from halab.components.variant import StackError
 from halab.components.variant.own import FLAT, SECTIONED, USUAL_SECTIONS, Bundle, Contents, Setting
 from halab.embedded.engine.events import Change
-from halab.project import ROOT
 from halab.provider import DiffKind
 from halab.up import own_diff
 from halab.verify.checks import guide
-
-DEBUG = "{keystone: {DEFAULT: {debug: true}}}"
-
-
-def having(settings: str, stack: str = "collapsed", contents: Contents | None = None) -> Topology:
-    text = f"{stack_file(ROOT, stack).read_text()}    settings: {settings}\n"
-    return derive(replace(described(stack, text.encode(), "file"), contents=contents))
-
-
-def merged(topology: Topology, node: str = "controller-1") -> dict[str, str]:
-    """The node's files that have settings, by their base names."""
-    graph = plan(topology)
-    files = {file.path: file.content for step in graph.steps if step.node == node for file in as_read(step.files)}
-    wanted = wanted_in(graph.by_name[f"own.prepare@{node}"].script())["settings"]
-    return {
-        path.rpartition("/")[2]: merge(entry["syntax"], files[path], entry["options"])
-        for path, entry in wanted.items()
-        if path in files
-    }
+from tests.pure.support.own_settings import DEBUG, having, merged
 
 
 @pytest.mark.parametrize(

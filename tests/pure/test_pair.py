@@ -10,26 +10,17 @@ from typing import Any
 
 import pytest
 
+from halab.backend.kinds import NodeKind
 from halab.cli.app import run as halab
 from halab.compare import baseline, pair, ranks
-from halab.compare.pair import Side, Verdict
+from halab.compare.pair import Verdict
 from halab.fault import result
-from halab.project import ROOT
-from halab.stack import values
 from halab.stack.workspace import Workspace
-from tests.pure.test_campaign import measured
-from tests.pure.test_comparison import HOST, run
+from tests.pure.support.campaign import measured
+from tests.pure.support.comparison import HOST, run
+from tests.pure.support.pair import FAST, SLOW, side, store
 
-SLOW, FAST = [7.0, 7.5, 8.0, 8.5, 9.0], [3.0, 3.1, 3.2, 3.3, 3.4]
 PATCH = {"code.keystone": "ab12"}
-
-
-def side(stack: str, seconds: list[float], day: int = 1, digest: str = "d", **more: Any) -> Side:
-    runs = [
-        run(stack, "node-lost", outage, began=f"2026-11-{day:02}T15:{n:02}:00Z", stack_digest=digest, **more)
-        for n, outage in enumerate(seconds)
-    ]
-    return Side(stack, "fast", {}, digest, runs)
 
 
 @pytest.mark.parametrize(
@@ -103,29 +94,11 @@ def test_patched_runs_are_a_series_of_their_own_that_a_plain_baseline_judges() -
     assert "node-lost (changed) on collapsed: ping" in baseline.regressions(faults, measured(*plain))[0]
 
 
-@pytest.fixture
-def project(tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    (stacks := tmp_path / "stacks").mkdir()
-    for file in (ROOT / "stacks").glob("*.yaml"):
-        (stacks / file.name).write_text(file.read_text())
-    plain = (stacks / "Pulumi.collapsed.yaml").read_text()
-    (stacks / "Pulumi.mine.yaml").write_text(f"# Mine.\n{plain}    timers: {{token: 3000}}\n")
-    monkeypatch.setenv("HALAB_PROJECT", str(tmp_path))
-    monkeypatch.setenv("HALAB_STATE", str(state))
-    return tmp_path
-
-
-def store(project: Path, stack: str, seconds: list[float], **more: Any) -> None:
-    workspace = Workspace.load(project, stack)
-    for found in side(stack, seconds, **{"digest": values.digest(workspace.file), **more}).results:
-        result.write(workspace, found)
-
-
 def test_the_command_shows_the_files_difference_and_both_spreads(
-    project: Path, capsys: pytest.CaptureFixture[str]
+    rivals: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    store(project, "collapsed", FAST)
-    store(project, "mine", SLOW)
+    store(rivals, "collapsed", FAST)
+    store(rivals, "mine", SLOW)
     assert halab(["compare", "collapsed", "mine"]) == 0
     lines = [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()]
     assert "timers.token not set 3000" in lines
@@ -134,19 +107,19 @@ def test_the_command_shows_the_files_difference_and_both_spreads(
     assert json.loads(capsys.readouterr().out)["differences"] == [{"key": "timers.token", "values": [None, 3000]}]
 
 
-def test_runs_with_a_patch_or_of_an_edited_file_are_never_published(project: Path) -> None:
-    store(project, "collapsed", FAST)
-    store(project, "collapsed", SLOW, day=2, changes=PATCH)
-    store(project, "collapsed", SLOW, day=3, digest="edited")
+def test_runs_with_a_patch_or_of_an_edited_file_are_never_published(rivals: Path) -> None:
+    store(rivals, "collapsed", FAST)
+    store(rivals, "collapsed", SLOW, day=2, changes=PATCH)
+    store(rivals, "collapsed", SLOW, day=3, digest="edited")
     assert halab(["compare", "--write"]) == 0
-    published = json.loads((project / "docs/comparison.json").read_text())["faults"]["collapsed"]
+    published = json.loads((rivals / "docs/comparison.json").read_text())["faults"]["collapsed"]
     assert {name: series["seconds"]["ping"] for name, series in published.items()} == {"node-lost": 3.4}
     assert halab(["new", "own", "--set", "settings.keystone.DEFAULT.debug=true"]) == 0
     assert halab(["compare", "--write", "-s", "collapsed", "-s", "own"]) == 2
 
 
 def test_a_campaign_resumes_only_while_the_user_s_files_are_the_same(
-    project: Path, monkeypatch: pytest.MonkeyPatch
+    rivals: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     ran = []
 
@@ -157,13 +130,13 @@ def test_a_campaign_resumes_only_while_the_user_s_files_are_the_same(
         ran.append(workspace.stack)
         return []
 
-    monkeypatch.setenv("HALAB_CACHE", str(project / "cache"))
+    monkeypatch.setenv("HALAB_CACHE", str(rivals / "cache"))
     monkeypatch.setattr("halab.compare.command._on_one_cloud", on_one_cloud)
-    monkeypatch.setattr("halab.backend.kinds.expected", lambda workspace: "lxc")
+    monkeypatch.setattr("halab.stack.hypervisors.expected_kind", lambda workspace: NodeKind.CONTAINERS)
     monkeypatch.setattr("halab.stack.provenance.versions", lambda workspace: {"halab": "abc"})
     assert halab(["new", "own", "--set", "roles.controller.script=setup.sh"]) == 0
     for line in ("true", "true", "sync"):
-        (project / "setup.sh").write_text(f"#!/bin/sh\n{line}\n")
+        (rivals / "setup.sh").write_text(f"#!/bin/sh\n{line}\n")
         assert halab(["compare", "mine", "own", "--run", "--fault", "api-kill", "--seed", "1"]) == 0
     assert sorted(ran) == ["mine", "own", "own"]
 
@@ -171,6 +144,6 @@ def test_a_campaign_resumes_only_while_the_user_s_files_are_the_same(
 @pytest.mark.parametrize(
     "line", ["mine", "mine mine", "mine cloned --write", "mine cloned -s endpoint", "mine cloned --fault x", "mine no"]
 )
-def test_bad_arguments_are_refused_in_one_line(project: Path, line: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_bad_arguments_are_refused_in_one_line(rivals: Path, line: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert halab(["compare", *line.split()]) == 2
     assert capsys.readouterr().err.count("\n") == 1

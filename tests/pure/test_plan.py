@@ -11,8 +11,8 @@ import pytest
 from halab.components.documents import dot
 from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.recipes.steps import StepGraph
 from halab.components.variant import Membership, Role, RoleSpec, Service, load
+from tests.pure.support.plan import chain
 
 PROJECT = Path(__file__).resolve().parents[2]
 
@@ -164,12 +164,6 @@ def test_only_stacks_with_a_cluster_have_cluster_steps(topology: Topology) -> No
     stages = {step.stage for step in plan(topology).steps}
     assert ({"corosync", "pacemaker"} <= stages) is bool(topology.clusters)
     assert ("remote" in stages) is any(node.membership is Membership.REMOTE for node in topology.nodes)
-
-
-def chain(graph: StepGraph) -> int:
-    """The steps on the critical path of a build, in which the members' restarts one by one have nothing to do."""
-    free = {step.name: 0.0 for step in graph.steps if step.action == "refresh"}
-    return sum(step.name not in free for step in graph.critical_path(free))
 
 
 def test_a_large_cloud_has_no_longer_chain_than_a_small_one() -> None:

@@ -6,12 +6,12 @@ from collections.abc import Mapping
 from typing import Any
 
 import pytest
-import yaml
 
 from halab.components.model.topology import Topology, derive
-from halab.components.variant import CONFIG_KEY, Variant, load, parse
+from halab.components.variant import Variant, load
 from policy.rules import RULES
-from tests.pure.conftest import PROJECT
+from tests.pure.support.policy import changed
+from tests.pure.support.stacks import PROJECT
 
 #: Of every stack that has galera on more than one node, as they come.
 ALWAYS = "voters-on-one-host"
@@ -20,25 +20,6 @@ ALWAYS = "voters-on-one-host"
 def objections(topology: Topology) -> dict[str, list[str]]:
     found = {rule.name: list(rule.objections(topology)) for rule in RULES}
     return {name: texts for name, texts in found.items() if texts}
-
-
-def changed(file: str, **keys: Any) -> Topology:
-    """A stack file's topology with other values; `roles__ovn__count=4` is the key roles.ovn.count, None removes it."""
-    return derive(parse("any", edited(file, {path.replace("__", "."): value for path, value in keys.items()})))
-
-
-def edited(file: str, keys: Mapping[str, Any]) -> dict[str, Any]:
-    """A stack file's description with other values by dotted path."""
-    described = yaml.safe_load((PROJECT / "stacks" / file).read_text())["config"][CONFIG_KEY]
-    for path, value in keys.items():
-        *above, last = path.split(".")
-        place = described
-        for key in above:
-            place = place.setdefault(key, {})
-        place[last] = value
-        if value is None:
-            del place[last]
-    return described
 
 
 @pytest.mark.parametrize("variant", Variant)

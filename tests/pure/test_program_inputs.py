@@ -9,9 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from halab import image, program
+from halab import engines, image, program
+from halab.backend import libvirt, selection
 from halab.backend.deployed import Deployed
-from halab.backend.kinds import Kind
+from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology
 from halab.components.runtime import invocation, plugins
 from halab.components.variant import Hypervisor, StackError
@@ -21,7 +22,8 @@ from halab.image.cache import FILES
 from halab.program import placement, plain
 from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
-from tests.pure.conftest import PROJECT
+from tests.backends import backend_of
+from tests.pure.support.stacks import PROJECT
 
 
 @pytest.fixture(autouse=True)
@@ -29,8 +31,8 @@ def host(state: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A host without state and images, on which nothing is chosen yet."""
     monkeypatch.setenv("HALAB_STATE", str(state / "state"))
     monkeypatch.setenv("HALAB_CACHE", str(state / "cache"))
-    monkeypatch.delenv(hypervisors.URI, raising=False)
-    monkeypatch.delenv(hypervisors.DOMAIN_TYPE, raising=False)
+    monkeypatch.delenv(engines.URI_VARIABLE, raising=False)
+    monkeypatch.delenv(engines.DOMAIN_TYPE_VARIABLE, raising=False)
     monkeypatch.setattr("pulumi.get_stack", lambda: "collapsed")
     return state
 
@@ -40,8 +42,8 @@ def on(topology: Topology, uri: str, domain_type: str) -> Topology:
 
 
 def test_what_halab_chose_is_taken(collapsed: Topology, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(hypervisors.URI, "qemu+unix:///system?socket=/x")
-    monkeypatch.setenv(hypervisors.DOMAIN_TYPE, "qemu")
+    monkeypatch.setenv(engines.URI_VARIABLE, "qemu+unix:///system?socket=/x")
+    monkeypatch.setenv(engines.DOMAIN_TYPE_VARIABLE, "qemu")
     asked = on(collapsed, "qemu+ssh://root@far/system", "kvm")
     assert program.hypervisor(asked, preview=False) == ("qemu+unix:///system?socket=/x", "qemu")
 
@@ -64,7 +66,7 @@ def test_where_only_halab_could_bring_it_up_the_program_says_so_and_touches_noth
     collapsed: Topology, host: Path, monkeypatch: pytest.MonkeyPatch, uri: str, said: str, preview: bool
 ) -> None:
     monkeypatch.setattr(hypervisors, "SOCKETS", ())
-    monkeypatch.setattr(hypervisors, "answers", lambda uri: False)
+    monkeypatch.setattr(libvirt, "answers", lambda uri: False)
     monkeypatch.setattr("shutil.which", lambda name: f"/usr/bin/{name}")
     with pytest.raises(RefusedError, match=f"^{said}$"):
         program.hypervisor(on(collapsed, uri, "auto"), preview)
@@ -75,7 +77,7 @@ def test_a_preview_may_look_at_a_cloud_on_the_embedded_hypervisor(
     collapsed: Topology, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: 0)
-    monkeypatch.setattr(hypervisors, "answers", lambda uri: True)
+    monkeypatch.setattr(libvirt, "answers", lambda uri: True)
     uri, _ = program.hypervisor(on(collapsed, "embedded", "qemu"), preview=True)
     assert uri.startswith("qemu+unix:///system?socket=")
     with pytest.raises(RefusedError, match="needs a system libvirtd"):
@@ -132,10 +134,11 @@ def test_what_pulumi_does_not_hand_over_of_a_stack_file_is_looked_at_too(
 def nested(monkeypatch: pytest.MonkeyPatch) -> Workspace:
     """A cloud of VMs in the stack `dev`, which has no resources yet."""
     monkeypatch.setattr("pulumi.get_stack", lambda: "dev")
-    chosen = hypervisors.Choice(False, "qemu:///system", ""), Kind("kvm", "")
+    workspace = Workspace.load(PROJECT, "collapsed")
+    chosen = selection.Choice(backend_of(workspace, "qemu:///system", NodeKind.KVM), "", "")
     monkeypatch.setattr(placement, "choose", lambda *_, **__: chosen)
     monkeypatch.setattr(Deployed, "exported", lambda *_: Deployed())
-    return Workspace.load(PROJECT, "collapsed")
+    return workspace
 
 
 def test_an_up_builds_the_missing_images_of_a_nested_cloud_and_a_preview_does_not(

@@ -276,6 +276,6 @@ def test_a_run_without_clouds_imports_nothing_of_the_api(project: Project) -> No
     tests = """
 def test_it():
     loaded = {name.split(".")[1] for name in sys.modules if name.startswith("halab.")}
-    assert loaded == {"errors", "project", "pytest_plugin"}
+    assert loaded == {"debug", "errors", "project", "pytest_plugin"}
 """
     project.run(tests).assert_outcomes(passed=1)

@@ -21,8 +21,9 @@ import pytest
 from halab.components.recipes import recipe as recipe_module
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.services import openstack
+from tests.pure.support.recipe_lib import own
 
-LIB = Path(__file__).resolve().parents[2] / "components" / "lib.sh"
+LIB = Path(__file__).resolve().parents[2] / "components" / "recipes" / "lib.sh"
 SYSTEMCTL = """#!/bin/bash
 # Keeps units' state as files, and what it was asked.
 state=$FAKE_STATE; verb=$1; shift
@@ -91,14 +92,6 @@ class Node:
 @pytest.fixture
 def node(tmp_path: Path) -> Node:
     return Node(tmp_path, {"DB": "pa$$w'o\\rd&1", "OTHER": "second", "BLOB": "AAEC/w=="})
-
-
-def own(path: str, content: str, mode: int = 0o640) -> File:
-    import grp
-    import pwd
-
-    user, group = pwd.getpwuid(os.getuid()).pw_name, grp.getgrgid(os.getgid()).gr_name
-    return File(path, content, user, group, mode)
 
 
 def test_one_line_for_the_operator_and_the_rest_to_the_log(node: Node) -> None:

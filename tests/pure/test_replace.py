@@ -22,8 +22,9 @@ from halab.stack.workspace import Workspace
 from halab.status import Health, Member, NodeLine, Reason, Report, ServiceLine, waiting
 from halab.up import holdings
 from halab.up.options import UpOptions
-from halab.up.replace import refusals, run, scope, working
+from halab.up.replace import refusals, run, scope
 from halab.up.report import Accepted, Built, UpResult
+from halab.up.votes import working
 
 ROOT = Path(__file__).parents[2]
 NAMES = ("controller-1", "controller-2", "controller-3")

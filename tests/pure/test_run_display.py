@@ -8,6 +8,7 @@ from pathlib import Path
 from rich.console import Console
 
 from halab.components.model.topology import derive
+from halab.components.recipes.steps import BOOT
 from halab.components.variant import load
 from halab.embedded.engine.events import (
     Event,
@@ -72,14 +73,14 @@ def test_a_failure_is_one_line_that_names_the_step_and_the_reason(tmp_path: Path
     assert "failed galera.configure@controller-1: controller-1: disk full\n" in shown
 
 
-def test_a_node_that_lets_nobody_in_is_told_with_where_its_last_words_are(tmp_path: Path) -> None:
+def test_a_node_that_does_not_boot_is_reported_with_the_command_for_its_console_log(tmp_path: Path) -> None:
     out = io.StringIO()
     workspace = Workspace(ROOT, derive(load(ROOT, "collapsed")), tmp_path)
-    errors = ("ssh root@10.0.0.1:22: awaited an SSH login, gave up at the limit after 1200 s", "exit status 1")
-    for error, told in zip(errors, (True, False), strict=True):
-        failed = Summary({}, (), (Failure(STEP, error),), 1.0)
+    error = "ssh root@10.0.0.1:22: no answer"
+    for step, told in ((f"{BOOT}controller-1", True), ("galera.configure@controller-1", False)):
+        failed = Summary({}, (), (Failure(STEP.replace("galera.configure@controller-1", step), error),), 1.0)
         tell(workspace, Built(failed, None, tmp_path / "up.log"), Reporter(Console(file=out, width=200)))
-        assert f"failed: galera.configure@controller-1: {error}\n" in out.getvalue()
+        assert f"failed: {step}: {error}\n" in out.getvalue()
         assert ("./halab console controller-1 --log --stack collapsed" in out.getvalue()) is told
         assert "to continue: ./halab up --stack collapsed" in out.getvalue()
         out.truncate(0)

@@ -6,23 +6,16 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-import yaml
 
 from halab.components.cluster import fencing
 from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
 from halab.components.recipes.recipe import File
-from halab.components.variant import CONFIG_KEY, TIERS, Membership, Role, Stack, load, parse
-from tests.pure import test_topology as rules
-from tests.pure.test_plan import chain
+from halab.components.variant import TIERS, Membership, Role, Stack, load
+from tests.pure.support.plan import chain
+from tests.pure.support.scale import PROJECT, example
 
-PROJECT = Path(__file__).resolve().parents[2]
 EXAMPLES = sorted((PROJECT / "stacks" / "examples").glob("Pulumi.*.yaml"))
-
-
-def example(name: str) -> Topology:
-    path = PROJECT / "stacks" / "examples" / f"Pulumi.{name}.yaml"
-    return derive(parse(name, yaml.safe_load(path.read_text())["config"][CONFIG_KEY], str(path)))
 
 
 def sized(stack: Stack, controllers: int, computes: int) -> Topology:
@@ -35,12 +28,8 @@ def sized(stack: Stack, controllers: int, computes: int) -> Topology:
 
 
 @pytest.mark.parametrize("path", EXAMPLES, ids=lambda path: path.stem.removeprefix("Pulumi."))
-def test_every_example_is_a_cloud_with_distinct_names_and_addresses(path: Path) -> None:
+def test_every_example_has_steps_and_a_cluster_that_fences_each_node(path: Path) -> None:
     topology = example(path.stem.removeprefix("Pulumi."))
-    rules.test_names_addresses_macs_and_uuids_are_unique(topology)
-    rules.test_every_address_is_a_host_of_its_network(topology)
-    rules.test_macs_are_locally_administered_unicast_and_of_qemus_kind(topology)
-    rules.test_every_vip_can_be_held_by_somebody_and_every_proxied_service_has_one(topology)
     fenced = [node.name for cluster in topology.clusters for node in fencing.targets(topology, cluster)]
     alone = [cluster.members[0].name for cluster in topology.clusters if len(cluster.members) == 1]
     watched = topology.nodes if topology.clusters else ()

@@ -18,7 +18,7 @@ from halab.components.variant import CONFIG_KEY, Role, StackError, loading, own,
 from halab.components.variant.keys import SECTIONS, TOP, Key, role_keys
 from halab.components.variant.values import Whole
 from halab.project import ROOT
-from tests.pure.test_variant import MISTAKES, described
+from tests.pure.support.variant import MISTAKES, described
 
 VALIDATOR = Draft7Validator(json.loads(schema.text()))
 ANYTHING = (

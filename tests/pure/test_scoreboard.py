@@ -1,7 +1,6 @@
 """The page of the comparison: a choice, what fails, and one table with one figure in each cell."""
 
 # The fixture `project` is imported, and each test that uses it names it again.
-# ruff: noqa: F811
 
 from __future__ import annotations
 
@@ -18,9 +17,9 @@ from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.fault.result import RECOVER, Result
 from halab.project import ROOT
-from tests.pure.test_comparison import run
-from tests.pure.test_comparison_roles import lost
-from tests.pure.test_pair import FAST, project, store  # noqa: F401
+from tests.pure.support.comparison import run
+from tests.pure.support.comparison_roles import lost
+from tests.pure.support.pair import FAST, store
 
 STACKS = ("segregated", "collapsed", "keepalived")
 
@@ -110,7 +109,7 @@ def test_a_checker_s_message_does_not_become_markdown() -> None:
     assert "The last one said: `a 'b' | c | <img>`\n" in text
 
 
-def test_a_failure_on_a_starved_host_is_published_without_its_seconds(project: Path) -> None:
-    store(project, "collapsed", FAST, ok=False, problem="a write was lost", starved="saturated")
+def test_a_failure_on_a_starved_host_is_published_without_its_seconds(rivals: Path) -> None:
+    store(rivals, "collapsed", FAST, ok=False, problem="a write was lost", starved="saturated")
     assert halab(["compare", "--write"]) == 0
-    assert table((project / "docs/comparison.md").read_text())["node-lost"][0] == "**fails**"
+    assert table((rivals / "docs/comparison.md").read_text())["node-lost"][0] == "**fails**"

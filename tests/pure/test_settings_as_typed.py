@@ -19,10 +19,11 @@ from halab.errors import RefusedError
 from halab.overlay import ineffective, typed
 from halab.project import ROOT
 from halab.stack.workspace import Workspace
-from tests.pure.test_many_stacks import project, written  # noqa: F401
-from tests.pure.test_own_files import own_cache, put  # noqa: F401
+from tests.pure.support.many_stacks import written
+from tests.pure.support.own_files import put
 
-# ruff: noqa: F811
+pytestmark = pytest.mark.usefixtures("own_cache")
+
 
 TYPED = "{galera: {mysqld: {a: ON, b: 3.0, c: 0.50, d: , on: [yes]}}, haproxy: {global: {z: 1, a: 2}}}"
 

@@ -9,24 +9,15 @@ import pytest
 from oslo_config import cfg
 
 from halab.components.own import review
-from halab.components.own.node.haproxy import sections
 from halab.components.own.programs import programs
 from halab.components.own.steps import wanted_in
 from halab.components.plan import plan
 from halab.components.variant import StackError, effective
-from tests.pure.test_own_settings import having, merged
+from tests.pure.support.own_settings import having, merged
+from tests.pure.support.settings_in_force import HEADER, RATE_LIMIT, proxies
 
 GUARD = "http-request disable-l7-retry unless METH_GET || METH_POST { path /v3/auth/tokens }"
-HEADER = "set-header X-Forwarded-Port %[dst_port]"
 RELAYS = [f"listen galera-controller-{number}" for number in (1, 2, 3)]
-RATE_LIMIT = (
-    "{stick-table: type ip size 1k expire 1m store http_req_cnt, http-request track-sc0: src,"
-    " http-request deny: if limited, acl limited: sc_http_req_cnt(0) gt 2}"
-)
-
-
-def proxies(settings: str, stack: str = "collapsed", node: str = "controller-1") -> dict[str, list[str]]:
-    return sections("".join(merged(having(f"{{haproxy: {settings}}}", stack), node).values()).splitlines())
 
 
 def warnings(settings: str, stack: str = "collapsed") -> str:

@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 import yaml
 
+from halab.backend.kinds import NodeKind
 from halab.components.model.images import Image, ImageFile
 from halab.components.model.topology import derive
 from halab.components.variant import CONFIG_KEY, Stack, load, parse
@@ -319,12 +320,12 @@ def test_a_restore_clears_away_a_dead_save_and_a_fork_that_is_not_done_stays_one
     written.mkdir()
     intent.note(workspace.paths, Intent("save", str(written), Phase.FREEZING, {"a": "a~1"}))
     restore = Intent("restore", "/somewhere", Phase.RETURNING, {"a": "a~1"})
-    intent.begin(workspace, restore)
+    intent.begin_restore(workspace.paths, restore)
     assert intent.read(workspace.paths) == restore
     assert not written.exists()
     fork = replace(restore, made="/stacks/Pulumi.mine.yaml")
     intent.note(workspace.paths, fork)
-    intent.begin(workspace, restore)
+    intent.begin_restore(workspace.paths, restore)
     assert intent.read(workspace.paths) == fork
     assert intent.discard(workspace.paths) == fork.made
     assert intent.read(workspace.paths) is None
@@ -533,7 +534,7 @@ def test_a_save_that_would_fill_the_disk_is_refused_before_a_vm_is_touched(
     workspace = Workspace(ROOT, derive(load(ROOT, "collapsed")), tmp_path)
     site, live = SimpleNamespace(workspace=workspace), SimpleNamespace(here=lambda seen: pool)
     draft = SimpleNamespace(
-        containers=False,
+        kind=NodeKind.KVM,
         memory=3070,
         layers={"disk.qcow2": "~1"},
         pool=f"<pool><target><path>{pool}</path></target></pool>",

@@ -87,5 +87,5 @@ def begun(file: Path) -> Iterator[str]:
 def test_ssh_finds_its_files_in_a_home_with_a_space(tmp_path: Path) -> None:
     workspace = Workspace(ROOT, Workspace.load(ROOT, "cloned").topology, tmp_path.parent / "a b")
     keys = Keys.create("cloned", workspace.state)
-    said = children.ask([*ssh.command(workspace, workspace.topology.nodes[0]), "-G"]).stdout.splitlines()
+    said = children.ask([*ssh.command(Keys.of(workspace), workspace.topology.nodes[0]), "-G"]).stdout.splitlines()
     assert {f"identityfile {keys.client}", f"userknownhostsfile {keys.known_hosts}"} <= set(said)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import io
 import json
 import os
 import shutil
@@ -14,7 +13,6 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from rich.console import Console
 
 from halab import status
 from halab.components.model.topology import Topology, derive
@@ -25,10 +23,10 @@ from halab.status import Health, NodeAnswer, Reason, Report, ServiceLine, Troubl
 from halab.status.advice import next_command
 from halab.status.answers import CloudAnswer, Reply
 from halab.status.assessment import clusters, crm
-from halab.status.display import screen
 from halab.status.document import document
 from halab.status.polling.script import UNITS, script, sections
 from tests.pure.status_answers import OFF, ROOT, SILENT, change, crm_mon, edit, healthy, reply, shipped
+from tests.pure.support.status import render
 
 Answers = dict[str, NodeAnswer]
 CONTROLLERS = ("controller-1", "controller-2", "controller-3")
@@ -49,12 +47,6 @@ def instances(tmp_path_factory: pytest.TempPathFactory) -> Topology:
 @pytest.fixture
 def answers(topology: Topology) -> Answers:
     return healthy(topology)
-
-
-def render(report: Report) -> str:
-    out = io.StringIO()
-    Console(file=out, width=200, highlight=False).print(screen(report))
-    return out.getvalue()
 
 
 def line(report: Report, service: str) -> ServiceLine:

@@ -17,6 +17,7 @@ from typing import Any
 import pytest
 
 from halab import status
+from halab.backend.kinds import NodeKind
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
@@ -29,7 +30,7 @@ from halab.status.document import document
 from halab.status.model import Diagnosis, UnitError
 from halab.status.polling import pacing
 from tests.pure.status_answers import OFF, ROOT, change, edit, healthy, reply
-from tests.pure.test_status import render
+from tests.pure.support.status import render
 
 SECOND = "controller-2"
 NOW = 1000
@@ -133,7 +134,7 @@ def test_a_gentle_look_fetches_no_errors_and_no_drift(topology: Topology, monkey
         return report
 
     monkeypatch.setattr(pacing, "confirmed", confirmed)
-    without_nodes: Any = SimpleNamespace(domain_type="lxc")
+    without_nodes: Any = SimpleNamespace(kind=NodeKind.CONTAINERS)
     assert asyncio.run(waiting.look(without_nodes, gently=True)) is report
 
 

@@ -113,7 +113,7 @@ def _wait(reasons: Iterator[Reason | None], tmp_path: Path, monkeypatch: pytest.
 
     monkeypatch.setattr(command, "ask", ask)
     monkeypatch.setattr(pacing, "pause", lambda *_: 0)
-    monkeypatch.setattr(pacing, "time", SimpleNamespace(monotonic=lambda: clock[0]))
+    monkeypatch.setattr("halab.host.waiting.time", SimpleNamespace(monotonic=lambda: clock[0]))
     asyncio.run(command.until_healthy(workspace, 600))
 
 

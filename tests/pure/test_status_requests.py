@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from halab.backend.kinds import NodeKind
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology
 from halab.components.services.openstack import Api
@@ -252,5 +253,5 @@ def test_every_api_has_a_listing_to_request() -> None:
 
 def test_native_nodes_get_seconds_for_a_request_and_emulated_nodes_more_than_a_minute(tmp_path: Path) -> None:
     collapsed = shipped("collapsed", tmp_path)
-    assert request_timeout(collapsed, emulated=False) < 6
-    assert request_timeout(collapsed, emulated=True) > 60
+    assert request_timeout(collapsed, NodeKind.KVM) < 6
+    assert request_timeout(collapsed, NodeKind.EMULATED) > 60

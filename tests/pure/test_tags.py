@@ -9,7 +9,8 @@ import pytest
 
 from halab.admission import admission, tags
 from halab.stack.workspace import Workspace
-from tests.pure.conftest import PROJECT
+from tests.backends import backend_of
+from tests.pure.support.stacks import PROJECT
 
 
 @pytest.fixture
@@ -37,7 +38,7 @@ def test_a_stack_is_tagged_with_architecture_owner_and_creation_beside_the_users
 @pytest.mark.parametrize("engine", ["cli", "embedded"])
 def test_every_up_tags_its_stack(workspace: Workspace, engine: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "refuse", lambda *arguments, **options: [])
-    with admission.admitted(workspace, "test:///default", engine, emulated=True, overcommit=False):
+    with admission.admitted(workspace, backend_of(workspace, "test:///default"), engine, overcommit=False):
         assert json.loads(file(workspace).read_text())["tags"]["architecture"] == "endpoint"
 
 

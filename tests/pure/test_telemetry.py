@@ -22,7 +22,7 @@ from halab.components.variant import CONFIG_KEY, Service, Variant, parse
 from halab.verify import Finding
 from halab.verify.checks import telemetry
 from tests.pure.apis import Apis
-from tests.pure.test_scale import PROJECT, example
+from tests.pure.support.scale import PROJECT, example
 
 TELLERS = {
     "/etc/nova/nova.conf",

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from lxml import etree
 
+from halab.backend.kinds import NodeKind
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology
 from halab.errors import RefusedError
@@ -21,7 +22,7 @@ from halab.verify.tempest import cleanup, config, results
 from halab.verify.tempest.config import Guest, Observed
 from halab.verify.tempest.selection import Selection, choose, exclusions
 from tests.pure.standins.cloud import Answers, Cloud, context
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 LOG = Path("/var/log/tempest.log")
 TOKENS = "tempest.api.identity.v3.test_tokens.TokensV3Test.test_create_token"
@@ -35,7 +36,7 @@ GUEST = Guest(("i", "j"), ("f", "g"), "n", {"kernel_id": "k"})
 def told(topology: Topology, **seen: Any) -> configparser.ConfigParser:
     parser = configparser.ConfigParser(interpolation=None, default_section="")
     login = Login("halab", "its own", "admin")
-    parser.read_string(config.config(topology, login, Observed("t1", **seen), emulated=False))
+    parser.read_string(config.config(topology, login, Observed("t1", **seen), NodeKind.KVM))
     return parser
 
 

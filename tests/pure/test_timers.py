@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from halab.admission import starved
+from halab.backend.kinds import NodeKind
 from halab.components.cluster import cib, fencing, survivors
 from halab.components.model.topology import Topology, derive
 from halab.components.plan import managed, plan
@@ -41,15 +42,17 @@ def bring_up(workspace: Workspace) -> None:
 
 @pytest.mark.parametrize(("kind", "profile"), [("kvm", "fast"), ("lxc", "fast"), ("qemu", "patient")])
 def test_a_new_cloud_gets_the_profile_for_its_nodes_and_keeps_it(tmp_path: Path, kind: str, profile: str) -> None:
-    bring_up(described(tmp_path).timed(kind))
+    bring_up(described(tmp_path).timed(NodeKind(kind)))
     later = described(tmp_path)
-    assert {one.topology.timing.profile for one in (later, later.timed("lxc"), later.as_deployed())} == {profile}
+    assert {one.topology.timing.profile for one in (later, later.timed(NodeKind.CONTAINERS), later.as_deployed())} == {
+        profile
+    }
 
 
 def test_a_cloud_of_a_release_without_profiles_stays_patient_until_its_file_says_otherwise(tmp_path: Path) -> None:
     bring_up(workspace := described(tmp_path))
     workspace.description.write_text(FILE)
-    assert described(tmp_path).timed("lxc").topology.timing == PROFILES[Profile.PATIENT]
+    assert described(tmp_path).timed(NodeKind.CONTAINERS).topology.timing == PROFILES[Profile.PATIENT]
     edited = described(tmp_path, "    timers: {profile: fast}")
     assert (edited.topology.timing.profile, edited.as_deployed().topology.timing.profile) == ("fast", "patient")
     bring_up(edited)

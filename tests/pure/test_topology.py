@@ -14,6 +14,10 @@ from halab.components.variant import Role, Stack, load
 PROJECT = Path(__file__).resolve().parents[2]
 
 
+EXAMPLES = sorted(file.stem.removeprefix("Pulumi.") for file in (PROJECT / "stacks").rglob("Pulumi.*.yaml"))
+every_example = pytest.mark.parametrize("topology", EXAMPLES, indirect=True)
+
+
 def with_count(stack: Stack, role: Role, count: int) -> Stack:
     return replace(stack, roles=tuple(replace(s, count=count) if s.role is role else s for s in stack.roles))
 
@@ -22,6 +26,7 @@ def identity(topology: Topology) -> dict[str, tuple[object, ...]]:
     return {node.name: (node.domain, node.uuid, node.nics, node.services) for node in topology.nodes}
 
 
+@every_example
 def test_names_addresses_macs_and_uuids_are_unique(topology: Topology) -> None:
     nics = [nic for node in topology.nodes for nic in node.nics]
     for values in (
@@ -36,6 +41,7 @@ def test_names_addresses_macs_and_uuids_are_unique(topology: Topology) -> None:
         assert len(values) == len(set(values)), values
 
 
+@every_example
 def test_every_address_is_a_host_of_its_network(topology: Topology) -> None:
     networks = {network.key: network.cidr for network in topology.networks}
     for node in topology.nodes:
@@ -48,6 +54,7 @@ def test_every_address_is_a_host_of_its_network(topology: Topology) -> None:
         assert vip.ip in topology.cloud.cidr
 
 
+@every_example
 def test_macs_are_locally_administered_unicast_and_of_qemus_kind(topology: Topology) -> None:
     for node in topology.nodes:
         for nic in node.nics:
@@ -120,6 +127,7 @@ def test_members_and_remotes_are_those_of_the_file(collapsed: Topology) -> None:
     assert [node.name for node in cluster.remotes] == ["compute-1"]
 
 
+@every_example
 def test_every_vip_can_be_held_by_somebody_and_every_proxied_service_has_one(topology: Topology) -> None:
     names = {node.name for node in topology.nodes}
     for vip in topology.vips:

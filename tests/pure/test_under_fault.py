@@ -25,7 +25,8 @@ from halab.fault import experiment, result
 from halab.fault.catalog.entry import Entry
 from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
-from tests.pure.conftest import PROJECT
+from tests.backends import backend_of
+from tests.pure.support.stacks import PROJECT
 
 COMMAND = ["fault", "run", "vip-owner-off", "--no-restore", "--stack", "mine"]
 
@@ -77,7 +78,7 @@ def test_while_a_fault_runs_all_that_would_change_the_stack_is_refused_in_one_li
             assert held.fullmatch(capsys.readouterr().err), command
         with (
             pytest.raises(LockedError, match=f"pid {os.getpid()}"),
-            admission.admitted(mine, EMBEDDED, "embedded", emulated=True, overcommit=True),
+            admission.admitted(mine, backend_of(mine), "embedded", overcommit=True),
         ):
             pass
         capsys.readouterr()

@@ -11,15 +11,16 @@ import pytest
 
 from halab.access import console, env, ssh
 from halab.admission import admission, tags
+from halab.backend.kinds import NodeKind
 from halab.backend.power import Power
 from halab.components.model.topology import Topology
 from halab.screen.progress import Callback
 from halab.snapshot import golden, save
 from halab.snapshot.store import Snapshot
-from halab.stack.hypervisors import Choice
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 from halab.up import down
+from tests.backends import backend_of
 
 ROOT = Path(__file__).parents[2]
 URI = "qemu:///system"
@@ -35,7 +36,7 @@ def workspace(collapsed: Topology, state: Path, monkeypatch: pytest.MonkeyPatch)
 
 
 def unfinished_up(workspace: Workspace) -> None:
-    with admission.admitted(workspace, URI, "embedded", emulated=False, overcommit=True):
+    with admission.admitted(workspace, backend_of(workspace, URI, NodeKind.KVM), "embedded", overcommit=True):
         Keys.create(workspace.stack, workspace.state)
 
 
@@ -91,7 +92,7 @@ def test_a_cloud_that_an_older_halab_began_is_not_untouched(workspace: Workspace
 
 def test_down_leaves_no_mark(workspace: Workspace) -> None:
     unfinished_up(workspace)
-    down._forget(workspace)
+    down.forget_stack(workspace)
     assert not workspace.untouched
 
 
@@ -110,13 +111,13 @@ def test_a_fresh_up_replaces_the_golden_cloud_only_by_an_untouched_one(
         if entered == "while it is saved":
             workspace.mark_touched()
 
-    monkeypatch.setattr(golden, "Site", lambda *arguments: SimpleNamespace(kind="system", seconds={}))
+    monkeypatch.setattr(golden, "Site", lambda *arguments: SimpleNamespace(seconds={}))
     monkeypatch.setattr(golden, "key", lambda *arguments: "ab")
     monkeypatch.setattr(save, "save", saving)
     write("old")
     unfinished_up(workspace)
     if entered == "before":
         workspace.mark_touched()
-    kept = golden.keep(workspace, Choice(False, URI, ""), Callback(None), anew=True)
+    kept = golden.keep(workspace, backend_of(workspace, URI), Callback(None), anew=True)
     assert bool(kept) is (left == "new")
     assert (manifest.read_text() if manifest.exists() else None) == left

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
-from typing import Any
 from xml.etree import ElementTree
 
 import pytest
@@ -30,22 +29,7 @@ from halab.components.variant.keys import AGENT_LIMIT, LEAST_DISK, SECTIONS, TOP
 from halab.components.variant.model import MEMBERS
 from halab.components.variant.reference import PAGE, renewed
 from halab.image.spec import ROOT_SIZE, packages
-
-PROJECT = Path(__file__).resolve().parents[2]
-MISTAKES = sorted((Path(__file__).parent / "fixtures" / "stacks").glob("*.yaml"))
-
-
-def changed(tree: Any, change: Any) -> Any:
-    """`tree` with `change` laid over it; a None takes a key away."""
-    if not (isinstance(tree, dict) and isinstance(change, dict)):
-        return change
-    merged = {**tree, **{key: changed(tree.get(key), value) for key, value in change.items()}}
-    return {key: value for key, value in merged.items() if value is not None}
-
-
-def described(change: Any) -> Any:
-    document = yaml.safe_load((PROJECT / "stacks" / "Pulumi.collapsed.yaml").read_text())
-    return changed(document["config"]["halab:stack"], change)
+from tests.pure.support.variant import MISTAKES, PROJECT, described
 
 
 @pytest.mark.parametrize("path", MISTAKES, ids=lambda path: path.stem)

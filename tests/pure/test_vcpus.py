@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from halab.backend.kinds import NodeKind
 from halab.components.model.topology import derive
 from halab.components.variant import load_deployed
 from halab.project import ROOT
@@ -13,7 +14,7 @@ from halab.stack.workspace import Workspace
 def planned(state: Path, cores: int, stack: str = "collapsed", domain_type: str = "kvm") -> Workspace:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("os.sched_getaffinity", lambda _pid: set(range(cores)))
-        return Workspace.load(ROOT, stack, state).timed(domain_type).sized(domain_type)
+        return Workspace.load(ROOT, stack, state).timed(NodeKind(domain_type)).sized(NodeKind(domain_type))
 
 
 def vcpus(workspace: Workspace) -> list[int]:

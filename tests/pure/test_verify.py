@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from lxml import etree
 
+from halab.backend.kinds import NodeKind
 from halab.components.cluster.fencing import targets
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology, derive
@@ -200,7 +201,11 @@ def test_checks_that_create_resources_come_last_and_take_turns_with_the_longest_
     monkeypatch.setattr(checks, "CREATING", (a, b, c))
     monkeypatch.setattr(checks, "LONGEST", c)
     monkeypatch.setattr(os, "sched_getaffinity", lambda _: range(cores))
-    report = asyncio.run(run(replace(context(topology, tmp_path), emulated=emulated), (a, looks, b, c)))
+    report = asyncio.run(
+        run(
+            replace(context(topology, tmp_path), kind=NodeKind.EMULATED if emulated else NodeKind.KVM), (a, looks, b, c)
+        )
+    )
     assert events == ["looks", "looks", *order]
     assert [finding.check for finding in report.findings] == ["a", "looks", "b", "c"]
 

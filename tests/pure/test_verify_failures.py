@@ -48,7 +48,7 @@ from halab.verify.tempest.selection import Selection
 from tests.pure.standins import nodes
 from tests.pure.standins.cloud import RFB, Answers, Cloud, Prints, check, context
 from tests.pure.standins.openstack import FORM
-from tests.pure.test_scale import PROJECT, example
+from tests.pure.support.scale import PROJECT, example
 
 STACKS = sorted(path.name.split(".")[1] for path in (PROJECT / "stacks").rglob("Pulumi.*.yaml"))
 FIRST, SECOND, THIRD = (f"controller-{number}" for number in (1, 2, 3))

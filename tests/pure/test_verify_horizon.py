@@ -21,7 +21,7 @@ from halab.components.variant import Service
 from halab.verify import Context, Finding
 from halab.verify.checks.dashboard import login
 from halab.verify.context import Response
-from tests.recipe.test_horizon import with_horizon
+from tests.recipe.support.horizon import with_horizon
 
 FORM = b'<input type="hidden" name="csrfmiddlewaretoken" value="abc123">'
 

@@ -19,7 +19,7 @@ from halab.components.variant import Service
 from halab.verify import Context, Finding
 from halab.verify.checks import objects
 from halab.verify.context import Response
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 TOPOLOGY = example("instances")
 NODES = [node.name for node in TOPOLOGY.running(Service.SWIFT_STORAGE)]

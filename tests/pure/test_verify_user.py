@@ -14,7 +14,7 @@ from halab.components.services.openstack import KEYSTONE, NOVA
 from halab.verify.client import Refused, User
 from halab.verify.context import Context, Response
 from tests.pure.apis import Apis
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 
 @dataclass(frozen=True)

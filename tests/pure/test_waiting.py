@@ -25,8 +25,8 @@ def waited(course: Course, monkeypatch: pytest.MonkeyPatch, slowdown: int = 1) -
     async def ask() -> tuple[Mapping[str, NodeAnswer], Report]:
         return {}, Report("a", (), (), (), (), (), tuple(Trouble("", reason) for reason in course(clock[0])))
 
-    monkeypatch.setattr(pacing, "time", SimpleNamespace(monotonic=lambda: clock[0]))
-    monkeypatch.setattr(pacing, "asyncio", SimpleNamespace(sleep=sleep))
+    monkeypatch.setattr("halab.host.waiting.time", SimpleNamespace(monotonic=lambda: clock[0]))
+    monkeypatch.setattr(asyncio, "sleep", sleep)
     report = asyncio.run(waiting.settled(ask, slowdown))
     return int(clock[0]), report.healthy
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from xml.etree import ElementTree as ET
 
 from halab.components.model.topology import Cluster, Topology
-from tests.recipe.test_cib import SIMULATE, live
+from tests.recipe.support.cib import SIMULATE, live
 
 #: Transitions until a whole cloud has started; the simulation says when there is nothing left to do.
 _MOST = 6

@@ -16,7 +16,7 @@ from halab.components.plan import managed
 from halab.components.variant import Service, load
 from halab.up.fence_proof import IDLE
 from tests.recipe.simulator import Simulation
-from tests.recipe.test_cib import PROJECT, SIMULATE, needs_pacemaker
+from tests.recipe.support.cib import PROJECT, SIMULATE, needs_pacemaker
 
 pytestmark = needs_pacemaker
 

@@ -18,7 +18,7 @@ from halab.components.model.topology import Cluster, Topology, derive
 from halab.components.plan import managed
 from halab.components.variant import Role, load
 from halab.up import resets
-from tests.recipe.test_cib import every_cluster, newest_schema
+from tests.recipe.support.cib import every_cluster, newest_schema
 
 PROJECT = Path(__file__).resolve().parents[2]
 pytestmark = pytest.mark.skipif(

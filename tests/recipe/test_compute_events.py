@@ -6,9 +6,8 @@ import pytest
 
 from halab.components.model.topology import derive
 from halab.components.variant import load
-from tests.recipe.test_rebuild import PROJECT, TOOL, Witness, witness
+from tests.recipe.support.rebuild import PROJECT, TOOL, Witness
 
-__all__ = ["witness"]
 RESTART = "systemctl restart nova-compute.service"
 
 

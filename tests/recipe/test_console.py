@@ -22,7 +22,7 @@ from halab.components.model.secrets import CONSOLE_PEM, OVN_PEM, Secrets
 from halab.verify import Context
 from halab.verify.checks.vnc import screen
 from halab.verify.context import Response
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 PROJECT = Path(__file__).resolve().parents[2]
 QEMU = shutil.which("qemu-system-x86_64")

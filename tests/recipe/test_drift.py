@@ -16,7 +16,7 @@ from halab.components.variant import load
 from halab.status.drift import Difference, compare, facts
 from halab.status.drift.facts import Facts
 from halab.up import repair, repair_plan
-from tests.pure.test_recipe_lib import own
+from tests.pure.support.recipe_lib import own
 
 PROJECT = Path(__file__).resolve().parents[2]
 NODE, PASSWORD = "storage-1", "pa$$word&1"

@@ -20,7 +20,7 @@ import pytest
 from halab.components.model.secrets import Secrets
 from halab.components.services import evacuator as service
 from halab.components.services.files import evacuator
-from tests.recipe.test_cib import needs_pacemaker
+from tests.recipe.support.cib import needs_pacemaker
 
 FILES = Path(service.__file__).parent / "files"
 _CIB = """<cib crm_feature_set="3.0.0" validate-with="pacemaker-3.0" admin_epoch="0" epoch="1" num_updates="0">

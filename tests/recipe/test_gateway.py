@@ -11,7 +11,7 @@ import pytest
 from halab.components.model.topology import Topology, derive
 from halab.components.services import gateway, haproxy, nova_novncproxy, openstack
 from halab.components.variant import OPENABLE, Service, Variant, load
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 PROJECT = Path(__file__).resolve().parents[2]
 STACKS = sorted(Variant)

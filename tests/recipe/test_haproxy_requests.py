@@ -5,11 +5,10 @@ from __future__ import annotations
 import base64
 import re
 import socket
-import ssl
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -19,7 +18,8 @@ from halab.components.services import haproxy, openstack
 from halab.components.variant import Timers, load
 from halab.components.variant.timers import Profile
 from halab.host.waiting import wait_for
-from tests.recipe.test_service_files import PROJECT, SECRETS, program
+from tests.recipe.support.haproxy_requests import Proxy
+from tests.recipe.support.service_files import PROJECT, SECRETS, program
 
 
 def config(folder: Path, front: socket.socket, back: socket.socket) -> Path:
@@ -40,29 +40,6 @@ def queued(folder: Path) -> int:
         stats.sendall(b"show stat\n")
         with stats.makefile() as rows:
             return sum(int(row.split(",")[2]) for row in rows if row.startswith("keystone,BACKEND"))
-
-
-@dataclass
-class Proxy:
-    front: socket.socket
-    back: socket.socket
-    cleanup: ExitStack
-
-    def request(self, line: str = "GET /v3") -> socket.socket:
-        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
-        client = self.cleanup.enter_context(tls.wrap_socket(socket.create_connection(self.front.getsockname(), 60)))
-        body = "{}" if line.startswith("POST") else ""
-        client.sendall(f"{line} HTTP/1.1\r\nHost: a.halab\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
-        return client
-
-    def answer(self, status: int | None) -> bytes:
-        """Answers the next request, or with None only closes its connection. Returns the request."""
-        with self.back.accept()[0] as connection:
-            request = connection.recv(4096)
-            if status:
-                connection.sendall(b"HTTP/1.1 %d X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n" % status)
-            return request
 
 
 @pytest.fixture

@@ -8,9 +8,7 @@ import runpy
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
 from ipaddress import IPv4Address
-from pathlib import Path
 from types import ModuleType, SimpleNamespace
 from typing import Any
 
@@ -21,19 +19,8 @@ from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
 from halab.components.recipes.recipe import File
 from halab.components.services import gateway, horizon
-from halab.components.variant import CONFIG_KEY, Role, Service, Variant, VipLayout, load, parse
-
-PROJECT = Path(__file__).resolve().parents[2]
-
-
-def with_horizon(layout: VipLayout = VipLayout.PER_SERVICE) -> Topology:
-    """The default stack, whose controllers run it too."""
-    stack = load(PROJECT, "collapsed")
-    roles = (
-        replace(spec, services=(*spec.services, Service.HORIZON)) if Service.KEYSTONE in spec.services else spec
-        for spec in stack.roles
-    )
-    return derive(replace(stack, roles=tuple(roles), vips=replace(stack.vips, layout=layout)))
+from halab.components.variant import CONFIG_KEY, Role, Service, Variant, VipLayout, parse
+from tests.recipe.support.horizon import PROJECT, with_horizon
 
 
 @pytest.fixture(params=VipLayout)

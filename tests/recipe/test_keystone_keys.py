@@ -18,7 +18,7 @@ from halab.components.model.secrets import Secrets
 from halab.components.model.topology import derive
 from halab.components.plan import plan
 from halab.components.variant import Service, load
-from tests.recipe.test_rebuild import PROJECT, Witness
+from tests.recipe.support.rebuild import PROJECT, Witness
 
 TOPOLOGY = derive(load(PROJECT, "collapsed"))
 NODES = [node.name for node in TOPOLOGY.running(Service.KEYSTONE)]

@@ -18,8 +18,11 @@ from halab.overlay import bundles, wheels
 from halab.overlay.bundles import Entry
 from halab.project import ROOT
 from tests import released
-from tests.pure.test_own_files import own_cache, put, wheel  # noqa: F401
-from tests.pure.test_own_settings import DEBUG, having
+from tests.pure.support.own_files import put, wheel
+from tests.pure.support.own_settings import DEBUG, having
+from tests.recipe.support.own_node import deb
+
+pytestmark = pytest.mark.usefixtures("own_cache")
 
 OWN, DEBIAN = "var/lib/halab/own-1", "usr/lib/python3/dist-packages"
 
@@ -125,13 +128,6 @@ def test_a_wheel_is_checked_against_the_nodes_python(node: Node, about: dict[str
     put(node.root, {f"{DEBIAN}/oslo.db-17.2.egg-info/PKG-INFO": "Name: oslo.db\nVersion: 17.2\n"})
     node.want({"code.a": wheels.bundle(wheel(node.root.parent / "a.whl", "a", {}, **about)).digest})
     assert line in node.run("unpack", code=code)
-
-
-def deb(folder: Path, name: str, version: str, files: dict[str, str]) -> Path:
-    control = f"Package: {name}\nVersion: {version}\nArchitecture: all\nMaintainer: halab\nDescription: a test\n"
-    put(tree := folder / f"{name}-{version}", {"DEBIAN/control": control, **files})
-    subprocess.run(["dpkg-deb", "--build", tree], check=True, capture_output=True)
-    return folder / f"{tree.name}.deb"
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="dpkg installs as root")

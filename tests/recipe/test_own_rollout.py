@@ -9,8 +9,8 @@ import pytest
 
 from halab.components.own.programs import programs
 from halab.components.plan import plan
-from tests.pure.test_own_files import put
-from tests.pure.test_own_settings import DEBUG, having
+from tests.pure.support.own_files import put
+from tests.pure.support.own_settings import DEBUG, having
 
 TOPOLOGY = having(DEBUG, "keepalived")
 STEPS = plan(TOPOLOGY).by_name

@@ -13,10 +13,9 @@ from halab.components.model.topology import derive
 from halab.components.services import rabbitmq
 from halab.components.variant import load
 from tests.recipe.stand_in import answering
-from tests.recipe.test_cib import PROJECT
-from tests.recipe.test_rebuild import Witness, witness
+from tests.recipe.support.cib import PROJECT
+from tests.recipe.support.rebuild import Witness
 
-__all__ = ["witness"]
 PASSWORD = "a-password-of-32-letters-or-more"
 START_OK, OPEN, CLOSE = (10, 11), (10, 40), (10, 50)
 #: Arguments after the method's two numbers (AMQP 0-9-1, §1.4): table F, short string s, long string S, bit b, ...

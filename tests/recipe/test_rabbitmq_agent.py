@@ -20,9 +20,7 @@ from halab.components.model.topology import derive
 from halab.components.services import rabbitmq
 from halab.components.variant import load
 from tests.recipe.stand_in import answering, speak_amqp
-from tests.recipe.test_rebuild import silent_port
 
-__all__ = ["silent_port"]
 PROJECT = Path(__file__).resolve().parents[2]
 SUCCESS, GENERIC, CONFIGURED, INSTALLED, NOT_RUNNING, UNIMPLEMENTED = 0, 1, 6, 5, 7, 3
 #: `show` reads the state from a file; `start` and `stop` change it unless the file `broken` is there.

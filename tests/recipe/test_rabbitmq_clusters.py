@@ -9,9 +9,8 @@ import pytest
 
 from halab.components.model.topology import derive
 from halab.components.variant import load
-from tests.recipe.test_rebuild import PROJECT, Witness, witness
+from tests.recipe.support.rebuild import PROJECT, Witness
 
-__all__ = ["witness"]
 OWN = f"rabbit@{socket.gethostname()}"
 #: Answers from the files `size.NODE` and `queues.NODE`. After a join the own record names the other cluster too.
 RABBITMQCTL = """#!/bin/bash

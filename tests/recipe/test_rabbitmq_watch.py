@@ -12,9 +12,7 @@ import pytest
 
 from halab.components.services import rabbitmq
 from tests.recipe.stand_in import answering, speak_amqp
-from tests.recipe.test_rebuild import silent_port
 
-__all__ = ["silent_port"]
 #: Both names lead to the stand-in.
 PEERS = ("127.0.0.1", "localhost")
 OWN = "endpoint-1"

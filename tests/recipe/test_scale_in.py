@@ -16,10 +16,9 @@ from halab.components.plan import managed, plan
 from halab.components.services import galera, rabbitmq
 from halab.components.variant import Service, Variant, load
 from tests.recipe.simulator import Simulation
-from tests.recipe.test_cib import PROJECT, live, needs_pacemaker, sized
-from tests.recipe.test_rebuild import Witness, amqp_port, node, silent_port
+from tests.recipe.support.cib import PROJECT, live, needs_pacemaker, sized
+from tests.recipe.support.rebuild import Witness, node
 
-__all__ = ["amqp_port", "silent_port"]
 MEMBERS = "controller-1 controller-2 controller-3"
 STAYING = node("controller-1", 9) + node("controller-2", 9) + node("controller-3", 9)
 #: Closes the ring: whoever is not in its file any more is gone.

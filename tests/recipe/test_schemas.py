@@ -8,8 +8,8 @@ import pytest
 
 from halab.components.plan import plan
 from halab.components.recipes.steps import Step
-from tests.pure.test_scale import example
-from tests.recipe.test_rebuild import Witness
+from tests.pure.support.scale import example
+from tests.recipe.support.rebuild import Witness
 
 TOPOLOGY = example("full")
 STEPS = [step for step in plan(TOPOLOGY).steps if step.action == "schema" or step.name.startswith("keystone.bootstrap")]

@@ -6,57 +6,30 @@ import base64
 import configparser
 import os
 import re
-import shutil
 import signal
 import subprocess
-import sys
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
-from datetime import UTC, datetime
 from functools import cache
 from pathlib import Path
 
 import pytest
 
-from halab.components.model.secrets import Secrets
-from halab.components.model.topology import Topology, derive
 from halab.components.recipes.recipe import File
-from halab.components.recipes.steps import Step
-from halab.components.services import PARTS, galera, glance, haproxy, nfs, nova_compute
-from halab.components.variant import Service, Variant, load
-from tests.pure.test_scale import example
-
-PROJECT = Path(__file__).resolve().parents[2]
-#: Those of stacks/, and the examples that have the services which they do not.
-STACKS = [*sorted(Variant), "full", "per-service", "endpoint-instances", "ceph"]
-SECRETS = Secrets(b"a" * 32, datetime(2026, 1, 1, tzinfo=UTC))
-PLACEHOLDER = re.compile(r"@\{([A-Z0-9_]+)\}")
-
-
-@dataclass(frozen=True)
-class Placed:
-    """A file as a step places it on a node of a stack."""
-
-    stack: str
-    step: Step
-    file: File
-
-    def text(self) -> str:
-        return PLACEHOLDER.sub(lambda match: SECRETS.value(match[1]), self.file.content)
-
-
-@cache
-def _topology(stack: str) -> Topology:
-    return derive(load(PROJECT, stack)) if stack in set(Variant) else example(stack)
-
-
-@cache
-def _steps(stack: str) -> tuple[Step, ...]:
-    topology = _topology(stack)
-    return tuple(step for service, part in PARTS.items() if topology.running(service) for step in part.steps(topology))
-
-
-PLACED = [Placed(stack, step, file) for stack in STACKS for step in _steps(stack) for file in step.files]
+from halab.components.services import galera, glance, haproxy, nfs, nova_compute
+from halab.components.variant import Service
+from tests.recipe.support.service_files import (
+    PLACED,
+    PLACEHOLDER,
+    PROJECT,
+    SECRETS,
+    STACKS,
+    Placed,
+    _steps,
+    _topology,
+    accepts,
+    for_this_host,
+    program,
+)
 
 
 def files(path: str) -> pytest.MarkDecorator:
@@ -77,23 +50,6 @@ def distinct(placed: Iterable[Placed]) -> pytest.MarkDecorator:
 def texts(path: str) -> pytest.MarkDecorator:
     """One test per different file placed at `path`."""
     return distinct(one for one in PLACED if one.file.path == path)
-
-
-def program(name: str) -> str:
-    found = shutil.which(name, path=f"{Path(sys.executable).parent}:{os.environ['PATH']}:/usr/sbin:/sbin")
-    if found is None:
-        pytest.skip(f"{name} is not installed: its package reads what is tested here")
-    return found
-
-
-def for_this_host(config: str) -> str:
-    """Debian 12 has HAProxy 2.6, without the sample `uptime` of the nodes' 3.0."""
-    return config.replace(" haproxy\n", " root\n").replace("{ uptime gt", "{ date gt")
-
-
-def accepts(command: list[str]) -> None:
-    done = subprocess.run(command, capture_output=True, text=True, timeout=110)
-    assert done.returncode == 0, done.stdout + done.stderr
 
 
 @pytest.fixture

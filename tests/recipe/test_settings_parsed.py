@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.pure.test_own_settings import having, merged
-from tests.pure.test_settings_in_force import HEADER, RATE_LIMIT, proxies
-from tests.recipe.test_corosync import checked, needs_corosync
-from tests.recipe.test_haproxy_requests import Proxy
-from tests.recipe.test_service_files import SECRETS, accepts, for_this_host, program
+from tests.pure.support.own_settings import having, merged
+from tests.pure.support.settings_in_force import HEADER, RATE_LIMIT, proxies
+from tests.recipe.support.corosync import checked, needs_corosync
+from tests.recipe.support.haproxy_requests import Proxy
+from tests.recipe.support.service_files import SECRETS, accepts, for_this_host, program
 
 Start = Callable[[str, str], Proxy]
 

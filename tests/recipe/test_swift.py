@@ -19,7 +19,7 @@ from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
 from halab.components.services import swift_storage
 from halab.components.variant import Role, Service
-from tests.pure.test_scale import example
+from tests.pure.support.scale import example
 
 PROJECT = Path(__file__).resolve().parents[2]
 _BUILDER = PROJECT / "components" / "services" / "files" / "swift_rings.py"

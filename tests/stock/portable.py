@@ -4,7 +4,6 @@ import json
 from pathlib import Path
 
 from halab import Cloud
-from halab.backend import startup
 from halab.embedded.engine.state import Resource
 from halab.embedded.engine.storage.checkpoint import Sealer, Store
 from halab.embedded.engine.storage.cipher import Cipher
@@ -19,7 +18,7 @@ def stopped_container() -> dict[str, object]:
     box, written = scenarios.start_container("box")
     box.workspace.describe(TEXT)
     seen = {"stopped": Cloud(box.workspace).stop().nodes, "processes": len(box.own.processes())}
-    startup.hypervisor(box.workspace, box.choice, "lxc")
+    box.backend.start()
     box.power.on(box.node.name)
     seen |= {"goodbye": (written / "goodbye").exists(), "started": box.power.states()[box.node.name]}
     return seen | {"left": box.down()}

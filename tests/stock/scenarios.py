@@ -15,11 +15,9 @@ from pathlib import Path
 from typing import Any
 
 from halab import children
-from halab.access.console import log_file
-from halab.backend import startup
 from halab.backend.hypervisor import Hypervisor
-from halab.backend.hypervisor.paths import state_folder
-from halab.backend.power import Power
+from halab.backend.hypervisor.paths import EMBEDDED, state_folder
+from halab.backend.kinds import NodeKind
 from halab.cli.options import reporter
 from halab.components.model.identity import object_uuid
 from halab.components.model.images import Image, ImageFile, Tree
@@ -36,10 +34,10 @@ from halab.host.waiting import wait_for
 from halab.project import ROOT
 from halab.provider import Call
 from halab.snapshot.site import Site
-from halab.stack import hypervisors
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 from halab.up import down
+from tests.backends import backend_of
 from tests.engine import egress_router
 
 #: The packages that all images have, which the test has put there.
@@ -64,12 +62,12 @@ class Cloud:
         self.topology = self.workspace.topology
         self.node = replace(self.topology.node("gateway-1"), memory=160)
         self.own = Hypervisor(name, containers=domain_type == "lxc")
-        self.choice = hypervisors.Choice(not uri, uri or self.own.uri, "")
-        self.power = Power(self.topology, self.choice.uri)
+        self.backend = backend_of(self.workspace, uri or EMBEDDED, NodeKind(domain_type))
+        self.power = self.backend.power
         self.secrets = Keys.create(name).secrets
-        self.workspace.note(hypervisor=self.choice.name)
-        startup.hypervisor(self.workspace, self.choice, domain_type)
-        self._provider = LibvirtProvider(self.choice.uri)
+        self.workspace.note(hypervisor=self.backend.name)
+        self.backend.start()
+        self._provider = LibvirtProvider(self.backend.uri)
         self._provider.configure({})
         cloud_id, prefix, network = self.secrets.cloud_id, self.topology.prefix, self.topology.cloud
         xslt = stylesheet("pool", uuid=cloud_id)
@@ -144,7 +142,7 @@ def start_container(name: str) -> tuple[Cloud, Path]:
             for target, source in mounts.items()
         ],
     )
-    assert wait_for((written / "ticks").exists, 60), log_file(cloud.workspace, cloud.node).read_text()
+    assert wait_for((written / "ticks").exists, 60), cloud.backend.console_log(cloud.node).read_text()
     return cloud, written
 
 
@@ -166,13 +164,13 @@ def container() -> dict[str, Any]:
     cloud.power.pause(node)
     seen["frozen by a fault"] = [cloud.power.vms()[node].state, ticks()]
     cloud.power.resume(node)
-    with Site(cloud.workspace, cloud.choice, reporter(True)).live() as live:
+    with Site(cloud.workspace, cloud.backend, reporter(True)).live() as live:
         live.suspend([node])
         seen["frozen by a snapshot"] = [live.states()[node], ticks()]
         live.resume([node])
         seen["thawed"] = [live.states()[node], ticks()]
     # The call that fence_virtd makes.
-    fenced = children.ask(["virsh", "-c", cloud.choice.uri, "destroy", cloud.node.domain])
+    fenced = children.ask(["virsh", "-c", cloud.backend.uri, "destroy", cloud.node.domain])
     seen["fenced"] = [fenced.stderr.strip(), cloud.power.vms()[node].state]
     seen["goodbye"] = (written / "goodbye").exists()
     return seen | {"left": cloud.down()}
@@ -203,7 +201,7 @@ def start_vm(name: str, uri: str = "") -> Cloud:
 
 def speaks(cloud: Cloud) -> bool:
     """Whether the guest's kernel writes to its console's log."""
-    log = log_file(cloud.workspace, cloud.node)
+    log = cloud.backend.console_log(cloud.node)
     return wait_for(lambda: log is not None and log.stat().st_size > 0, 120, interval=0.5)
 
 
@@ -216,20 +214,18 @@ def embedded_vm() -> dict[str, Any]:
     node, ram = cloud.node.name, cloud.workspace.state / "ram"
     seen: dict[str, Any] = {"speaks": speaks(cloud), "label": label(qemu(cloud.own).pid)}
     ram.mkdir()
-    with Site(cloud.workspace, cloud.choice, reporter(True)).live() as live:
+    with Site(cloud.workspace, cloud.backend, reporter(True)).live() as live:
         live.suspend([node])
         live.save_ram(ram, [node])
         live.load_ram(ram, [node])
         pool, networks, definition = live.pool(), live.networks(), live.definition(node)
     stack = replace(cloud.topology.stack, name="fork", fork_of=cloud.topology.stack.name)
     fork = Workspace(ROOT, derive(stack), cloud.workspace.state)
-    site = Site(fork, hypervisors.Choice(True, "", ""), reporter(True))
-    assert site.embedded is not None
-    site.embedded.kvm = True
+    site = Site(fork, backend_of(fork, kind=NodeKind.KVM), reporter(True))
     site.start()
     shutil.copytree(cloud.workspace.paths.pool, fork.paths.pool, copy_function=shutil.copyfile, dirs_exist_ok=True)
     with site.live() as live:
-        live.define_networks(networks, site.prefix)
+        live.define_networks(networks, site.backend.command_prefix())
         live.define_pool(pool)
         live.define_domains({node: definition})
         live.load_ram(ram, [node])

@@ -30,16 +30,16 @@ _SECRETS = Secrets(bytes(32), datetime(2000, 1, 1, tzinfo=UTC))
 #: What turns the model into resources: a change there may change a VM without a change in the model.
 _RESOURCES = (
     "machine.py",
-    "definition.py",
-    "identity.py",
     "lab.py",
     "bootstrap.py",
-    "stylesheet.py",
-    "cmdline.py",
-    "domain.xsl",
-    "container.xsl",
-    "network.xsl",
-    "pool.xsl",
+    "model/identity.py",
+    "nodes/definition.py",
+    "nodes/stylesheet.py",
+    "nodes/cmdline.py",
+    "nodes/domain.xsl",
+    "nodes/container.xsl",
+    "nodes/network.xsl",
+    "nodes/pool.xsl",
 )
 
 

@@ -88,9 +88,8 @@ class Pool:
         """`reset`, and wait until the connections have ended."""
         connections = [link.connection for link in self._links.values()]
         self.reset()
-        debug.handled_among(
-            await asyncio.gather(*(connection.wait_closed() for connection in connections), return_exceptions=True)
-        )
+        closings = (connection.wait_closed() for connection in connections)
+        debug.handled_among(await asyncio.gather(*closings, return_exceptions=True))
 
 
 def _close_idle(link: Link) -> None:

@@ -144,7 +144,7 @@ class _Down:
             lock_state=lambda: locked(workspace.checkpoint, self._reporter.say),
             drop_snapshots=self._drop_snapshots,
             destroy=self._destroy,
-            forget=self._forget,
+            forget=lambda: forget_stack(workspace),
         )
         with ignoring(HalabError):  # A damaged journal must not stop a down.
             undo.discard(workspace)
@@ -194,24 +194,24 @@ class _Down:
         for failure in summary.failures:
             self._reporter.warn(f"not deleted by the engine: {label(failure.urn)}: {failure.error.strip()}")
 
-    def _forget(self) -> None:
-        """Delete keys, state and record; also the host's passphrase, once no stack has a state."""
-        workspace = self._workspace
-        stack = workspace.stack
-        shutil.rmtree(workspace.paths.keys, ignore_errors=True)
-        if workspace.in_users_backend:  # The user has created that stack, so it stays.
-            consistency.empty(workspace)
-        _unlink(workspace.paths.root, pulumi_backend.FILE)
-        pulumi = pulumi_backend.own(workspace.state) / ".pulumi"
-        for file in pulumi.glob(f"*/halab/{stack}.*"):
-            file.unlink()
-        for folder in ("backups", "history", "locks/organization"):
-            shutil.rmtree(pulumi / folder / "halab" / stack, ignore_errors=True)
-        for name in (FILE, DESCRIPTION, f"Pulumi.{stack}.yaml", "pulumi.events", "snapshot.json", IMAGES):
-            _unlink(workspace.paths.root, name)
-        # A stack that comes up has a record before it has a state.
-        if not any(pulumi.glob("stacks/*/*.json")) and not any(workspace.state.glob("stacks/*/halab.json")):
-            _unlink(workspace.state, "passphrase")
+
+def forget_stack(workspace: Workspace) -> None:
+    """Delete the stack's keys, state and record; also the host's passphrase, once no stack has a state."""
+    stack = workspace.stack
+    shutil.rmtree(workspace.paths.keys, ignore_errors=True)
+    if workspace.in_users_backend:  # The user has created that stack, so it stays.
+        consistency.empty(workspace)
+    _unlink(workspace.paths.root, pulumi_backend.FILE)
+    pulumi = pulumi_backend.own(workspace.state) / ".pulumi"
+    for file in pulumi.glob(f"*/halab/{stack}.*"):
+        file.unlink()
+    for folder in ("backups", "history", "locks/organization"):
+        shutil.rmtree(pulumi / folder / "halab" / stack, ignore_errors=True)
+    for name in (FILE, DESCRIPTION, f"Pulumi.{stack}.yaml", "pulumi.events", "snapshot.json", IMAGES):
+        _unlink(workspace.paths.root, name)
+    # A stack that comes up has a record before it has a state.
+    if not any(pulumi.glob("stacks/*/*.json")) and not any(workspace.state.glob("stacks/*/halab.json")):
+        _unlink(workspace.state, "passphrase")
 
 
 def _unlink(folder: Path, name: str) -> None:

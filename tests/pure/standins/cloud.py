@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 
 from halab import verify
+from halab.backend.kinds import NodeKind
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology
 from halab.components.services import gateway as gateway_service
@@ -206,7 +207,7 @@ def context(cloud: Cloud, secrets: Secrets, folder: Path, patch: pytest.MonkeyPa
         folder / "ca.pem",
         state=(folder / "up.log",),
         secret_names={node.name: frozenset({ADMIN}) for node in cloud.topology.running(Service.KEYSTONE)},
-        containers=True,
+        kind=NodeKind.CONTAINERS,
         lag=0.02,
         login=LOGIN,
         health=cloud.look,

@@ -13,6 +13,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from halab import Cloud
+from halab.backend.kinds import NodeKind
 from halab.backend.power import PowerState
 from halab.components.model.topology import Topology
 from halab.components.variant import Service
@@ -27,7 +28,7 @@ class Hypervisor:
     the busiest. `answer` may replace what a script prints.
     """
 
-    wait, inside, domain_type = staticmethod(asyncio.run), nullcontext, "kvm"
+    wait, inside, kind = staticmethod(asyncio.run), nullcontext, NodeKind.KVM
 
     def __init__(self, workspace: Workspace) -> None:
         self.workspace, self.topology, self.power, self.remote = workspace, workspace.topology, self, self

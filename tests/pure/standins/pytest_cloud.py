@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 from halab.api import inputs
-from halab.errors import HalabError, RefusedError
+from halab.errors import HalabError, NoRoomError, RefusedError
 from halab.pytest_plugin import lease
 from halab.status import Report
 
@@ -34,7 +34,7 @@ class Cloud:
                 while not list(root.parent.glob("pytest-*")):
                     pass
                 note(f"refused {name}")
-                raise RefusedError("too little memory; add --overcommit") from None
+                raise NoRoomError("too little memory; add --overcommit") from None
         note(f"{'reuse' if root.exists() else 'up'} {name}")
         cloud.workspace.describe()
         if "FAILURE" in os.environ:

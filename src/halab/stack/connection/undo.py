@@ -23,9 +23,9 @@ from pathlib import Path
 
 from halab import children, debug
 from halab.backend.hosts import shell
-from halab.backend.hosts.revival import revive
 from halab.backend.hypervisor import Paths
 from halab.backend.power import PowerState
+from halab.backend.revival import revive
 from halab.components.model.topology import Topology
 from halab.errors import HalabError, NewerError
 from halab.host.files import write_json
