@@ -13,7 +13,7 @@ from werkzeug.test import Client
 from halab.access.portal.command import ssh_command
 from halab.access.portal.proxy import Proxy, Send
 from halab.access.portal.sites import sites
-from halab.transport import http
+from halab.transport import http, streaming
 from tests.pure.support.scale import example
 
 SITES = sites(example("full"))
@@ -40,8 +40,10 @@ def exchange(site: str, path: str = "/", body: str = "", **headers: str) -> tupl
 def sender_to(service: socket.socket) -> Send:
     target = http.Target(*service.getsockname())
 
-    def send(site: object, method: str, path: str, headers: Any, body: Any) -> http.Stream:
-        return http.open_stream(method, target, path, headers=headers, body=body, connect_timeout=30, read_timeout=30)
+    def send(site: object, method: str, path: str, headers: Any, body: Any) -> streaming.Stream:
+        return streaming.open_stream(
+            method, target, path, headers=headers, body=body, connect_timeout=30, read_timeout=30
+        )
 
     return send
 

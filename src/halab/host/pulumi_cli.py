@@ -118,10 +118,10 @@ def checksum_of(listing: str, name: str) -> tuple[str, str]:
 
 def reachable(base: str = GITHUB) -> bool:
     """Whether the releases can be fetched from here."""
-    from halab.transport import http  # httpx is slow to import.
+    from halab.transport import streaming  # httpx is slow to import.
 
     with ignoring(OSError, ValueError):
-        list(http.download(f"{base}/{cli_release().checksums}", timeout=5, method="HEAD"))
+        list(streaming.download(f"{base}/{cli_release().checksums}", timeout=5, method="HEAD"))
         return True
     return False
 
@@ -160,10 +160,10 @@ def fetch(release: Release, work: Path, base: str, say: Callable[[str], None]) -
 
 
 def _blocks(url: str) -> Iterator[bytes]:
-    from halab.transport import http  # httpx is slow to import.
+    from halab.transport import streaming  # httpx is slow to import.
 
     try:
-        yield from http.download(url, timeout=_TIMEOUT)
+        yield from streaming.download(url, timeout=_TIMEOUT)
     except (OSError, ValueError) as error:
         raise PulumiCliError(f"{url}: {error}; without internet access, use the embedded engine") from None
 

@@ -1,30 +1,22 @@
-"""The one HTTP client, on httpx.
+"""The one HTTP client: httpcore, which is the transport of httpx. streaming.py uses httpx itself, for large bodies.
 
-A request to a cloud goes to an address, on a connection of its own, and ignores this host's proxies. So it shows what a
-new client would meet at that backend or VIP. Every failure is raised as an OSError.
+A request goes to an address, on a connection of its own, and ignores this host's proxies. So it shows what a new client
+would meet at that backend or VIP. Every failure is raised as an OSError.
 """
 
 from __future__ import annotations
 
 import json
 import ssl
-import urllib.request
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from functools import cache
 from typing import Any
 
+# Not httpx: importing that would make `status` a twentieth slower.
 import httpcore
-import httpx
 
-from halab.debug import ignoring
-
-#: A response whose body has yet to be read.
-Stream = httpx.Response
-
-_NO_REUSE = httpx.Limits(max_keepalive_connections=0)
-_DOWNLOAD_BLOCK = 1 << 20
+_FAILURES = (httpcore.NetworkError, httpcore.ProtocolError, httpcore.TimeoutException)
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +29,10 @@ class Target:
     tls: ssl.SSLContext | None = None
     #: The name that the server's certificate must have; by default the address.
     tls_name: str | None = None
+
+    @property
+    def scheme(self) -> str:
+        return "https" if self.tls else "http"
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,102 +67,53 @@ async def request(
     elif body is not None:
         sent_headers["Content-Type"] = "application/json"
         body = json.dumps(body).encode()
+    elif method in ("POST", "PUT", "PATCH"):
+        body = b""  # Servers insist on a Content-Length for these.
     sent_headers.update(headers or {})
-    message = _message(method, target, path, sent_headers, body, httpx.Timeout(timeout))
-    with _as_os_errors():
-        async with httpx.AsyncHTTPTransport(verify=target.tls or _unused_tls(), limits=_NO_REUSE) as transport:
-            reply = await transport.handle_async_request(message)
-            content = await reply.aread()
-    cookies = {}
-    for line in reply.headers.get_list("Set-Cookie"):
-        name, _, value = line.partition(";")[0].partition("=")
-        cookies[name] = value
-    return Response(reply.status_code, dict(reply.headers.items()), content, cookies)
+    url = httpcore.URL(scheme=target.scheme, host=target.address, port=target.port, target=path.encode("latin-1"))
+    extensions = {"timeout": dict.fromkeys(("connect", "read", "write"), timeout), "sni_hostname": target.tls_name}
+    with as_os_errors():
+        async with httpcore.AsyncConnectionPool(ssl_context=target.tls) as pool:
+            reply = await pool.request(method, url, headers=encoded(sent_headers), content=body, extensions=extensions)
+    return _response(reply)
 
 
-def open_stream(
-    method: str,
-    target: Target,
-    path: str,
-    *,
-    headers: Mapping[str, str],
-    body: Iterable[bytes] | None,
-    connect_timeout: float,
-    read_timeout: float,
-) -> Stream:
-    """Send one request, and return as soon as the response's headers are here. The caller reads and closes it."""
-    message = _message(method, target, path, headers, body, httpx.Timeout(read_timeout, connect=connect_timeout))
-    with _as_os_errors():
-        return httpx.HTTPTransport(verify=target.tls or _unused_tls(), limits=_NO_REUSE).handle_request(message)
-
-
-def blocks(response: Stream) -> Iterator[bytes]:
-    """The body of a response of `open_stream`, as it arrives and without decoding."""
-    with _as_os_errors():
-        yield from response.iter_raw()
-
-
-def read_ahead(response: Stream) -> bytes:
-    """After a switch of protocols: what the server has sent behind the headers, and httpx has read with them."""
-    with ignoring(httpcore.ReadTimeout, httpcore.ReadError):
-        return bytes(response.extensions["network_stream"].read(_DOWNLOAD_BLOCK, timeout=0.01))
-    return b""
-
-
-def download(url: str, *, timeout: float, method: str = "GET") -> Iterator[bytes]:
-    """The body at a URL of the internet, through this host's proxy and with its authorities. It follows redirects."""
-    with _as_os_errors():
-        address = httpx.URL(url)
-        proxy = None if urllib.request.proxy_bypass(address.host) else urllib.request.getproxies().get(address.scheme)
-        if proxy and "://" not in proxy:
-            proxy = f"http://{proxy}"
-        client = httpx.Client(verify=ssl.create_default_context(), proxy=proxy, trust_env=False, timeout=timeout)
-        with client, client.stream(method, address, follow_redirects=True) as response:
-            if not response.is_success:
-                raise OSError(f"HTTP {response.status_code} {response.reason_phrase}")
-            yield from response.iter_bytes(_DOWNLOAD_BLOCK)
-
-
-def _message(
-    method: str,
-    target: Target,
-    path: str,
-    headers: Mapping[str, str],
-    body: bytes | Iterable[bytes] | None,
-    timeout: httpx.Timeout,
-) -> httpx.Request:
-    url = httpx.URL(scheme="https" if target.tls else "http", host=target.address, port=target.port)
-    extensions: dict[str, Any] = {"target": path.encode("latin-1"), "timeout": timeout.as_dict()}
-    if target.tls_name:
-        extensions["sni_hostname"] = target.tls_name
-    encoded_headers = [(name.encode("latin-1"), value.encode("latin-1")) for name, value in headers.items()]
-    return httpx.Request(method, url, headers=encoded_headers, content=body, extensions=extensions)
-
-
-@cache
-def _unused_tls() -> ssl.SSLContext:
-    """Stands in for plain HTTP, for which httpx would otherwise load all public authorities at every request."""
-    return ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+def encoded(headers: Mapping[str, str]) -> list[tuple[bytes, bytes]]:
+    return [(name.encode("latin-1"), value.encode("latin-1")) for name, value in headers.items()]
 
 
 @contextmanager
-def _as_os_errors() -> Iterator[None]:
-    """Raises the system's own error where there is one below httpx's, since its `errno` tells what has happened."""
+def as_os_errors(*wrappers: type[Exception]) -> Iterator[None]:
+    """Turns the failures of httpcore, and the exceptions of these types that wrap them, into OSErrors."""
     try:
         yield
-    except httpx.TimeoutException:
-        raise TimeoutError("timed out") from None
-    except httpx.RemoteProtocolError:
-        raise ConnectionError("closes the connection without an HTTP response") from None
-    except httpx.LocalProtocolError:
-        raise OSError("the request is not valid HTTP") from None  # Its message would quote a header, perhaps a token.
-    except (httpx.HTTPError, httpx.InvalidURL) as error:
-        raise _system_error(error) or OSError(str(error) or "the connection was lost") from None
+    except (*_FAILURES, *wrappers) as error:
+        raise _os_error(error) from None
 
 
-def _system_error(error: BaseException | None) -> OSError | None:
-    while error is not None:
-        if isinstance(error, ssl.SSLError) or (isinstance(error, OSError) and error.errno):
-            return error
-        error = error.__cause__ or error.__context__
-    return None
+def _os_error(error: BaseException) -> OSError:
+    """The system's own error if that is among the causes, since its `errno` tells what has happened."""
+    cause: BaseException | None = error
+    while cause is not None:
+        if isinstance(cause, httpcore.TimeoutException):
+            return TimeoutError("timed out")
+        if isinstance(cause, httpcore.RemoteProtocolError):
+            return ConnectionError("closes the connection without an HTTP response")
+        if isinstance(cause, httpcore.LocalProtocolError):
+            return OSError("the request is not valid HTTP")  # Its message would quote a header, perhaps a token.
+        if isinstance(cause, ssl.SSLError) or (isinstance(cause, OSError) and cause.errno):
+            return cause
+        cause = cause.__cause__ or cause.__context__
+    return OSError(str(error) or "the connection was lost")
+
+
+def _response(reply: httpcore.Response) -> Response:
+    headers = {}
+    cookies = {}
+    for raw_name, raw_value in reply.headers:
+        name = raw_name.decode("latin-1").lower()
+        headers[name] = raw_value.decode("latin-1")
+        if name == "set-cookie":
+            cookie, _, value = headers[name].partition(";")[0].partition("=")
+            cookies[cookie] = value
+    return Response(reply.status, headers, reply.content, cookies)

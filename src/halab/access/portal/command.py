@@ -20,7 +20,7 @@ from halab.errors import DONE, RefusedError
 from halab.stack.connection import running
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
-from halab.transport import http
+from halab.transport import http, streaming
 
 _LOOPBACK = "127.0.0.1"
 #: Seconds to connect to a service.
@@ -51,13 +51,13 @@ def run(workspace: Workspace, port: int) -> int:
 
 def _send(
     workspace: Workspace, site: Site, method: str, path: str, headers: Mapping[str, str], body: Iterable[bytes] | None
-) -> http.Stream:
+) -> streaming.Stream:
     """The namespace and the CA are looked up for each request: the cloud may have been restored or built again."""
     with running(workspace).inside():
         workspace.mark_touched()
         tls = ssl.create_default_context(cafile=Keys.of(workspace).ca)
         target = http.Target(site.address, site.port, tls, site.host)
-        return http.open_stream(
+        return streaming.open_stream(
             method,
             target,
             path,

@@ -16,10 +16,10 @@ from halab.access.portal.sites import Site, localized
 from halab.components.variant import Service
 from halab.debug import ignoring
 from halab.errors import HalabError
-from halab.transport import http
+from halab.transport import streaming
 
 #: Sends a request to a site: with a method, a path, headers and a body. Raises OSError or HalabError.
-Send = Callable[[Site, str, str, Mapping[str, str], Iterable[bytes] | None], http.Stream]
+Send = Callable[[Site, str, str, Mapping[str, str], Iterable[bytes] | None], streaming.Stream]
 
 _LOCAL_HOST = re.compile(r"([a-z0-9-]+)\.localhost(?::(\d{1,5}))?")
 _BLOCK = 1 << 16
@@ -64,7 +64,7 @@ class Proxy:
         response.call_on_close(upstream.close)
         return response
 
-    def _translated(self, request: Request, upstream: http.Stream, site: Site, port: int) -> Response:
+    def _translated(self, request: Request, upstream: streaming.Stream, site: Site, port: int) -> Response:
         """The service's response, with its links to the cloud leading to the local port."""
         localize = partial(localized, known=self._sites.values(), port=port)
         headers = []
@@ -74,7 +74,7 @@ class Proxy:
                 continue
             value = localize(raw_value) if name.lower() == "location" else raw_value
             headers.append((name, value.decode("latin-1")))
-        response = Response(http.blocks(upstream), upstream.status_code, headers)
+        response = Response(streaming.blocks(upstream), upstream.status_code, headers)
         is_stored_content = site.name in _STORED_CONTENT and re.search(_STORED_CONTENT[site.name], request.path)
         if response.mimetype in _TYPES_WITH_LINKS and request.method != "HEAD" and not is_stored_content:
             response.set_data(localize(response.get_data()))
@@ -94,14 +94,14 @@ def _headers(request: Request, site: Site) -> Mapping[str, str]:
     return headers | {"Host": site.authority, "Accept-Encoding": "identity"}
 
 
-def _relay(browser: socket.socket, upstream: http.Stream) -> None:
+def _relay(browser: socket.socket, upstream: streaming.Stream) -> None:
     """Pass the start of a WebSocket on to the browser, then copy both ways until one side closes."""
     stream = upstream.extensions["network_stream"]
     service: socket.socket = stream.get_extra_info("socket")
     head = [b"HTTP/1.1 101 Switching Protocols", *(name + b": " + value for name, value in upstream.headers.raw)]
     peer_of = {browser: service, service: browser}
     with ignoring(OSError):
-        browser.sendall(b"\r\n".join(head) + b"\r\n\r\n" + http.read_ahead(upstream))
+        browser.sendall(b"\r\n".join(head) + b"\r\n\r\n" + streaming.read_ahead(upstream))
         service.settimeout(None)
         while True:
             readable, _, _ = select(list(peer_of), [], [])
