@@ -1,4 +1,4 @@
-"""The arguments of `halab.pulumi.Cloud`: the keys of a stack file, as types. docs/stack-file.md explains each key.
+"""The arguments of `halab.pulumi.Cloud`: the keys of a stack file, as types (docs/reference/stack-file.md).
 
 tests/pure/test_arguments.py compares these types with variant/keys.py.
 """

@@ -1,4 +1,4 @@
-# Every service is a Pacemaker clone, a VIP per service spread over the nodes (docs/architectures.md).
+# Every service is a Pacemaker clone, a VIP per service spread over the nodes (docs/reference/architectures.md).
 config:
   halab:stack:
     variant: cloned

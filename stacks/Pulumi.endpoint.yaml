@@ -1,4 +1,4 @@
-# Endpoint nodes balance self-sufficient computes; two controllers hold queue and database (docs/architectures.md).
+# Endpoint nodes balance self-sufficient computes; two controllers hold queue and database (docs/reference/architectures.md).
 config:
   halab:stack:
     variant: endpoint

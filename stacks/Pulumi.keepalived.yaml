@@ -1,4 +1,4 @@
-# No Pacemaker: VRRP VIPs and each service's own way to be available (docs/architectures.md).
+# No Pacemaker: VRRP VIPs and each service's own way to be available (docs/reference/architectures.md).
 config:
   halab:stack:
     variant: keepalived

@@ -1,4 +1,4 @@
-# A dedicated Pacemaker cluster per tier (docs/architectures.md). Any subset of it: stacks/examples/.
+# A dedicated Pacemaker cluster per tier (docs/reference/architectures.md). Any subset of it: stacks/examples/.
 config:
   halab:stack:
     variant: segregated

@@ -98,7 +98,7 @@ TOP: tuple[Key, ...] = (
         Text(STACK_NAME, "the name of the stack that this one is a fork of"),
         "set by `fork`, to use its names and addresses",
     ),
-    Key("settings", Settings(), "[your options](own-change.md), by service", ()),
+    Key("settings", Settings(), "[your options](../guides/own-change.md), by service", ()),
     Key("code", Texts(_PATH, "a list of paths"), "checkouts or wheels that replace Debian's Python packages", ()),
 )
 
@@ -150,7 +150,10 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
                 "the services that the gateways expose, if the stack has them",
             ),
             "egress": (Flag(), "whether nodes and instances reach the networks beyond this host"),
-            "host_link": (Flag(), "whether [every program on this host](pulumi.md#other-providers) reaches the cloud"),
+            "host_link": (
+                Flag(),
+                "whether [every program on this host](../guides/pulumi.md#other-providers) reaches the cloud",
+            ),
         },
     ),
     "cluster": _defaults(
@@ -220,7 +223,7 @@ SECTIONS: Mapping[str, tuple[Key, ...]] = {
                 Choice(DISK_CACHES),
                 "QEMU's disk cache mode; unsafe loses data only if the host crashes",
             ),
-            "hosts": (Hosts(), "[several lab hosts](hosts.md) instead of `uri`"),
+            "hosts": (Hosts(), "[several lab hosts](../guides/hosts.md) instead of `uri`"),
             "mtu": (Whole(1330, 9000, "bytes"), "the MTU of the paths to other hosts"),
             "quorums_apart": (Flag(), "refuses a host with half of a quorum's votes"),
         },

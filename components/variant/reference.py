@@ -1,4 +1,4 @@
-"""The stack file's keys as tables: `python -m tests.manual` writes them into docs/stack-file.md."""
+"""The stack file's keys as tables: `python -m tests.manual` writes them into docs/reference/stack-file.md."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from halab.components.variant.model import Role
 from halab.components.variant.timers import PROFILES
 from halab.components.variant.values import Choices
 
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "stack-file.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs" / "reference" / "stack-file.md"
 BEGIN, END = "<!-- keys -->", "<!-- keys end -->"
 
 

@@ -1,4 +1,4 @@
-"""The timer profiles: how long each layer waits before it acts on silence (docs/failover.md has the measurements)."""
+"""The timer profiles: how long each layer waits before it acts on silence (docs/reference/failover.md)."""
 
 from __future__ import annotations
 

@@ -104,7 +104,7 @@ def test_what_is_no_description_is_refused_by_name(run: Run, checkout: Path) -> 
 
 
 def test_the_manuals_commands_leave_the_checkout_as_it_was(run: Run, checkout: Path) -> None:
-    _login, create, update = snippets.commands("docs/pulumi.md", "stack init alice")
+    _login, create, update = snippets.commands("docs/guides/pulumi.md", "stack init alice")
     commands = f"{create}; {update.replace('pulumi up', 'pulumi preview')}"
     assert "to create" in run(commands, checkout)
     assert run("git status --porcelain", checkout) == ""

@@ -1,4 +1,4 @@
-"""The walk-through of docs/own-change.md on one cloud, in order; then other architectures and plain Pulumi."""
+"""The walk-through of docs/guides/own-change.md on one cloud, in order; then other architectures and plain Pulumi."""
 
 from __future__ import annotations
 

@@ -69,7 +69,7 @@ def test_a_stack_reference_reads_the_outputs(example: Example) -> None:
     reader = example.folder / "reader"
     reader.mkdir()
     (reader / "Pulumi.yaml").write_text("name: reader\nruntime: python\n")
-    manual = (ROOT / "docs/pulumi.md").read_text().split("```")
+    manual = (ROOT / "docs/guides/pulumi.md").read_text().split("```")
     (snippet,) = (block.removeprefix("python") for block in manual if "StackReference(" in block)
     snippet = snippet.replace("halab/alice", "two-clouds/dev")
     (reader / "__main__.py").write_text(f"import pulumi\n{snippet}\npulumi.export('read', clouds_yaml)\n")

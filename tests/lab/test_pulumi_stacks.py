@@ -100,8 +100,8 @@ def test_a_link_that_would_hide_a_route_of_the_host_is_refused(alice: Isolated) 
 
 
 def test_openstacksdk_creates_a_project_over_the_link_with_only_the_stack_s_outputs(alice: Isolated) -> None:
-    shell(alice, snippets.block("docs/pulumi.md", "host_link true"))
-    shell(alice, f"cd; {sys.executable} -c {shlex.quote(snippets.block('docs/pulumi.md', 'import openstack'))}")
+    shell(alice, snippets.block("docs/guides/pulumi.md", "host_link true"))
+    shell(alice, f"cd; {sys.executable} -c {shlex.quote(snippets.block('docs/guides/pulumi.md', 'import openstack'))}")
     assert "demo" in projects(alice)
 
 

@@ -99,7 +99,7 @@ def test_the_manual_s_pulumi_commands_run_a_node_on_kvm_save_it_and_leave_nothin
     qemu = host.run("pgrep qemu").strip()
     assert ENFORCED.fullmatch(host.run(f"cat /proc/{qemu}/attr/current").strip())
     assert "SCHED_OTHER" in host.run(f"chrt --pid {qemu}")
-    save, destroy = snippets.commands("docs/pulumi.md", "pulumi destroy")
+    save, destroy = snippets.commands("docs/guides/pulumi.md", "pulumi destroy")
     root.run(f"{save} --as-it-is")
     assert host.leftovers() != []
     root.run(f"{destroy} --skip-preview")

@@ -1,4 +1,4 @@
-"""`pulumi up` on the stock host, by the commands of the README and docs/pulumi.md: one boot, in order and real time."""
+"""`pulumi up` on the stock host, by the README and docs/guides/pulumi.md: one boot, in order and real time."""
 
 import os
 import time
@@ -46,7 +46,7 @@ def test_the_readme_s_commands_give_a_verified_cloud_on_kvm(host: StockHost) -> 
 
 def test_after_a_snapshot_pulumi_destroy_leaves_nothing(host: StockHost) -> None:
     assert host.leftovers() != []
-    User(host).follow("docs/pulumi.md", "pulumi destroy")
+    User(host).follow("docs/guides/pulumi.md", "pulumi destroy")
     assert host.leftovers() == []
     assert "kept: first" in User(host).run("./halab down")
     assert host.run("ls /var/lib/halab/stacks") == ""
@@ -59,7 +59,7 @@ def test_a_developer_who_is_only_in_the_group_libvirt_gets_kvm_and_the_host_s_pr
     alice.install_pulumi()
     alice.leave_services_out("machine.ready@controller-1")
     assert alice.run("id --groups --name; test ! -w /dev/kvm").split() == ["alice", "libvirt"]
-    output = alice.follow("docs/pulumi.md", "stack init alice")
+    output = alice.follow("docs/guides/pulumi.md", "stack init alice")
     assert "nodes: VMs on KVM (the system's libvirtd offers it)" in output
     assert [provider["version"] for provider in alice.resources("pulumi:providers:libvirt")] == [
         pins.PLUGINS["libvirt"]

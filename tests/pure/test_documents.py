@@ -23,16 +23,16 @@ def test_every_link_of_a_page_leads_to_a_file(page: Path) -> None:
 
 
 def test_the_picture_shows_the_default_stack_as_it_is() -> None:
-    picture = html.unescape((ROOT / "docs" / "topology.svg").read_text())
+    picture = html.unescape((ROOT / "docs" / "pictures" / "topology.svg").read_text())
     topology = derive(load(ROOT, "collapsed"))
     for node in topology.nodes:
-        assert f">{node.name}<" in picture, "run ./halab graph --format svg > docs/topology.svg"
+        assert f">{node.name}<" in picture, "run ./halab graph --format svg > docs/pictures/topology.svg"
         assert f">{node.ip}<" in picture
     for vip in topology.vips:
         assert f">{vip.ip}<" in picture
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)
+@pytest.mark.parametrize("page", [page for page in PAGES if page != manual.commands.PAGE], ids=lambda page: page.name)
 def test_every_command_and_option_that_a_page_shows_exists(page: Path) -> None:
     from typer.main import get_command
 
@@ -47,9 +47,15 @@ def test_every_command_and_option_that_a_page_shows_exists(page: Path) -> None:
         assert set(re.findall(r"(?<!\S)--?[a-z][a-z-]*", said)) <= {*options, "--help"}, f"{name} {rest}"
 
 
-def test_the_generated_tables_are_today_s() -> None:
-    for name, content in manual.pages().items():
-        assert (manual.DOCS / f"{name}.md").read_text() == content, "PYTHONPATH=src .venv/bin/python -m tests.manual"
+def test_the_generated_pages_and_tables_are_current() -> None:
+    for page, content in manual.pages().items():
+        assert page.read_text() == content, "PYTHONPATH=src .venv/bin/python -m tests.manual"
+
+
+def test_the_index_leads_to_every_page_of_the_manual() -> None:
+    index = ROOT / "docs" / "README.md"
+    linked = {index.parent / target for target in re.findall(r"\]\(([^)#]+)", index.read_text())}
+    assert set((ROOT / "docs").rglob("*.md")) - linked == {index}
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.name)

@@ -57,7 +57,7 @@ def test_verify_tells_each_with_its_source_and_the_manual_names_it(name: str) ->
         topology, kind = stack(name), NodeKind.KVM
 
     found = asyncio.run(design.design(Asked()))  # type: ignore[arg-type]
-    page = (PROJECT / "docs" / "architectures.md").read_text()
+    page = (PROJECT / "docs" / "reference" / "architectures.md").read_text()
     assert [one.by_design for one in found] == [one.source for one in limits(Asked.topology)]
     assert all(one.name in page for one in limits(Asked.topology))
     assert design.design in CHECKS

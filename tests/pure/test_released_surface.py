@@ -136,8 +136,8 @@ def test_a_missing_key_is_noticed_in_a_document_and_in_any_row_of_a_list() -> No
 
 
 def documented_keys() -> dict[str, set[str]]:
-    """By command, the keys that docs/json.md names outside brackets, including those of the command that it is like."""
-    page = re.sub(r"\[(`\w+`)\]\(", r"\1(", (PROJECT / "docs" / "json.md").read_text())
+    """By command, the keys that json.md names outside brackets, including those of the command that it is like."""
+    page = re.sub(r"\[(`\w+`)\]\(", r"\1(", (PROJECT / "docs" / "reference" / "json.md").read_text())
     found: dict[str, set[str]] = {}
     for command, text in re.findall(r"^- \*\*([a-z ]+)\*\*: (.*(?:\n  .*)*)", page, re.MULTILINE):
         like = [keys for other, keys in found.items() if text.startswith(f"like {other}")]

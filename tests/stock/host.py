@@ -143,7 +143,7 @@ class StockHost:
     def install_libvirtd(self) -> None:
         """By the manual's commands, for the new user alice."""
         self.run("useradd --create-home --shell /bin/bash alice")
-        for command in snippets.commands("docs/pulumi.md", "libvirt-daemon-system"):
+        for command in snippets.commands("docs/guides/pulumi.md", "libvirt-daemon-system"):
             self.run(f"DEBIAN_FRONTEND=noninteractive {command}")
 
 

@@ -91,7 +91,7 @@ def _options(
 def command_tree() -> Any:
     """The root command, with all commands below it as the help shows them."""
     root: Any = typer.main.get_command(app)
-    _drop_metavars_of_flags(root)
+    _hide_python_types(root)
     for title, names in GROUPS.items():
         for name in names:
             root.commands[name] = root.commands.pop(name)  # The help follows the order of this dictionary.
@@ -140,13 +140,15 @@ def _say(text: str) -> None:
         print(f"halab: {''.join(characters)}", file=sys.stderr)
 
 
-def _drop_metavars_of_flags(command: Any) -> None:
-    """Typer's help prints `<bool>` after every flag that has no metavar, as if the flag took a value."""
+def _hide_python_types(command: Any) -> None:
+    """Typer's help would print `<bool>` after a flag, as if it took a value, and `<list[str]>` after an argument."""
     for parameter in command.get_params(typer.Context(command, help_option_names=_HELP_OPTIONS)):
         if getattr(parameter, "is_flag", False):
             parameter.metavar = ""
+        elif parameter.param_type_name == "argument":
+            parameter.display_type_rich = lambda ctx: ""
     for subcommand in getattr(command, "commands", {}).values():
-        _drop_metavars_of_flags(subcommand)
+        _hide_python_types(subcommand)
 
 
 def _report_usage_error(error: typer.TyperException) -> None:

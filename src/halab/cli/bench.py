@@ -38,7 +38,7 @@ EPILOG = """Examples:
 
 ./halab bench preview --repeat 20 --json | jq '.results[].figure.median'
 
-Results and logs are saved in $HALAB_STATE/bench. docs/measured.md explains the figures."""
+Results and logs are saved in $HALAB_STATE/bench. docs/reference/measured.md explains the figures."""
 
 
 def bench(

@@ -15,12 +15,12 @@ HELP = options.prose(
     """Compare the outages that each fault causes: of the architectures, or of two stacks side by side.
 
 Shows the results that ./halab fault run has stored on this host, and those in docs/comparison.json. With --run, halab
-first brings each stack up, runs the faults in random order, and takes the stack down. It restores a cloud only after a
-run has failed.
+first brings each stack up, runs the faults in random order, and takes the stack down. So none of the stacks may be up.
+It restores a cloud only after a run has failed.
 
 Given two stacks, it shows how their files differ, the median and range of each probe's lost service on this host,
 whether the runs support a difference, and on which settings it lies. That takes five runs of each stack, with victims
-of the same role. It also writes all that as one HTML file. With --run, neither stack may be up."""
+of the same role. It also writes all that as one HTML file."""
 )
 
 EPILOG = """Examples:
@@ -41,7 +41,7 @@ missed goal is only reported."""
 
 def compare(
     pair: Annotated[
-        list[str] | None, typer.Argument(metavar="[STACK STACK]", help="Two stacks; verdicts are about the second.")
+        list[str] | None, typer.Argument(metavar="STACK", help="Two stacks; verdicts are about the second.")
     ] = None,
     stack: Annotated[
         list[str] | None, typer.Option("--stack", "-s", metavar="NAME", help="Compare this stack; default: all five.")
@@ -53,7 +53,9 @@ def compare(
     runs: Annotated[
         int, typer.Option(min=1, max=1000, metavar="N", help="Runs of each fault; node-lost hits every node anyway.")
     ] = 1,
-    seed: Annotated[int | None, typer.Option(help="Repeat or resume the runs of an earlier --run.")] = None,
+    seed: Annotated[
+        int | None, typer.Option(metavar="N", help="Repeat or resume the runs of an earlier --run.")
+    ] = None,
     profile: Annotated[
         Literal["fast", "upstream", "patient"] | None, typer.Option(help="Run under this timer profile.")
     ] = None,

@@ -26,7 +26,9 @@ EPILOG = """Examples:
 def console(
     node: Annotated[str, typer.Argument(metavar="NODE", help="A node's name (./halab status lists them).")],
     log: Annotated[bool, typer.Option("--log", help="Print the console's log instead.")] = False,
-    lines: Annotated[int, typer.Option("--lines", "-n", min=1, help="Print this many lines of the log.")] = 200,
+    lines: Annotated[
+        int, typer.Option("--lines", "-n", metavar="N", min=1, help="Print this many lines of the log.")
+    ] = 200,
     force: Annotated[bool, typer.Option("--force", help="Disconnect the console's current user.")] = False,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:

@@ -22,7 +22,7 @@ app = typer.Typer(
     help=HELP,
     no_args_is_help=True,
     epilog="Examples: ./halab fault list · ./halab fault run vip-owner-off · "
-    "./halab fault run all-reset --seed 7 --no-restore · docs: docs/faults.md",
+    "./halab fault run all-reset --seed 7 --no-restore · docs: docs/guides/faults.md",
 )
 
 
@@ -44,11 +44,13 @@ def run(
     names: Annotated[list[str], typer.Argument(metavar="NAME", help="Fault names; see ./halab fault list.")],
     stack: options.Stack = options.DEFAULT_STACK,
     restore: Annotated[
-        bool, typer.Option("--restore/--no-restore", help="Restore a snapshot first; later changes are lost.")
+        bool, typer.Option("--restore/--no-restore", help="Restore a snapshot first; changes since it are lost.")
     ] = True,
     snapshot: Annotated[str, typer.Option("--from", metavar="NAME", help="Restore this snapshot first.")] = "golden",
-    seed: Annotated[int | None, typer.Option(help="Repeat the random order of an earlier run.")] = None,
-    node: Annotated[str, typer.Option(metavar="NAME", help="The victim of node-lost; default: the writer.")] = "",
+    seed: Annotated[int | None, typer.Option(metavar="N", help="Repeat the random order of an earlier run.")] = None,
+    node: Annotated[
+        str, typer.Option(metavar="NAME", help="The victim of node-lost; default: the node that takes the SQL writes.")
+    ] = "",
     limit: Annotated[
         int, typer.Option(min=60, metavar="SECONDS", help="Fail if the cloud is not healthy by then.")
     ] = 1800,
@@ -71,7 +73,7 @@ def run(
 def report(
     file: Annotated[
         Path | None,
-        typer.Argument(metavar="[FILE]", help="A result or a history; default: the stack's latest run."),
+        typer.Argument(metavar="FILE", help="A result or a history; default: the stack's latest run."),
     ] = None,
     stack: options.Stack = options.DEFAULT_STACK,
     output: Annotated[

@@ -22,7 +22,7 @@ EPILOG = """Examples:
 
 ./halab graph --kind steps --format svg > steps.svg
 
-./halab graph --kind steps --stack segregated          waves and the critical path
+./halab graph --kind steps --stack segregated          their order and the critical path
 
 ./halab graph --constraints                            resources, orders, colocations, locations, fencing
 

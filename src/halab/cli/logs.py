@@ -39,7 +39,9 @@ def logs(
     node: Annotated[str | None, typer.Argument(metavar="NODE", help="A node's name.")] = None,
     bundle: Annotated[Path | None, options.output("Write a .tar.gz of everything there.")] = None,
     unit: Annotated[str | None, typer.Option("--unit", "-u", metavar="UNIT", help="Only this unit's log.")] = None,
-    lines: Annotated[int, typer.Option("--lines", "-n", min=1, help="Print this many lines of each log.")] = 100,
+    lines: Annotated[
+        int, typer.Option("--lines", "-n", metavar="N", min=1, help="Print this many lines of each log.")
+    ] = 100,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> None:
     found = options.deployed(stack)

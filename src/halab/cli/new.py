@@ -34,7 +34,7 @@ EPILOG = """Examples:
 
 ./halab new tuned --set settings.rabbitmq.vm_memory_high_watermark.relative=0.2
 
-docs/own-change.md explains settings. Git ignores new stack files; use `git add -f` to commit one."""
+docs/guides/own-change.md explains settings. Git ignores new stack files; use `git add -f` to commit one."""
 
 
 def new(

@@ -28,7 +28,8 @@ def register(app: typer.Typer) -> None:
 
 def open_(
     port: Annotated[
-        int, typer.Option(min=0, max=65535, help="Listen on this port of 127.0.0.1; 0 takes a free one.")
+        int,
+        typer.Option(metavar="PORT", min=0, max=65535, help="Listen on this port of 127.0.0.1; 0 takes a free one."),
     ] = 0,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> int:

@@ -22,7 +22,7 @@ Stack = Annotated[
         "--stack", "-s", metavar="NAME", envvar="HALAB_STACK", help="Use stacks/Pulumi.NAME.yaml, or the example NAME."
     ),
 ]
-Json = Annotated[bool, typer.Option("--json", help="Print JSON on stdout (see docs/json.md).")]
+Json = Annotated[bool, typer.Option("--json", help="Print JSON on stdout (see docs/reference/json.md).")]
 Verbose = Annotated[bool, typer.Option("--verbose", "-v", help="Print every line that a step writes.")]
 
 

@@ -10,7 +10,7 @@ from halab.cli import options
 from halab.errors import DONE, FAILED
 
 HELP = options.prose(
-    """Show a stack's nodes, its steps in waves, and the changes that `up` would make, property by property.
+    """Show a stack's nodes, its steps in order, and the changes that `up` would make, property by property.
 
 Needs no hypervisor and changes nothing. On a running cloud it also lists the manual edits that up would reset."""
 )

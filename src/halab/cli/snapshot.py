@@ -39,7 +39,7 @@ All nodes are suspended together, so a snapshot is consistent across clusters, d
 
 ./halab snapshot list
 
-More: docs/stacks.md""",
+More: docs/guides/stacks.md""",
     no_args_is_help=True,
     context_settings={"help_option_names": ["-h", "--help"]},
 )

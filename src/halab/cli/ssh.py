@@ -29,7 +29,7 @@ def ssh(
     node: Annotated[
         str | None, typer.Argument(metavar="NODE", help="A node's name (./halab status lists them).")
     ] = None,
-    command: Annotated[list[str] | None, typer.Argument(metavar="COMMAND")] = None,
+    command: Annotated[list[str] | None, typer.Argument(metavar="COMMAND", help="Run this instead of a shell.")] = None,
     stack: options.Stack = options.DEFAULT_STACK,
 ) -> None:
     found = options.deployed(stack)

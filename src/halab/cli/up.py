@@ -13,9 +13,9 @@ from halab.errors import DONE, FAILED
 HELP = options.prose(
     """Bring a stack up, or apply the changes in its file, and verify it.
 
-Checks the host (as root it installs missing packages), builds missing images, starts the hypervisor, runs the program,
-verifies the cloud and saves a golden snapshot for later ups. The first time, it fences each node once. After a failure
-or an interrupt, run it again to continue. On a healthy cloud it changes nothing.
+Checks the host (as root it installs missing packages), builds missing images, starts the hypervisor, creates the nodes,
+runs their steps, verifies the cloud and saves a golden snapshot for later ups. The first time, it fences each node
+once. After a failure or an interrupt, run it again to continue. On a healthy cloud it changes nothing.
 
 A step that runs again resets halab's own configuration, and up first lists the affected CIB edits. Your own resources,
 constraints and properties stay. It refuses to push the CIB during maintenance mode. --repair undoes all edits that

@@ -16,9 +16,13 @@ from halab.host import owner
 HELP = options.prose(
     """Check that everything in the cloud works, and print the evidence.
 
-The health of every node, member and backend; fencing; the same rows, accounts and schemas on Galera's members, and one
-writer; a queue through each RabbitMQ; the same keys on every keystone; tokens and images through every backend; the
-gateway's ports; an instance with a volume where the stack runs instances; and no secret in the clear.
+The health of every node, member and backend; fencing; the same rows, accounts and schemas on Galera's members, and that
+one of them takes all writes; a queue through each RabbitMQ; the same keys on every keystone; tokens and images through
+every backend; the gateway's ports; an instance with a volume where the stack runs instances; and no secret in the
+clear.
+
+The subjects of --only are addresses, apis, backups, barbican, cluster, coordination, dashboard, database, datastores,
+design, gateway, guide, health, instances, keys, messaging, objects, orchestration, replication, secrecy and telemetry.
 
 With --tempest it then runs tempest's smoke tests. Its suite interop has the tests that the interoperability guideline
 2020.06 requires, and fails if one is skipped. --only tempest leaves the checks out."""

@@ -23,14 +23,15 @@ _PAGE = """# The architectures compared
 
 ## The scoreboard
 
-A figure is the [lost service](faults.md#what-is-measured) of the worst probe in the worst run, so less is better.
-
+A figure is the [lost service](guides/faults.md#what-is-measured) of the worst probe in the worst run, so less is
+better. 
 {table}
 
 {legend}
 
 `./halab compare` shows every probe with its median and its goal, and
-[`--write`](results.md#compare-the-architectures) writes this page. [Failover](failover.md) explains the seconds.
+[`--write`](guides/results.md#compare-the-architectures) writes this page.
+[Failover](reference/failover.md) explains the seconds.
 """
 _WORDS = {
     Outcome.FAILED: "**fails**",
@@ -38,8 +39,8 @@ _WORDS = {
     Outcome.NOT_MEASURED: "not measured",
     Outcome.DOES_NOT_APPLY: "does not apply",
 }
-_RECOVER = "[`./halab recover`](architectures.md#after-a-full-stop)"
-_STARVED = "[starved](results.md#a-starved-host)"
+_RECOVER = "[`./halab recover`](reference/architectures.md#after-a-full-stop)"
+_STARVED = "[starved](guides/results.md#a-starved-host)"
 _SUPERSCRIPTS = str.maketrans("0123456789", "⁰¹²³⁴⁵⁶⁷⁸⁹")
 _WIDTH = 120
 
@@ -66,7 +67,7 @@ def _choice(comparison: Comparison, lines: Sequence[Line]) -> Iterator[str]:
     yield f"With {nodes[best]}, it passed every check in {runs} and never needed `./halab recover`."
     if others:
         yield f"The same is true of {listed(f'`{stack}` with {nodes[stack]}' for stack in others)}."
-    yield "[The five architectures](architectures.md) says what each one is for."
+    yield "[The five architectures](reference/architectures.md) says what each one is for."
 
 
 def _failures(lines: Sequence[Line]) -> Iterator[str]:
@@ -110,7 +111,7 @@ def _costs(comparison: Comparison) -> Iterator[list[str]]:
     build_times = (unknown if cost.seconds is None else duration(cost.seconds) for cost in costs)
     yield ["nodes", "", *(str(cost.vms) for cost in costs)]
     yield ["memory", "", *(cost.memory_in_words for cost in costs)]
-    yield ["build time", "the steps alone, not [a whole `up`](measured.md#the-default-cloud)", *build_times]
+    yield ["build time", "the steps alone, not [a whole `up`](reference/measured.md#the-default-cloud)", *build_times]
 
 
 def _legend(comparison: Comparison, lines: Sequence[Line], sources: Sequence[str]) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Inject faults into a cloud under load, record what its clients see, and judge that history (docs/faults.md)."""
+"""Inject faults into a cloud under load, record what its clients see, and judge that (docs/guides/faults.md)."""
 
 from halab.fault import checkers, faults, targets, workloads
 from halab.fault.history import Event, History, Operation, Outcome, Track

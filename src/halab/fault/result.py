@@ -30,7 +30,7 @@ RECOVER, OPERATOR_PATIENCE = "./halab recover", 60.0
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """One run of a fault (docs/json.md). Times count from the injection; the field names are released JSON keys.
+    """One run of a fault (docs/reference/json.md). Times count from the injection; field names are released JSON keys.
 
     `well`: seconds until the cloud was healthy, also a key of `goals`. `fenced`: seconds until each node that was
     fenced or powered off ran again. `hands`: what an operator would have had to do. `held`: each victim's roles.

@@ -157,7 +157,7 @@ def _privilege(*, needs_root: bool) -> Check:
             "privilege",
             Verdict.FAIL,
             "not root, and no system libvirtd answers",
-            "run as root, or ask the admin for libvirt-daemon-system and the group libvirt (docs/pulumi.md)",
+            "run as root, or ask the admin for libvirt-daemon-system and the group libvirt (docs/guides/pulumi.md)",
         )
     return Check(
         "privilege", Verdict.OK, "not root: snapshots, console logs and the repair of deleted bridges are unavailable"

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from halab.debug import ignoring
 
-#: Below the lowest load per core at which `fast` raised a false alarm (docs/failover.md).
+#: Below the lowest load per core at which `fast` raised a false alarm (docs/reference/failover.md).
 _LOAD_PER_CORE = 10
 #: Percent of the last minute in which all processes waited for memory.
 _THRASHING = 10

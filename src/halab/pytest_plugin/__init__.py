@@ -1,4 +1,4 @@
-"""The pytest plugin (docs/pytest.md). Every pytest run loads it, so the API is imported only when a cloud is needed."""
+"""The pytest plugin (docs/guides/pytest.md). Every pytest run loads it, so it imports the API only for a cloud."""
 
 from __future__ import annotations
 

@@ -64,18 +64,12 @@ def document(topology: Topology, images: Mapping[str, Image | Tree], host: Host)
         "untouched": True,
         "host": asdict(host),
         "topology": _plain(topology),
-        "images": {name: _image(image) for name, image in images.items()},
+        "images": {name: list(image.identity) for name, image in images.items()},
         "seeds": {node.name: _plain(seed(topology, node, _SECRETS)) for node in topology.nodes},
         "command_line": [*GUEST, *EMULATED],
         "resources": {name: (folder / name).read_text() for name in _RESOURCES},
         "steps": [_step(step) for step in sorted(plan(topology).steps, key=lambda step: step.name)],
     }
-
-
-def _image(image: Image | Tree) -> list[str]:
-    if isinstance(image, Tree):
-        return [str(image.folder)]
-    return [file.digest for file in (image.disk, image.kernel, image.initrd)]
 
 
 def _step(step: Step) -> dict[str, Any]:

@@ -29,7 +29,7 @@ class Limit:
 
 def limits(topology: Topology, kind: NodeKind = NodeKind.KVM) -> tuple[Limit, ...]:
     """A stack's limitations in the order of the report. Collapsed and segregated clouds of VMs have none."""
-    of_nodes = (Limit(name, text, "docs/nodes.md", "Limits") for name, text in _of_containers(topology))
+    of_nodes = (Limit(name, text, "docs/reference/nodes.md", "Limits") for name, text in _of_containers(topology))
     return (*_limits(topology), *(() if kind.has_own_kernel else of_nodes))
 
 

@@ -1,4 +1,4 @@
-"""The stock host as one of a rack's hosts, set up as docs/hosts.md says. halab logs in as a user with sudo."""
+"""The stock host as one of a rack's hosts, set up as docs/guides/hosts.md says. halab logs in as a user with sudo."""
 
 from __future__ import annotations
 
