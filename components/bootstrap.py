@@ -1,7 +1,7 @@
-"""The steps of a plan as commands on the nodes. The only file that makes remote commands.
+"""Turns each step of a plan into a command resource that runs on its node over SSH.
 
-A step's script is its stdin, so a changed recipe runs again in place. A rebuilt node's steps are replaced with its
-domain (`deleted_with`). Steps on other nodes that list it in `members` are undone before the rebuild and rerun after.
+A step's script is the command's stdin, so a changed recipe runs again in place. When a node is rebuilt, its steps are
+replaced with its domain. Steps on other nodes that list it in `members` are undone before that, and run again after it.
 """
 
 from __future__ import annotations
@@ -82,12 +82,14 @@ def secret_values(topology: Topology, secrets: Secrets) -> Callable[[str], str]:
 
 
 def secrets_file(names: Iterable[str], value: Callable[[str], str]) -> File:
-    """What `secret` and `put_file` of lib.sh read on a node: a line NAME=value for each name."""
+    """The file from which a node's recipes read their secrets. It has a line NAME=value for each of the `names`."""
     return File(SECRETS_FILE, "".join(f"{name}={value(name)}\n" for name in sorted(names)), mode=0o600)
 
 
 def _bmc_password(given: Bmc) -> str:
-    """Empty in a preview without the file; an update has been refused by now."""
+    """The password in base64. If its file is unreadable it is "", which only a preview can meet: `up` has refused by
+    now.
+    """
     try:
         return base64.b64encode(bmc.password(given).encode()).decode()
     except ValueError:
@@ -96,14 +98,14 @@ def _bmc_password(given: Bmc) -> str:
 
 
 class Stage(pulumi.ComponentResource):
-    """The steps of one stage, `galera.configure@…` to `galera.ready`."""
+    """Groups the steps whose names begin alike, such as `galera.configure@controller-1` and `galera.ready`."""
 
     def __init__(self, name: str, opts: pulumi.ResourceOptions | None = None) -> None:
         super().__init__("halab:command:Stage", name, opts=opts)
 
 
 class Bootstrap(pulumi.ComponentResource):
-    """Every step of the plan, with exactly the plan's dependencies."""
+    """Has a command for each step of the plan, with the same dependencies as in the plan."""
 
     def __init__(
         self,
@@ -114,35 +116,43 @@ class Bootstrap(pulumi.ComponentResource):
         after: Iterable[pulumi.Resource] = (),
         opts: pulumi.ResourceOptions | None = None,
     ) -> None:
-        """`machines` by node name. A step without predecessors waits for its domain and for `after`."""
+        """`machines` maps the nodes' names to their machines.
+
+        A step that depends on no other waits for its node's domain, and for the resources in `after`.
+        """
         self._prefix = invocation.prefix(topology.stack.name)
         super().__init__("halab:command:Bootstrap", f"{self._prefix}bootstrap", opts=opts)
-        self._topology, self._secret, self._machines = topology, secret_values(topology, secrets), machines
+        self._topology = topology
+        self._secret = secret_values(topology, secrets)
+        self._machines = machines
         self._connect = connections(topology, secrets)
-        held: dict[str, set[str]] = {}
+        secrets_by_node: dict[str, set[str]] = {}
         for step in plan.steps:
-            held.setdefault(step.node, set()).update(step.secrets)
+            secrets_by_node.setdefault(step.node, set()).update(step.secrets)
         stages: dict[str, Stage] = {}
         self.commands: dict[str, local.Command | remote.Command] = {}
         for step in plan.topological():
-            stage = stages.get(step.stage) or stages.setdefault(
-                step.stage, Stage(f"{self._prefix}{step.stage}", pulumi.ResourceOptions(parent=self))
-            )
+            if step.stage not in stages:
+                stages[step.stage] = Stage(f"{self._prefix}{step.stage}", pulumi.ResourceOptions(parent=self))
+            stage = stages[step.stage]
             before = [self.commands[name] for name in sorted(step.after)]
             if step.uploads:
                 self.commands[step.name] = self._upload(step, stage, before)
                 continue
             self.commands[step.name] = self._command(
-                step, stage, before or [machines[step.node].domain, *after], self._stdin(step, held[step.node])
+                step,
+                stage,
+                before or [machines[step.node].domain, *after],
+                self._stdin(step, secrets_by_node[step.node]),
             )
         for stage in stages.values():
             stage.register_outputs({})
         self.register_outputs({})
 
-    def _stdin(self, step: Step, held: Iterable[str]) -> pulumi.Input[str]:
+    def _stdin(self, step: Step, secret_names: Iterable[str]) -> pulumi.Input[str]:
         if not hands_over_secrets(step):
             return step.script()
-        file = secrets_file(held, self._secret)
+        file = secrets_file(secret_names, self._secret)
         return pulumi.Output.secret(replace(step, files=(*step.files, file)).script())
 
     def _upload(self, step: Step, stage: Stage, after: Iterable[pulumi.Resource]) -> local.Command:

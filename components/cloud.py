@@ -1,4 +1,7 @@
-"""From arguments, or a stack's configuration, to a cloud's resources. `halab.pulumi.Cloud` adds the host's side."""
+"""The outermost component. It turns its arguments, or a stack's configuration, into a `Lab` on a prepared host.
+
+This package does not touch the host. `halab.pulumi.Cloud` is the subclass that does.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,11 @@ class Keys(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """What a cloud gets from its host; `topology` has the timers that suit it. `built` follows the last step."""
+    """What a cloud gets from its prepared host. `topology` is the cloud's, with the timers and vCPUs that suit the
+    host.
+
+    `built` is called after the last step, and may verify the cloud.
+    """
 
     uri: str
     domain_type: str
@@ -48,11 +55,15 @@ class Host:
 
 
 class CloudBase(Lab):
-    """A subclass says where the variants' stack files are, how the host is prepared, and which errors are refusals."""
+    """A cloud as a component resource. Its subclass supplies the class variables, which connect it to the host."""
 
+    #: The folder whose stacks/ has the files of the variants.
     _project: ClassVar[Path]
+    #: Prepares the host, given the topology, its description, and whether this is a preview.
     _prepare: ClassVar[staticmethod[[Topology, object, bool], Host]]
+    #: Yields the description for a stack that has no configuration.
     _default_cloud: ClassVar[staticmethod[[str, object, str, bool], AbstractContextManager[object]]]
+    #: The errors that are meant for the user, and need no traceback.
     _refusals: ClassVar[tuple[type[Exception], ...]]
 
     def __init__(self, name: str, args: CloudArgs, opts: pulumi.ResourceOptions | None = None) -> None:
@@ -66,11 +77,12 @@ class CloudBase(Lab):
 
     @classmethod
     def from_config(cls) -> Self:
-        """The stack's own cloud, as `halab:stack` describes it; by default `collapsed` on free addresses.
+        """The cloud that the stack's configuration `halab:stack` describes; by default `collapsed` on free addresses.
 
-        A refusal is logged and ends the program.
+        If halab refuses that cloud, this logs the reason and ends the program.
         """
-        cloud, name = cls.__new__(cls), pulumi.get_stack()
+        cloud = cls.__new__(cls)
+        name = pulumi.get_stack()
         refusals: tuple[type[Exception], ...] = (*cls._refusals, pulumi.RunError)
         source = f"stacks/Pulumi.{name}.yaml"
         try:
@@ -107,7 +119,9 @@ class CloudBase(Lab):
         self._finished: pulumi.Output[None] = all_steps.apply(lambda _: self._finish(host))
 
     async def _finish(self, host: Host) -> None:
-        """A verification takes a while, during which the program's other resources must get their answers."""
+        """Call `host.built` in a thread. A verification takes a while, and must not hold up the program's other
+        resources.
+        """
         try:
             await asyncio.to_thread(host.built)
         except self._refusals as error:

@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class Stored:
-    """halab stores the cloud's `description` in `file`, below its folder `state`."""
+    """The cloud's `description`, and the `file` below halab's `state` folder in which `halab down` expects it."""
 
     state: Path
     file: Path
@@ -79,17 +79,23 @@ class Lab(pulumi.ComponentResource):
         resource_name: str = "",
         stored: Stored | None = None,
     ) -> None:
-        """Released `__main__.py` files pass the positional arguments. `ca` is the path of the CA certificate."""
+        """`ca` is the path of the CA certificate. The order of the positional arguments is fixed by old `__main__.py`
+        files.
+        """
         self.name = topology.stack.name
         super().__init__(naming.CLOUD_TYPE, resource_name or self.name, opts=opts)
-        self._topology, self._secrets, self._uri = topology, secrets, uri
+        self._topology = topology
+        self._secrets = secrets
+        self._uri = uri
         self._prefix = invocation.prefix(self.name)
         child = pulumi.ResourceOptions(parent=self)
         self._commands = self._command_provider()
-        first = [self._commands, self._cleanup(stored)] if self._prefix and stored else [self._commands]
+        before_fabric: list[pulumi.Resource] = [self._commands]
+        if self._prefix and stored:
+            before_fabric.append(self._cleanup(stored))
         fabrics = {
             host: Fabric(
-                topology, images, host.uri if host else uri, first, child, cloud_id=secrets.cloud_id, host=host
+                topology, images, host.uri if host else uri, before_fabric, child, cloud_id=secrets.cloud_id, host=host
             )
             for host in topology.stack.hosts or (None,)
         }
@@ -107,16 +113,17 @@ class Lab(pulumi.ComponentResource):
             )
             for node in topology.nodes
         }
+        before_steps = []
         if topology.stack.hosts:
-            after = [self._tunnels({host.name: fabric for host, fabric in fabrics.items() if host})]
-        else:
-            fenced = topology.stack.cluster.fencing is Fencing.XVM and topology.clusters
-            after = [self._fence_daemon()] if fenced else []
-        after += [self._egress_router()] if topology.stack.networks.egress else []
+            before_steps.append(self._tunnels({host.name: fabric for host, fabric in fabrics.items() if host}))
+        elif topology.stack.cluster.fencing is Fencing.XVM and topology.clusters:
+            before_steps.append(self._fence_daemon())
+        if topology.stack.networks.egress:
+            before_steps.append(self._egress_router())
         if topology.stack.networks.host_link and plugins.is_embedded(uri, self.name):
-            after.append(self._host_link())
+            before_steps.append(self._host_link())
         with_provider = pulumi.ResourceOptions(parent=self, providers=[self._commands])
-        self.bootstrap = Bootstrap(plan, topology, secrets, self.machines, after, with_provider)
+        self.bootstrap = Bootstrap(plan, topology, secrets, self.machines, before_steps, with_provider)
         self._ready = self._readiness(plan)
         self._set_outputs(endpoints, ca)
         self.register_outputs(self.outputs)
@@ -127,7 +134,8 @@ class Lab(pulumi.ComponentResource):
         return pulumi.Output.all(script, self._ready).apply(lambda both: f"{start} {shlex.quote(both[0])}")
 
     def _set_outputs(self, endpoints: Mapping[str, str], ca: str) -> None:
-        topology, password = self._topology, self._secrets.value("KEYSTONE_ADMIN")
+        topology = self._topology
+        password = self._secrets.value("KEYSTONE_ADMIN")
         documents = clients.documents(topology, ca, password)
         self.outputs = {
             "vips": {vip.name: str(vip.ip) for vip in topology.vips},
@@ -140,20 +148,23 @@ class Lab(pulumi.ComponentResource):
         }
         self.auth_url = self._when_ready(clients.auth_url(topology))
         self.password = pulumi.Output.secret(self._when_ready(password))
-        self.ca_pem, self.ca_file = self._when_ready(self._secrets.ca_pem), self._when_ready(ca)
+        self.ca_pem = self._when_ready(self._secrets.ca_pem)
+        self.ca_file = self._when_ready(ca)
         self.clouds_yaml = pulumi.Output.secret(self._when_ready(documents[clients.CLOUDS]))
         self.openrc = pulumi.Output.secret(self._when_ready(documents[clients.OPENRC]))
-        self.endpoints, self.nodes, self.vips = (
-            self._when_ready(self.outputs[name]) for name in ("endpoints", "nodes", "vips")
-        )
+        self.endpoints = self._when_ready(self.outputs["endpoints"])
+        self.nodes = self._when_ready(self.outputs["nodes"])
+        self.vips = self._when_ready(self.outputs["vips"])
 
     def _when_ready(self, value: T) -> pulumi.Output[T]:
         return self._ready.apply(lambda _: value)
 
     def _readiness(self, plan: StepGraph) -> pulumi.Output[Any]:
-        """An output that resolves after the last step. It uses `stdout`, because a preview may know a command's id.
+        """An output that resolves after the last step. It uses `stdout`, because a preview may already know a command's
+        id.
 
-        A nested cloud is also verified, once. Its outputs stay known in later previews, whichever steps change.
+        A cloud in a user's own program also gets a command that verifies it once. The output then depends on that
+        command alone, so it stays known in later previews, whichever steps change.
         """
         awaited = {name for step in plan.steps for name in step.after}
         last = [command for name, command in self.bootstrap.commands.items() if name not in awaited]
@@ -171,9 +182,10 @@ class Lab(pulumi.ComponentResource):
         ).stdout
 
     def _cleanup(self, stored: Stored) -> local.Command:
-        """Deleted last, it removes the keys and the hypervisor's files.
+        """A command whose deletion runs `halab down`, to remove the keys and the hypervisor's files. It is deleted
+        last.
 
-        It writes the description again, so that it also succeeds after the user's own `halab down`.
+        It first writes the cloud's description, so that it also succeeds if the user has already run `halab down`.
         """
         document = json.dumps({"config": {CONFIG_KEY: stored.description}})
         state, folder, file = (shlex.quote(str(path)) for path in (stored.state, stored.file.parent, stored.file))
@@ -217,8 +229,11 @@ class Lab(pulumi.ComponentResource):
         )
 
     def _tunnels(self, fabrics: Mapping[str, Fabric]) -> local.Command:
-        """Attach each machine, then test the tunnels. Like the fence daemon, they are deleted before the nodes."""
-        topology, halab = self._topology, invocation.project_halab()
+        """Set up the tunnels on each lab host, and return the command that tests them. They are deleted before the
+        nodes.
+        """
+        topology = self._topology
+        halab = invocation.project_halab()
         domains = [machine.domain for machine in self.machines.values()]
         attached = []
         for attachment in hosts.attachments(topology, self._secrets):
@@ -244,7 +259,8 @@ class Lab(pulumi.ComponentResource):
         )
 
     def _egress_router(self) -> local.Command:
-        network, halab = self.fabric.networks[self._topology.outer.key], invocation.project_halab()
+        network = self.fabric.networks[self._topology.outer.key]
+        halab = invocation.project_halab()
         return local.Command(
             f"{self._prefix}egress-router",
             create=f"{halab} egress start --stack {self.name}",
@@ -285,7 +301,10 @@ class Lab(pulumi.ComponentResource):
         )
 
     def _snapshot_layers(self) -> local.Command:
-        """Stands for what snapshots leave in the pool. It is deleted after the nodes' disks, and before the pool."""
+        """A command whose deletion removes the layers that snapshots have left in the pool.
+
+        It is deleted after the nodes' disks, and before the pool.
+        """
         return local.Command(
             naming.LAYERS,
             delete=f"{invocation.project_halab()} sweep-layers --stack {self.name}",

@@ -75,7 +75,9 @@ class Fabric(pulumi.ComponentResource):
         """
         self._host = host
         self.prefix = invocation.prefix(topology.stack.name)
-        self.topology, self.images, self.cloud_id = topology, images, cloud_id
+        self.topology = topology
+        self.images = images
+        self.cloud_id = cloud_id
         super().__init__("halab:libvirt:Fabric", self._name_of("fabric"), opts=opts)
         version = plugins.version("libvirt", uri, topology.stack.name)
         self.provider = lv.Provider(
@@ -93,10 +95,9 @@ class Fabric(pulumi.ComponentResource):
         )
         self._volumes: dict[str, lv.Volume] = {}
         for name in sorted({node.image for node in topology.on(host)}):
-            if isinstance(image := images[name], Image):  # containers read their image where it is
-                # A domain names its kernel by a path, and libvirt can always read the paths in its pool.
-                for resource, (file, format_) in image.uploads(name).items():
-                    self._upload(resource, file, format_)
+            # A domain names its kernel by a path, and libvirt can always read the paths in its pool.
+            for resource, (file, format_) in images[name].uploads(name).items():
+                self._upload(resource, file, format_)
         # libvirt would give each host the network's first address, so other hosts get theirs with their tunnels.
         remote = host is not None and host.remote
         self.networks = {
@@ -113,7 +114,9 @@ class Fabric(pulumi.ComponentResource):
         return self.prefix + naming.on_host(resource, self.topology, self._host)
 
     def _container_fabric(self) -> None:
-        """A shared folder in place of NFS, and bridges in place of the floating IPs' VLAN and the kernel's tunnels."""
+        """Add what containers need instead of kernel features: a shared folder for NFS, and bridges for VLANs and
+        tunnels.
+        """
         prefix = self.topology.prefix
         options = _options(self, self.provider, ["*"])
         self.shared = lv.Volume(
@@ -168,7 +171,10 @@ class Machine(pulumi.ComponentResource):
         *,
         below_disk: Iterable[pulumi.Resource] = (),
     ) -> None:
-        """`domain_type`: "kvm", "qemu" or, for a container, "lxc". `below_disk` is deleted after the root volume."""
+        """`domain_type` is "kvm", "qemu" or, for a container, "lxc".
+
+        The root volume depends on the resources in `below_disk`, so those are deleted after it.
+        """
         name = f"{fabric.prefix}{node.name}"
         super().__init__("halab:libvirt:Machine", name, opts=opts)
         self.node = node
@@ -224,7 +230,10 @@ class _Vm:
     """The properties that only a VM has."""
 
     def __init__(self, fabric: Fabric, node: Node, image: Image, domain_type: str, defined: Definition) -> None:
-        self._fabric, self._node, self._image, self._type = fabric, node, image, domain_type
+        self._fabric = fabric
+        self._node = node
+        self._image = image
+        self._type = domain_type
         self.volume = {
             "name": f"{node.domain}.qcow2",
             "base_volume_id": fabric.volume(image.disk).id,
@@ -236,7 +245,7 @@ class _Vm:
         return {
             "machine": "pc",
             # domain.xsl unplugs an emulated VM's last CPU. If it also added that CPU, each refresh would see drift.
-            "vcpu": self._node.vcpus + (self._type == "qemu"),
+            "vcpu": self._node.vcpus + 1 if self._type == "qemu" else self._node.vcpus,
             "cpu": lv.DomainCpuArgs(mode="host-passthrough" if self._type == "kvm" else "custom"),
             "kernel": self._fabric.volume(self._image.kernel).id,
             "initrd": self._fabric.volume(self._image.initrd).id,
@@ -250,7 +259,8 @@ class _Container:
     """The properties that only a container has. The hypervisor mounts its root before each start."""
 
     def __init__(self, fabric: Fabric, node: Node) -> None:
-        self._fabric, self._node = fabric, node
+        self._fabric = fabric
+        self._node = node
         self.volume = {"name": node.domain, "format": "dir"}
 
     def domain(self, overlay: lv.Volume) -> dict[str, Any]:

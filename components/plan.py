@@ -1,4 +1,4 @@
-"""The step graph of a stack: every node's own steps, the clusters', and those of the services it has."""
+"""Joins the steps of the nodes, the clusters, the services and the user's changes into one graph."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from halab.components.services import PARTS
 
 
 def parts(topology: Topology) -> tuple[ServicePart, ...]:
-    """The services that some node runs, in their own order."""
+    """The parts of the services that the stack runs, in the order of `PARTS`."""
     return tuple(part for service, part in PARTS.items() if topology.running(service))
 
 
@@ -23,7 +23,7 @@ def managed(topology: Topology) -> tuple[Resource, ...]:
 
 
 def plan(topology: Topology) -> StepGraph:
-    """Everything that has to be done on the nodes, in its order. Raises GraphError for a plan without one."""
+    """All steps that build the cloud. Raises GraphError if their dependencies allow no order."""
     services = merge(
         (
             machine.steps(topology),

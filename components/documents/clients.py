@@ -1,4 +1,4 @@
-"""How a client of the cloud's APIs logs in, by default as admin: the two documents that OpenStack's clients read."""
+"""Writes clouds.yaml and openrc, with which OpenStack's clients log in to the cloud."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def variables(topology: Topology, ca: str, password: str, *, named: bool, user: 
 
 
 def _login(topology: Topology, ca: str, password: str, named: bool, user: str) -> tuple[dict[str, str], dict[str, str]]:
-    """The user's project has the same name."""
+    """The login's `auth` section, and its other settings. Each user logs in to the project of the same name."""
     auth = {
         "auth_url": f"{openstack.endpoint(topology, openstack.KEYSTONE)}/v3" if named else auth_url(topology),
         "username": user,

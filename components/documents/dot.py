@@ -1,4 +1,4 @@
-"""A stack drawn: the topology and the step graph as Graphviz dot, the same text for the same stack."""
+"""Draws a stack's topology, steps and constraints in Graphviz's DOT language. Equal stacks give equal text."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def _network(network: Network) -> str:
 
 
 def topology(plan: Topology) -> str:
-    """Nodes by cluster, their feet in the two networks, and the VIPs with those who may hold them."""
+    """The nodes by cluster, their links to the networks, and each VIP with the nodes that may hold it."""
     lines = [_network(network) for network in plan.networks]
     placed: set[str] = set()
     for index, cluster in enumerate(plan.clusters):
@@ -80,10 +80,10 @@ def topology(plan: Topology) -> str:
 
 
 def overview(plan: Topology) -> str:
-    """VIPs, nodes by cluster and networks, a column each, in the model's order from the top: as narrow as a telephone.
+    """A narrow picture for the dashboard, with a column each for the VIPs, the nodes and the networks.
 
-    Colours are left to a style sheet, by class (vip, member, remote, alone, network; edges: vip, feet) and by title:
-    the name, that of a VIP after "vip ", that of an edge "FROM->TO".
+    It has no colours. A style sheet can select boxes by the classes vip, member, remote, alone and network, and edges
+    by vip and feet. The titles are a node's name, "vip NAME", and "FROM->TO".
     """
     alone = [node for node in plan.nodes if node.cluster is None]
     lines = ["edge [dir=none];"]
@@ -98,7 +98,7 @@ def overview(plan: Topology) -> str:
     lines += [_box("network", network.key, network.key, network.cidr) for network in plan.networks]
     lines += [f"{_quote(f'vip {vip.name}')} -> {_quote(node)} [class=vip];" for vip in plan.vips for node in vip.nodes]
     lines += [f"{_quote(node.name)} -> {_quote(nic.network)} [class=feet];" for node in plan.nodes for nic in node.nics]
-    # what keeps the columns' order: edges that nobody sees, and no time for dot to look for fewer crossings
+    # Invisible edges keep each column in order, and `mclimit` stops dot from reordering it for fewer crossings.
     column = [node.name for cluster in plan.clusters for node in (*cluster.members, *cluster.remotes)]
     for names in ([f"vip {vip.name}" for vip in plan.vips], [*column, *(node.name for node in alone)]):
         lines += [f"{_quote(a)} -> {_quote(b)} [style=invis, constraint=false];" for a, b in pairwise(names)]
@@ -110,13 +110,13 @@ def _box(kind: str, title: str, name: str, address: object) -> str:
     return f"{_quote(title)} [class={kind}, label={_quote(f'{name}{chr(10)}{address}')}];"
 
 
-def constraints(found: Iterable[Constraints], title: str) -> str:
-    """Each Pacemaker cluster's resources: solid arrows order, dashed ones keep together, dotted ones place on nodes."""
+def constraints(clusters: Iterable[Constraints], title: str) -> str:
+    """Each cluster's resources. Solid arrows are orders, dashed ones colocations, and dotted ones locations."""
     lines: list[str] = []
-    for index, one in enumerate(found):
+    for index, cluster in enumerate(clusters):
         lines.append(f"subgraph cluster_{index} {{")
-        lines.append(f'  label={_quote("Pacemaker cluster " + one.cluster)}; style=rounded; color="#64748b";')
-        lines += [f"  {line}" for line in _cluster(one)]
+        lines.append(f'  label={_quote("Pacemaker cluster " + cluster.cluster)}; style=rounded; color="#64748b";')
+        lines += [f"  {line}" for line in _cluster(cluster)]
         lines.append("}")
     if not lines:
         lines.append(f"none [shape=note, label={_quote(NO_CLUSTER)}];")
@@ -128,33 +128,37 @@ def constraints(found: Iterable[Constraints], title: str) -> str:
 NO_CLUSTER = "no Pacemaker cluster, so no resources and no constraints"
 
 
-def _cluster(one: Constraints) -> Iterable[str]:
-    """Its statements; names are made the cluster's own, since two clusters may have resources of one name."""
+def _cluster(cluster: Constraints) -> Iterable[str]:
+    """The DOT statements of one cluster. Their names begin with the cluster's, since two may have equally named
+    resources.
+    """
 
     def name(of: str) -> str:
-        return _quote(f"{one.cluster}/{of}")
+        return _quote(f"{cluster.cluster}/{of}")
 
-    targets = ", ".join(level.target for level in one.levels)
-    for resource in one.resources:
+    targets = ", ".join(level.target for level in cluster.levels)
+    for resource in cluster.resources:
         many = f", {resource.instances} instances" if resource.clone else ""
         words = [
             f"{resource.id}{many}",
             resource.agent,
             *([f"fences {targets}"] if resource.fences and targets else []),
         ]
-        colour = "#fee2e2" if resource.fences else "#dbeafe" if resource.clone else "#fef9c3"
+        colour = "#dbeafe" if resource.clone else "#fef9c3"
+        if resource.fences:
+            colour = "#fee2e2"
         double = ", peripheries=2" if resource.clone else ""
         yield f"{name(resource.id)} [label={_quote(chr(10).join(words))}, fillcolor={_quote(colour)}{double}];"
-    for order in one.orders:
+    for order in cluster.orders:
         what = f"{order.action} first" if order.action != "start" else "first"
         yield f"{name(order.first)} -> {name(order.then)} [label={_quote(f'{what}, {order.kind}')}];"
-    for together in one.colocations:
+    for together in cluster.colocations:
         style = 'style=dashed, color="#ca8a04"'
         label = _quote(f"with {together.score}")
         yield f"{name(together.resource)} -> {name(together.with_)} [{style}, label={label}];"
-    for node in dict.fromkeys(location.where for location in one.locations if not location.rule):
+    for node in dict.fromkeys(location.where for location in cluster.locations if not location.rule):
         yield f"{name(node)} [label={_quote(node)}, shape=ellipse, fillcolor=white];"
-    for index, location in enumerate(one.locations):
+    for index, location in enumerate(cluster.locations):
         if location.rule:
             words = [
                 *wrap(location.resource.replace("|", "| "), 60, break_on_hyphens=False),

@@ -25,28 +25,29 @@ VERSION = 1
 
 @dataclass(frozen=True, slots=True)
 class Attachment:
-    """One machine's part. `uri` is its libvirt, or "" if it only joins the networks; `via` resolves CLIENT and SERVER.
-
-    `bridges`: its address on each bridge, if any. `neighbours`: the other machines' addresses on the cloud's bridge.
-    `libvirt`: the URI by which its own fence daemon acts.
-    `groups`: for each cluster, the members' addresses and the domains that they may fence here.
-    `relays`: the ADDRESS:PORT of a BMC, by the port at which members reach it.
-    """
+    """The settings of one machine of a stack on several lab hosts: its tunnels, its fence daemon and its relays."""
 
     cloud: str
     host: str
+    #: Its libvirt, or "" if it runs no node and only joins the networks.
     uri: str
+    #: The URI whose SSH connection gives the addresses that CLIENT and SERVER stand for.
     via: str
     address: str
     peers: dict[str, str]
     port: int
     mtu: int
+    #: Its address on each bridge, or "".
     bridges: dict[str, str]
+    #: The other machines' addresses on the cloud's bridge.
     neighbours: dict[str, str]
     fence_port: int = 0
     fence_key: str = ""
+    #: For each cluster: its name, its members' addresses, and the domains that they may fence on this machine.
     groups: tuple[tuple[str, tuple[str, ...], tuple[str, ...]], ...] = ()
+    #: For each BMC: the port at which the members reach it here, and its own ADDRESS:PORT.
     relays: tuple[tuple[int, str], ...] = ()
+    #: The URI through which its own fence daemon acts.
     libvirt: str = SYSTEM
     version: int = VERSION
 
@@ -64,7 +65,7 @@ def path_mtu(topology: Topology) -> int:
 
 
 def machines(topology: Topology) -> tuple[LabHost, ...]:
-    """The ends of the tunnels. This machine is the first, also if it runs no node."""
+    """The machines that the tunnels connect. This machine is the first, even if it runs no node."""
     hosts = topology.stack.hosts
     if hosts and hosts[0].remote:
         return LabHost(LOCAL, "", CLIENT), LabHost(hosts[0].name, hosts[0].uri, SERVER)
@@ -78,7 +79,7 @@ def address(topology: Topology, host: str) -> IPv4Interface:
 
 
 def attachments(topology: Topology, secrets: Secrets | None = None) -> Iterator[Attachment]:
-    """Without `secrets` they lack their fence keys."""
+    """The attachment of each machine. Without `secrets`, their fence keys are empty."""
     every = machines(topology)
     relays = tuple(
         (fencing.relay_port(topology, host), f"{host.bmc.address}:{host.bmc.port}") for host in every if host.bmc

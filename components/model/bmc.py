@@ -1,4 +1,4 @@
-"""The password of a host's BMC, which the stack file names by its file."""
+"""Reads the password of a lab host's BMC from the file that the stack file names."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""A stack's secrets, all derived from one 32-byte seed: no two stacks share any, and every run gives the same.
+"""Derives all of a stack's passwords, keys and certificates from one random seed. Every run gives the same values.
 
-Step code names secrets; values appear only in the one step per node that hands them over (`machine.secrets`).
-Names on a node are upper case, in `/etc/halab/secrets.env`: text secrets as they are, keys and files in base64.
+Steps mention secrets only by name. One step per node, `machine.secrets`, writes their values into
+/etc/halab/secrets.env. Passwords stand there as they are, and keys and files in base64.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-#: With it heat seals what it keeps of its users. It wants 32 characters: base64's of 24 bytes.
+#: The key with which heat encrypts its users' credentials. It needs 32 characters, which is 24 bytes in base64.
 HEAT_KEY = "HEAT_KEY"
-#: Secrets that are random bytes, with their number.
+#: The secrets that are random bytes, each with its length.
 KEYS = {
     HEAT_KEY: 24,
     "COROSYNC_AUTHKEY": 256,
@@ -38,20 +38,20 @@ ENDPOINT_PEM = "ENDPOINT_PEM"
 #: The certificate and key by which OVN's daemons and their clients know each other, as one PEM. It signs itself and
 #: they trust no other: what the CA signs is let into Galera and the endpoints.
 OVN_PEM = "OVN_PEM"
-#: The certificate, CA and private key by which instances' screens and their proxy know each other, as one PEM. The
+#: The certificate, CA and private key by which instances' consoles and their proxy know each other, as one PEM. The
 #: CA signs nothing else.
 CONSOLE_PEM = "CONSOLE_PEM"
 #: The same for the computes' libvirt, which moves running instances from one to another.
 LIBVIRT_PEM = "LIBVIRT_PEM"
 #: The SSH key with which a keystone node asks its peers for their fernet keys, and their host keys as known_hosts.
 KEYSTONE_SSH, KEYSTONE_HOSTS = "KEYSTONE_SSH", "KEYSTONE_HOSTS"
-#: Files with the names of a topology's nodes, which their users check.
+#: These secrets contain host names, so `value` cannot derive them from the seed alone.
 NAMED = frozenset({ENDPOINT_PEM, LIBVIRT_PEM, KEYSTONE_HOSTS})
-#: By it nova logs in to the other computes.
+#: The SSH key with which nova logs in to the other computes.
 NOVA_SSH = "NOVA_SSH"
 #: The stack's CA certificate, for nodes that ask the endpoints; not secret, but handed over the same way.
 CA_PEM = "CA_PEM"
-#: Of a new cloud's seed. A cloud of version 1 has no id, and its certificates expire after 825 days.
+#: The version of a new cloud's seed. A cloud of version 1 has no id, and its certificates expire after 825 days.
 VERSION = 2
 #: How a certificate says that it does not expire (RFC 5280, 4.1.2.5).
 _NEVER = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
@@ -66,9 +66,10 @@ def _pem(key: ec.EllipticCurvePrivateKey) -> bytes:
 
 @dataclass(frozen=True)
 class Secrets:
-    """`seed`: 32 random bytes of the stack; `made`: when the stack was made (UTC), the start of its certificates.
+    """The secrets of a stack, from its `seed` of 32 random bytes. Its certificates are valid from the time it was
+    `made`.
 
-    A cloud keeps the `version` that it was made with: everything that follows from its seed must stay the same.
+    A cloud keeps the `version` that it was made with, so that its derived secrets never change.
     """
 
     seed: bytes
@@ -86,7 +87,7 @@ class Secrets:
         return _NEVER if self.version > 1 else self.made.replace(microsecond=0) + timedelta(days=824)
 
     def bytes(self, name: str, size: int) -> bytes:
-        """`size` bytes that only (seed, name) determine (HMAC-SHA256 in counter mode, NIST SP 800-108)."""
+        """Derive `size` bytes from the seed and the name, by HMAC-SHA256 in counter mode (NIST SP 800-108)."""
         blocks = (
             hmac.digest(self.seed, name.encode() + b"\0" + counter.to_bytes(4, "big"), hashlib.sha256)
             for counter in range(-(-size // 32))
@@ -94,7 +95,7 @@ class Secrets:
         return b"".join(blocks)[:size]
 
     def value(self, name: str) -> str:
-        """What stands for the secret in secrets.env: one line, no quotes or blanks. Passwords are 48 hex digits."""
+        """The secret's value in secrets.env, on one line without quotes or blanks. A password has 48 hex digits."""
         if name in KEYS:
             return base64.b64encode(self.bytes(name, KEYS[name])).decode()
         if name.startswith("FENCE_KEY_"):  # of a lab host
@@ -172,7 +173,7 @@ class Secrets:
     def _identity(
         self, subject: str, name: str, ca: x509.Certificate, signer: str, *names: tuple[x509.ExtensionType, bool]
     ) -> str:
-        """A certificate that the CA signed, the CA's and the private key, base64 of the joined PEM."""
+        """A certificate that `ca` has signed, that CA's certificate and the private key: as one PEM, in base64."""
         key = self._ec(name)
         extensions: list[tuple[x509.ExtensionType, bool]] = [
             (x509.BasicConstraints(False, None), True),
@@ -215,7 +216,10 @@ class Secrets:
 
 
 def _openssh(key: ed25519.Ed25519PrivateKey, check: bytes) -> str:
-    """OpenSSH's own private key format (PROTOCOL.key) with a given check value: the library's is random."""
+    """The key in OpenSSH's format (PROTOCOL.key).
+
+    The library would take a random check value, so its text would vary.
+    """
 
     def string(data: bytes) -> bytes:
         return len(data).to_bytes(4, "big") + data

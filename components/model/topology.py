@@ -1,6 +1,6 @@
-"""What a stack means: nodes, addresses, VIPs, bridges and cluster membership, all derived from (stack, node).
+"""Derives a cloud's nodes, addresses, VIPs, bridges and clusters from its stack. Pure.
 
-Nothing here depends on a list index: adding or removing a node changes no other node's name, MAC or address.
+Adding or removing a node changes no other node's name, MAC address or IP address.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ ETHERNET, TUNNEL_OVERHEAD = 1500, 50
 
 
 def digest(*parts: str) -> bytes:
-    """32 bytes that depend on every part and on where one ends and the next begins."""
+    """The SHA-256 of the parts, with a separator between them."""
     return hashlib.sha256("\0".join(parts).encode()).digest()
 
 
@@ -49,13 +49,15 @@ def derived_uuid(cloud: str, name: str) -> str:
 
 
 def node_uuid(cloud: str, node: str) -> str:
-    """What nova knows the node by. In a cloud without an id it is also the UUID of the node's domain."""
+    """The node's UUID in nova. In a cloud without an id it is also the UUID of the node's domain."""
     return derived_uuid(cloud, node)
 
 
 @dataclass(frozen=True, slots=True)
 class Network:
-    """One libvirt network; the hypervisor host is its first address. `name` is libvirt's, `bridge` ≤ 15 characters."""
+    """A libvirt network. `key` is "cloud" or "outer", and `name` is its name in libvirt. The host has its first
+    address.
+    """
 
     key: str
     name: str
@@ -82,7 +84,7 @@ class Nic:
 
 @dataclass(frozen=True, slots=True)
 class Node:
-    """One VM. `name` is its hostname and its Pacemaker name, `domain` its libvirt name; `memory` MiB, `disk` GiB."""
+    """A VM or container. `name` is its host name, and `domain` its name in libvirt. `memory` is MiB, and `disk` GiB."""
 
     name: str
     role: Role
@@ -105,13 +107,15 @@ class Node:
 
     @property
     def translations(self) -> int:
-        """MiB of translated code that it may keep under emulation, beside its memory."""
+        """The MiB of translated code that QEMU may cache when it emulates this node, beside the node's memory."""
         return max(_TRANSLATIONS_LEAST, self.memory // 4)
 
 
 @dataclass(frozen=True, slots=True)
 class Vip:
-    """A floating address. `services` answer on it; `nodes` may hold it; `prefers` names the node to favour, if any."""
+    """A virtual IP address of these `services`. Any of the `nodes` may hold it, and `prefers` names the favourite, if
+    any.
+    """
 
     name: str
     ip: IPv4Address
@@ -167,14 +171,14 @@ class Topology:
 
     @property
     def local(self) -> Topology:
-        """The same with only the nodes that this machine runs, to count what they take of it."""
+        """This topology with only the nodes on this machine, to count the memory and disk that they need here."""
         if not (hosts := self.stack.hosts):
             return self
         return replace(self, nodes=() if hosts[0].remote else self.on(hosts[0]))
 
     @property
     def mtu(self) -> int:
-        """Of the nodes' NICs."""
+        """The MTU of the nodes' NICs."""
         return min(ETHERNET, self.stack.hypervisor.mtu - TUNNEL_OVERHEAD) if self.stack.hosts else ETHERNET
 
     @property
@@ -213,7 +217,7 @@ class Topology:
 
     @property
     def certified(self) -> list[IPv4Address]:
-        """Addresses that the endpoints' certificate is for: every VIP's, and the gateways' from outside."""
+        """The IP addresses in the endpoints' certificate: those of the VIPs, and the gateways' outer addresses."""
         outside = [nic.ip for node in self.nodes for nic in node.nics if nic.network == self.outer.key]
         return [*(vip.ip for vip in self.vips), *outside]
 
@@ -247,9 +251,11 @@ class Topology:
 
 
 def _mac(stack: str, role: Role, ordinal: int, network: int) -> str:
-    """Locally administered, distinct by construction: 16 bits of the stack, then network, role and ordinal.
+    """A locally administered MAC address that is unique in its stack: a hash of the stack, then network, role and
+    ordinal.
 
-    The tiers are one role here, in which a node's ordinal is its place in the cloud network.
+    There are too many tiers for the bits of the role. So they count as one role, and the node's offset in the network
+    serves as its ordinal.
     """
     if role in TIERS:
         role, ordinal = TIERS[0], _BLOCKS[role] + ordinal
@@ -258,8 +264,8 @@ def _mac(stack: str, role: Role, ordinal: int, network: int) -> str:
 
 
 def _beside(other: IPv4Network | None, candidates: Iterable[str]) -> IPv4Network:
-    """The first that the other, which the stack file gives, does not overlap."""
-    return next(one for one in map(IPv4Network, candidates) if other is None or not one.overlaps(other))
+    """The first of the candidate networks that does not overlap `other`."""
+    return next(network for network in map(IPv4Network, candidates) if other is None or not network.overlaps(other))
 
 
 def _networks(stack: Stack) -> tuple[Network, Network]:
@@ -330,8 +336,8 @@ def derive(stack: Stack) -> Topology:
     clusters = tuple(
         Cluster(
             name,
-            tuple(n for n in nodes if n.cluster == name and n.membership is Membership.FULL),
-            tuple(n for n in nodes if n.cluster == name and n.membership is Membership.REMOTE),
+            tuple(node for node in nodes if node.cluster == name and node.membership is Membership.FULL),
+            tuple(node for node in nodes if node.cluster == name and node.membership is Membership.REMOTE),
         )
         for name in names
     )
@@ -339,5 +345,8 @@ def derive(stack: Stack) -> Topology:
 
 
 def role_of(node: str) -> str:
-    """From a node's name alone, so that it also serves for nodes that a stack no longer has."""
+    """The role in a node's name, such as "compute" for compute-2.
+
+    It also works for nodes that a stack no longer has.
+    """
     return node.rpartition("-")[0] or node

@@ -1,10 +1,10 @@
-"""The kernel command line of a node, in the one shape that pulumi-libvirt reads back as it was written."""
+"""A VM's kernel command line, in the only form that pulumi-libvirt reads back unchanged."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 
-#: What a guest under emulation needs or gains by. `panic` reboots a node whose kernel died.
+#: The arguments of every VM. `panic` reboots a node whose kernel has died.
 GUEST = (
     "root=/dev/vda",
     "rw",
@@ -17,9 +17,9 @@ GUEST = (
     "nokaslr",
     "panic=10",
 )
-#: On a busy host an emulated guest can measure its TSC forty times too slow, and its time then runs away. Once the
-#: kernel is sure of it, the guest takes it (images/files/usr/local/lib/halab/clock). The others are what a kernel does
-#: for accounts and hardening that no test cloud asks for, and a sixth of what an emulated guest takes to run a program.
+#: Further arguments of emulated VMs. On a busy host their kernel can calibrate the TSC forty times too slow, so they
+#: boot on the HPET, and switch later (images/files/usr/local/lib/halab/clock). The other arguments turn off accounting
+#: and hardening, which cost a sixth of the time in which an emulated VM starts a program.
 EMULATED = (
     "clocksource=hpet",
     "psi=0",
@@ -42,7 +42,10 @@ def canonical(arguments: Iterable[str]) -> list[dict[str, str]]:
         if not argument or any(character.isspace() for character in argument):
             raise ValueError(f"kernel argument {argument!r}: one word is needed")
     flags = [argument for argument in given if "=" not in argument]
-    words = " ".join(sorted([a for a in given if "=" in a] + ([" ".join(flags)] if flags else []))).split()
+    entries = [argument for argument in given if "=" in argument]
+    if flags:
+        entries.append(" ".join(flags))
+    words = " ".join(sorted(entries)).split()
     maps: list[dict[str, str]] = []
     current: dict[str, str] = {}
     bare: list[str] = []
@@ -55,4 +58,8 @@ def canonical(arguments: Iterable[str]) -> list[dict[str, str]]:
             maps.append(current)
             current = {}
         current[key] = value
-    return [*maps, *([current] if current else []), *([{"_": " ".join(bare)}] if bare else [])]
+    if current:
+        maps.append(current)
+    if bare:
+        maps.append({"_": " ".join(bare)})
+    return maps

@@ -1,4 +1,7 @@
-"""Everything that defines a node's machine. A change of its epoch rebuilds the node with an empty disk. Pure."""
+"""Collects everything that defines a node's VM or container. Pure.
+
+The hash of all that is the node's *epoch*. When it changes, the node is rebuilt with an empty disk.
+"""
 
 from __future__ import annotations
 
@@ -31,12 +34,13 @@ class Definition:
 def define(
     topology: Topology, node: Node, image: Image | Tree, first_boot: Seed, domain_type: str, cloud_id: str
 ) -> Definition:
-    """`domain_type`: kvm, qemu or lxc. `cloud_id` is empty for a cloud that has none."""
+    """The definition of one node. `domain_type` is kvm, qemu or lxc. `cloud_id` is "" for a cloud that has no id."""
     stack = topology.stack
     owner = {"uuid": object_uuid(cloud_id, node.domain) if cloud_id else node.uuid, "stack": stack.cloud}
     if isinstance(image, Image):
         content = [file.digest for file in (image.disk, image.kernel, image.initrd)]
-        cmdline, nics = canonical(GUEST if domain_type == "kvm" else (*GUEST, *EMULATED)), {}
+        cmdline = canonical(GUEST if domain_type == "kvm" else (*GUEST, *EMULATED))
+        nics = {}
         sheet = stylesheet(
             "domain",
             **owner,
@@ -46,7 +50,8 @@ def define(
             translations=str(node.translations),
         )
     else:
-        content, cmdline = [str(image.folder)], []
+        content = [str(image.folder)]
+        cmdline = []
         nics = {key: f"52:{digest(node.uuid, key)[:5].hex(':')}" for key in extra_nics(topology, node)}
         names = [*(f"eth{index}" for index in range(len(node.nics))), *nics]
         sheet = stylesheet(

@@ -1,7 +1,7 @@
-"""What a node's first boot reads: NoCloud user-data, meta-data and network-config, from YAML trees. Pure.
+"""Writes the NoCloud seed that cloud-init reads at a node's first boot: user-data, meta-data and network-config. Pure.
 
-A node's seed depends on that node, its gateway and the stack's keys only: whatever changes a seed rebuilds its VM, so
-the names of other nodes (/etc/hosts) come with the first step instead.
+A changed seed rebuilds its node, so it depends only on that node, its gateway and the stack's keys. The names of the
+other nodes come later, with the first step.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from halab.components.model.topology import ETHERNET, Network, Node, Topology, d
 from halab.components.variant import Service
 
 #: In this package where pip has installed it, beside it in a checkout.
-_FOLDER = next(found for above in Path(__file__).resolve().parents if (found := above / "cloud-init").is_dir())
+_FOLDER = next(above / "cloud-init" for above in Path(__file__).resolve().parents if (above / "cloud-init").is_dir())
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +32,7 @@ class Seed:
 
 
 def merge(base: Any, over: Any) -> Any:
-    """Two trees as one: mappings key by key, lists one after the other, anything else the later value."""
+    """Merge two YAML trees. Mappings are merged key by key, lists are joined, and otherwise `over` wins."""
     if isinstance(base, Mapping) and isinstance(over, Mapping):
         return {**base, **{key: merge(base[key], value) if key in base else value for key, value in over.items()}}
     if isinstance(base, list) and isinstance(over, list):
@@ -46,7 +46,7 @@ def _tree(name: str) -> Any:
 
 
 class _Dumper(yaml.CSafeDumper):
-    """Text of several lines as a block, as a person would write it."""
+    """Writes a text of several lines as a block scalar, which is easier to read."""
 
 
 _Dumper.add_representer(
@@ -64,7 +64,7 @@ def _gateway(topology: Topology) -> Node | None:
 
 
 def hosts(topology: Topology) -> str:
-    """hosts(5) of every node."""
+    """The text of /etc/hosts, which is the same on every node."""
     return f"127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n{names(topology)}"
 
 
@@ -76,7 +76,7 @@ def names(topology: Topology) -> str:
 
 
 def _resolver(topology: Topology, node: Node) -> str:
-    """resolv.conf(5): the gateway answers; it asks itself."""
+    """The node's resolv.conf(5). The name server is the gateway, which itself uses loopback."""
     gateway = _gateway(topology)
     if gateway is None:
         return f"search {topology.domain}\n"
@@ -84,13 +84,15 @@ def _resolver(topology: Topology, node: Node) -> str:
 
 
 def _interface(topology: Topology, node: Node, index: int, network: Network) -> dict[str, Any]:
-    nic, gateway = node.nics[index], _gateway(topology)
+    nic = node.nics[index]
+    gateway = _gateway(topology)
     tree: dict[str, Any] = {
         "match": {"macaddress": nic.mac},
         "set-name": f"eth{index}",
         "addresses": [str(nic.address)],
-        **({} if topology.mtu == ETHERNET else {"mtu": topology.mtu}),
     }
+    if topology.mtu != ETHERNET:
+        tree["mtu"] = topology.mtu
     if index == 0 and gateway is not None and node != gateway:
         # cloud-init's eni renderer knows no `to: default`.
         tree["routes"] = [{"to": "0.0.0.0/0", "via": str(gateway.ip)}]
@@ -110,7 +112,10 @@ def _own(topology: Topology, node: Node, secrets: Secrets) -> dict[str, Any]:
 
 
 def seed(topology: Topology, node: Node, secrets: Secrets) -> Seed:
-    """The seed of one node. Its instance-id is a hash of the rest: a changed seed is another instance."""
+    """The seed of one node.
+
+    Its instance-id is a hash of the rest, so cloud-init takes a changed seed for a first boot.
+    """
     motd = {"write_files": [{"path": "/etc/motd", "content": _tree("motd")[node.role] + "\n"}]}
     trees: Iterable[Any] = (_tree("base"), motd, _own(topology, node, secrets))
     user_data = "#cloud-config\n" + _dump(reduce(merge, trees))

@@ -1,4 +1,4 @@
-"""The XSLT files, as text for the provider; values go into their variables as a tree, never as text."""
+"""Fills in the XSLT stylesheets with which the provider completes libvirt's XML. The values are escaped as XML."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ def stylesheet(name: str, **variables: str) -> str:
     ElementTree.register_namespace("xsl", _XSL)
     ElementTree.register_namespace("halab", "urn:halab:owner")
     root = ElementTree.fromstring(_source(name))
-    found = {str(element.get("name")): element for element in root.findall(f"{{{_XSL}}}variable")}
-    if found.keys() != variables.keys():
+    elements = {str(element.get("name")): element for element in root.findall(f"{{{_XSL}}}variable")}
+    if elements.keys() != variables.keys():
         raise KeyError(
-            f"{name}.xsl has the variables {', '.join(sorted(found))}; given: {', '.join(sorted(variables))}"
+            f"{name}.xsl has the variables {', '.join(sorted(elements))}; given: {', '.join(sorted(variables))}"
         )
     for key, value in variables.items():
-        found[key].text = value
+        elements[key].text = value
     return ElementTree.tostring(root, encoding="unicode")

@@ -1,4 +1,4 @@
-"""What a service tells the others about itself: its steps, how Pacemaker runs it, how HAProxy fronts it."""
+"""How a service's module describes it to the rest: its steps, its Pacemaker resource, and its listener in HAProxy."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from halab.components.model.topology import Topology
 from halab.components.recipes.steps import Step
 from halab.components.variant import Service
 
-#: The agent of a resource that is a systemd unit, named by its parameter `unit`; Pacemaker's own class for them takes
-#: a start that is queued in systemd for a failed one (components/cluster/files/unit.ocf).
+#: The resource agent for the systemd unit in its parameter `unit` (components/cluster/files/unit.ocf). Pacemaker's own
+#: class `systemd` mistakes a queued start for a failed one.
 UNIT_AGENT = "ocf:halab:unit"
 
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """One `<op>` of a primitive; seconds. `role` is Promoted or Unpromoted for a promotable clone's monitors."""
+    """An `<op>` of a Pacemaker primitive, with times in seconds. A promotable clone's monitors have a `role`."""
 
     name: str
     interval: int = 0
@@ -28,20 +28,20 @@ class Operation:
 
 @dataclass(frozen=True, slots=True)
 class Resource:
-    """A Pacemaker clone of one primitive on every full member that runs the service.
-
-    `agent` is "class:provider:type" or "class:type"; `meta` the clone's meta attributes; `after` names other services
-    whose clone starts first; `ordering` is the kind of that rsc_order; `together`: services without whose clone on the
-    same node it does not run.
-    """
+    """A Pacemaker clone, with an instance on each cluster member that runs the service."""
 
     service: Service
+    #: "class:provider:type" or "class:type".
     agent: str
     operations: tuple[Operation, ...]
     parameters: Mapping[str, str] = field(default_factory=dict)
+    #: The clone's meta attributes.
     meta: Mapping[str, str] = field(default_factory=dict)
+    #: The services whose clones start first.
     after: tuple[Service, ...] = ()
+    #: The kind of those order constraints.
     ordering: Literal["Mandatory", "Optional"] = "Optional"
+    #: The services that must run on the same node.
     together: tuple[Service, ...] = ()
 
     @property
@@ -52,56 +52,54 @@ class Resource:
 
 @dataclass(frozen=True, slots=True)
 class Listener:
-    """How HAProxy fronts a service on its VIP: `port` on the VIP, `backend_port` on each node that runs it.
-
-    `tls`: HAProxy ends TLS with the stack's certificate. `check` is an HTTP path asked on `check_port`, every
-    `check_interval` seconds. `single`: one active backend, the others `backup`. `name`: the proxy's, where the service
-    has another; `inside`: not for who comes through the gateway. `at_once`: requests that one backend has at a time,
-    while others wait in HAProxy; 0 for no limit.
-    """
+    """How HAProxy serves a service: from `port` on its VIP to `backend_port` on each of its nodes."""
 
     service: Service
     port: int
     backend_port: int
     mode: Literal["http", "tcp"]
+    #: Whether HAProxy terminates TLS, with the stack's certificate.
     tls: bool
+    #: The HTTP path that the health check requests on `check_port`.
     check: str
     check_port: int
+    #: Whether only one backend is active, and the others are backups.
     single: bool = False
+    #: The proxy's name, if the service has more than one listener.
     name: str = ""
+    #: Whether the gateway keeps it closed to the outside.
     inside: bool = False
+    #: The most requests that a backend gets at a time, or 0 for no limit. The others wait in HAProxy.
     at_once: int = 0
 
     @property
     def proxy(self) -> str:
-        """The name of its proxy."""
+        """The name of its `listen` section."""
         return self.name or str(self.service)
 
 
 @dataclass(frozen=True, slots=True)
 class ServicePart:
-    """One service module's contribution; `resource` and `listener` are None where the service has none.
-
-    `beside`: what else HAProxy fronts on the service's VIP. `clients`: the sections that it adds to other services'
-    configuration where a stack runs it, by service.
-    """
+    """What one service's module contributes to a cloud. Each field is a function of the topology."""
 
     service: Service
     steps: Callable[[Topology], tuple[Step, ...]]
     resource: Callable[[Topology], Resource] | None = None
     listener: Callable[[Topology], Listener] | None = None
+    #: A second listener on the same VIP.
     beside: Callable[[Topology], Listener] | None = None
+    #: The sections that it adds to the configuration of other services.
     clients: Callable[[Topology], Mapping[Service, Mapping[str, dict[str, str]]]] = lambda topology: {}
 
 
 def endpoints(topology: Topology, parts: Mapping[Service, ServicePart]) -> dict[str, str]:
-    """The URL of each service that the stack offers on a VIP, by service name; within the cloud."""
+    """Map the name of each service that has a VIP to its URL, as the cloud's own nodes would use it."""
     urls: dict[str, str] = {}
     for vip in topology.vips:
         for service in vip.services:
             make = parts[service].listener if service in parts else None
             if make is not None:
-                found = make(topology)
-                scheme = "tcp" if found.mode == "tcp" else "https" if found.tls else "http"
-                urls[str(service)] = f"{scheme}://{vip.name}.{topology.domain}:{found.port}"
+                listener = make(topology)
+                scheme = "https" if listener.mode == "http" and listener.tls else listener.mode
+                urls[str(service)] = f"{scheme}://{vip.name}.{topology.domain}:{listener.port}"
     return urls

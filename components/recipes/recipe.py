@@ -1,4 +1,4 @@
-"""Recipes: how one thing is done on a node, in shell; Python only adds quoted values and whole files to it."""
+"""A recipe is a shell file whose functions run on nodes. This module wraps one into the script that a step sends."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def _text(path: Path) -> str:
 
 @dataclass(frozen=True, slots=True)
 class File:
-    """A file to be on the node before the action runs. `@{NAME}` in `content` becomes the node's secret NAME there."""
+    """A file that is written on the node before the action runs. The node replaces `@{NAME}` in it by that secret."""
 
     path: str
     content: str
@@ -42,9 +42,9 @@ def _put(file: File) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Recipe:
-    """One `.sh` file. Its functions are the actions; `<action>_down`, where there is one, undoes an action.
+    """A `.sh` file whose functions are *actions*. A function `ACTION_down` undoes its action.
 
-    `shared`: files of functions that several recipes have in common, read before it; actions may be among them.
+    The `shared` files are read before it. They have functions that several recipes use, which may be actions too.
     """
 
     path: Path
@@ -64,7 +64,7 @@ class Recipe:
         return "\n".join(_text(path) for path in (*self.shared, self.path))
 
     def script(self, step: str, env: Mapping[str, str], files: Iterable[File]) -> str:
-        """What `bash -s ACTION` reads on stdin: values, library, recipe, files, and the call of the action."""
+        """The script for `bash -s ACTION`: the variables, lib.sh, the recipe, the files, and the call of the action."""
         exports = "".join(f"export {key}={shlex.quote(value)}\n" for key, value in sorted(env.items()))
         puts = "".join(_put(file) for file in files)
         return (

@@ -1,4 +1,4 @@
-"""The step graph: what has to happen on which node, after what. Pure; Pulumi walks it, the command line draws it."""
+"""Steps and their dependencies. bootstrap.py turns this graph into resources, and `halab graph` draws it. Pure."""
 
 from __future__ import annotations
 
@@ -10,19 +10,16 @@ from graphlib import CycleError, TopologicalSorter
 
 from halab.components.recipes.recipe import File, Recipe
 
-#: Before the node's name: the step that ends when its VM has booted.
+#: With a node's name appended, this names the step that ends when the node has booted.
 BOOT = "machine.ready@"
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One action of one recipe on one node.
+    """One action of one recipe on one node. Its name is `STAGE.ACTION@NODE`, or `STAGE.ready` for a stage's *gate*.
 
-    `name` is `stage.action@node`, or `stage.ready` for a stage's gate: the only steps that other stages may be after,
-    apart from `stage.configure@node` and what is about one node's part, like its entering the load balancer. `members`:
-    other nodes whose rebuild invalidates this step (its `<action>_down` runs before they go). `secrets`: names the node
-    must hold before this step. `timeout` in seconds. A step with `uploads` runs no script: the host copies these
-    bundles to the node.
+    Other stages normally depend only on the gate. They may also depend on a step that concerns a single node, such as
+    `STAGE.configure@NODE`.
     """
 
     name: str
@@ -31,10 +28,15 @@ class Step:
     action: str
     env: Mapping[str, str] = field(default_factory=dict)
     files: tuple[File, ...] = ()
+    #: The names of the secrets that it reads on the node.
     secrets: frozenset[str] = frozenset()
+    #: The names of the steps that it depends on.
     after: frozenset[str] = frozenset()
+    #: Other nodes. Before one of them is rebuilt, `ACTION_down` runs, and afterwards this step runs again.
     members: frozenset[str] = frozenset()
+    #: Seconds.
     timeout: int = 600
+    #: A step with these runs no script. Instead, the host copies the bundles of these names to the node.
     uploads: tuple[str, ...] = ()
 
     @property
@@ -65,7 +67,7 @@ def configured(
     members: frozenset[str] = frozenset(),
     timeout: int = 600,
 ) -> Step:
-    """`configure` on a node that has its secrets; `after`: what it waits for besides."""
+    """The step `configure` of a recipe. It runs once the node has its secrets, and after the steps in `after`."""
     return Step(
         name=on(recipe, "configure", node),
         node=node,
@@ -81,13 +83,16 @@ def configured(
 
 
 def contents(files: Iterable[File]) -> dict[str, str]:
-    """A value for a `start` that `configure` placed the files for: it runs again when one of them changes."""
+    """A variable with the digest of these files.
+
+    A step that has it in its `env` runs again when one of them changes.
+    """
     text = "\0".join(f"{file.path}\0{file.content}" for file in files)
     return {"FILES": hashlib.sha256(text.encode()).hexdigest()[:16]}
 
 
 def starts(recipe: Recipe, configure: Iterable[Step]) -> tuple[Step, ...]:
-    """`start` after each `configure`: for services that nothing but systemd starts."""
+    """A step `start` after each of these `configure` steps, for a service that systemd runs without Pacemaker."""
     return tuple(
         Step(
             name=on(recipe, "start", step.node),
@@ -104,9 +109,10 @@ def starts(recipe: Recipe, configure: Iterable[Step]) -> tuple[Step, ...]:
 def memberships(
     recipe: Recipe, action: str, members: Mapping[str, Mapping[str, str]], after: str, timeout: int = 600
 ) -> tuple[Step, ...]:
-    """`action` for each member, on the next one, which answers for it: one that is rebuilt is waited for.
+    """A step for each member of a cluster that runs `action` on the *next* member, with that first member's variables.
 
-    `members`: node to the step's env, in an order that stays. One that is alone has nobody to answer for it.
+    It runs again when the first member is rebuilt, so a surviving node can wait for it. `members` maps the nodes to
+    their variables, in a stable order. A single member gets no step.
     """
     names = tuple(members)
     if len(names) == 1:
@@ -129,21 +135,21 @@ def memberships(
 def one_by_one(
     recipe: Recipe, action: str, members: Mapping[str, Mapping[str, str]], after: Iterable[Step], timeout: int
 ) -> tuple[Step, ...]:
-    """`action` on one member after the other. `members`: node to the step's env."""
-    found: list[Step] = []
+    """A chain of steps that run `action` on one member after the other. `members` maps the nodes to their variables."""
+    chain: list[Step] = []
     for node, env in members.items():
-        before = frozenset(step.name for step in found[-1:] or after)
-        found.append(Step(on(recipe, action, node), node, recipe, action, env, after=before, timeout=timeout))
-    return tuple(found)
+        before = frozenset(step.name for step in chain[-1:] or after)
+        chain.append(Step(on(recipe, action, node), node, recipe, action, env, after=before, timeout=timeout))
+    return tuple(chain)
 
 
 class GraphError(ValueError):
-    """Steps that cannot be ordered: a missing or doubled name, or a cycle."""
+    """The steps cannot be ordered, because a name is missing or doubled, or because they form a cycle."""
 
 
 @dataclass(frozen=True)
 class StepGraph:
-    """Steps by name, each after steps that exist, without cycles. Raises GraphError otherwise."""
+    """A set of steps with their dependencies. Making one raises GraphError unless they can be ordered."""
 
     steps: tuple[Step, ...]
 
@@ -165,7 +171,7 @@ class StepGraph:
         return {step.name: step for step in self.steps}
 
     def topological(self) -> tuple[Step, ...]:
-        """Every step after all those it is after; stable for equal graphs."""
+        """The steps, each after all that it depends on. Equal graphs give the same order."""
         order = TopologicalSorter({step.name: sorted(step.after) for step in self.steps})
         return tuple(self.by_name[name] for name in order.static_order())
 
@@ -181,17 +187,20 @@ class StepGraph:
 
     def ancestors(self, name: str) -> frozenset[str]:
         """Every step that must be done before `name`."""
-        found: set[str] = set()
-        left = list(self.by_name[name].after)
-        while left:
-            current = left.pop()
-            if current not in found:
-                found.add(current)
-                left.extend(self.by_name[current].after)
-        return frozenset(found)
+        visited: set[str] = set()
+        pending = list(self.by_name[name].after)
+        while pending:
+            current = pending.pop()
+            if current not in visited:
+                visited.add(current)
+                pending.extend(self.by_name[current].after)
+        return frozenset(visited)
 
     def critical_path(self, seconds: Mapping[str, float] | None = None) -> tuple[Step, ...]:
-        """The chain that takes longest by `seconds` per step name (1 where unknown), first to last."""
+        """The longest chain of dependent steps.
+
+        `seconds` has their durations by name, and an unknown one counts as 1.
+        """
         order = {step.name: step.after for step in self.topological()}
         return tuple(self.by_name[name] for name in longest_chain(order, lambda name: (seconds or {}).get(name, 1.0)))
 
@@ -202,7 +211,7 @@ def longest_chain(after: Mapping[str, Iterable[str]], seconds: Callable[[str], f
     for name, dependencies in after.items():
         before = max(((best[other][0], other) for other in dependencies if other in best), default=(0.0, ""))
         best[name] = (before[0] + seconds(name), [*(best[before[1]][1] if before[1] else ()), name])
-    return max(best.values(), key=lambda found: found[0], default=(0.0, []))[1]
+    return max(best.values(), key=lambda candidate: candidate[0], default=(0.0, []))[1]
 
 
 def merge(parts: Iterable[Iterable[Step]]) -> StepGraph:

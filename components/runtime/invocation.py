@@ -1,4 +1,4 @@
-"""How this run of the program was started, and how it talks to its user."""
+"""What the program needs of the Pulumi run around it: its configuration, its log, and the way to call halab."""
 
 from __future__ import annotations
 
@@ -31,10 +31,10 @@ def flag(key: str, *, default: bool = False) -> bool:
 
 
 def consent_command(topology: Topology, epochs: Mapping[str, str]) -> str:
-    """The command that accepts the loss of data on the way to these epochs; empty if the user has accepted it.
+    """The `pulumi config` command by which the user accepts the data loss of a change; "" if that is already set.
 
-    A key stays in the stack's file, so the suggested value accepts this change and no later one. The value is a list,
-    because several nested clouds can change in one update.
+    `epochs` identifies the change. The setting stays in the stack file, so its value is a hash that accepts no later
+    change. It can be a list, because several clouds of one program can change in one update.
     """
     consent = f"loss-{digest(*(f'{node}={epoch}' for node, epoch in sorted(epochs.items()))).hex()[:8]}"
     given = [value for value in setting("at-once").split(",") if value]
@@ -71,7 +71,9 @@ def halab() -> str:
 
 
 def project_halab() -> str:
-    """The same, but `./halab` in halab's own projects: their states hold that text, and they may be moved."""
+    """Like `halab`, but plain `./halab` in halab's own projects. The state stores this text, and a project may be
+    moved.
+    """
     return "./halab" if os.environ.get("HALAB_LIBVIRT_URI") or os.path.isfile("halab") else halab()
 
 

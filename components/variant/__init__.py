@@ -1,7 +1,7 @@
-"""A stack file as frozen values: what was asked for, checked, before any of it means a VM.
+"""Reads and checks a stack file, and returns it as a frozen `Stack`.
 
-`stacks/Pulumi.<stack>.yaml` is the Pulumi stack file; halab's part is the object under `config: halab:stack:`.
-`parse` and `load` report every mistake of a file at once, one line each: line, key, value, rule, what would be right.
+halab's part of `stacks/Pulumi.STACK.yaml` is the mapping `halab:stack` under `config`. `parse` and `load` report all
+mistakes at once, each in one line with its key, its value and the rule that it breaks.
 """
 
 from halab.components.variant.hosts import Bmc, LabHost

@@ -1,7 +1,7 @@
-"""A stack file's bytes as plain values with the line of each key, and whatever trouble YAML itself can make.
+"""Parses a stack file's YAML into plain values, with the line of each key, and collects its syntax problems.
 
-YAML 1.1 (PyYAML) and 1.2 (the Pulumi CLI's parser) read some plain words differently, and the same file is read by
-both: such words are refused, as are anchors, tags and doubled keys. Below `settings`, words like ON and 0.50 are texts.
+PyYAML reads YAML 1.1 and the Pulumi CLI reads 1.2, which disagree about some unquoted words. Such words are refused, as
+are anchors, tags and doubled keys. Below `settings`, words like ON and 0.50 stay texts.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _RESOLVER: Any = yaml.resolver.Resolver()
 
 @dataclass
 class Document:
-    """`root`: mappings, lists, str, int, float, bool, None and Odd. `problems`: in the order of their lines."""
+    """A parsed file. `root` has only plain values and `Odd` ones. `problems` is in the order of their lines."""
 
     root: object = None
     lines: dict[Path, int] = field(default_factory=dict)
@@ -42,9 +42,9 @@ class Document:
 
 @dataclass
 class _Open:
-    """A mapping or list that has begun.
+    """A mapping or list that is being parsed. `key` is the key whose value comes next, or None if a key comes next.
 
-    `key`: the one whose value comes next, None where a key comes; `lines`: where its keys were first.
+    `lines` has the line on which each key first appeared.
     """
 
     into: dict[str, object] | list[object]
@@ -58,7 +58,10 @@ class _Open:
 
 
 def read(data: bytes, place: Path = ()) -> Document:
-    """`place`: where in a stack file the text is to stand. Never raises for what a file can hold."""
+    """Parse YAML text.
+
+    It never raises, whatever the text is. `place` is the path of the key whose value the text is.
+    """
     found = Document()
     try:
         text = layout.spaced(data.decode("utf-8-sig"))
@@ -81,7 +84,7 @@ def read(data: bytes, place: Path = ()) -> Document:
 
 
 def tree(data: bytes) -> dict[str, Any]:
-    """A file that was accepted once, as plain values. Raises ValueError for what is no YAML mapping."""
+    """Parse a file that halab has accepted before into plain values. Raises ValueError unless it is a YAML mapping."""
     try:
         loader = yaml.SafeLoader(layout.spaced(data.decode("utf-8-sig")))
         root = loader.get_single_node()
@@ -95,7 +98,7 @@ def tree(data: bytes) -> dict[str, Any]:
 
 
 def _keep_as_typed(node: yaml.Node | None, path: Path) -> None:
-    """Marks the keys and values below `settings` that are texts for `read` as texts for PyYAML too."""
+    """Tag the words below `settings` that `read` keeps as texts, so that PyYAML keeps them too."""
     if path[: len(SETTINGS)] != SETTINGS[: len(path)] or len(path) > _DEPTH:
         return
     if isinstance(node, yaml.MappingNode):
@@ -126,7 +129,7 @@ def needs_quotes(text: str) -> bool:
 
 
 class _Builder:
-    """Builds without recursion, so that no depth of brackets is too much for it."""
+    """Builds the values from the parser's events. It does not recurse, so that no nesting is too deep for it."""
 
     def __init__(self, found: Document, place: Path) -> None:
         self._found = found
@@ -150,7 +153,7 @@ class _Builder:
                 self._open.pop()
 
     def _node(self, event: yaml.NodeEvent, line: int) -> bool:
-        """False where going on makes no sense."""
+        """Add a scalar, or open a mapping or list. Returns False if parsing should stop."""
         parent = self._open[-1] if self._open else None
         if parent is not None and isinstance(parent.into, dict) and parent.key is None:
             return self._key(parent, event, line)

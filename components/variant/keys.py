@@ -1,4 +1,4 @@
-"""Every key of a stack file: what it means, the rule for its value, and what holds where it is left out."""
+"""The table of a stack file's keys, each with its meaning, the rule for its value, and its default."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ _URI = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class Key:
-    """`default`: what holds where the key is left out; `required`: there is none."""
+    """One key. `default` is its value if the file leaves it out, unless it is `required`."""
 
     name: str
     rule: Rule

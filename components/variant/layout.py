@@ -1,4 +1,4 @@
-"""The white space of a stack file: the tabs that YAML allows, and plain words for what does not parse."""
+"""Handles a stack file's white space: it replaces harmless tabs, and explains mistakes of indentation."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _UNFINISHED = {
 
 @dataclass(frozen=True, slots=True)
 class _Line:
-    """`words`: without indentation, comment and quoted text; "" where the line goes on within brackets."""
+    """A line of the file. `words` is its text without indentation, comment and quotes, or "" within brackets."""
 
     number: int
     text: str
@@ -49,13 +49,13 @@ def _lines(text: str) -> Iterator[_Line]:
 
 
 def spaced(text: str) -> str:
-    """With a space for each tab that does not indent: PyYAML takes none. No value of halab's has a tab."""
+    """Replace each tab that is no indentation by a space. YAML allows those tabs, but PyYAML does not."""
     kept = ((line.text, line.indent if line.words else 0) for line in _lines(text))
     return "\n".join(line[:indent] + line[indent:].replace("\t", " ") for line, indent in kept)
 
 
 def explained(text: str, error: yaml.MarkedYAMLError) -> Problem:
-    """The line at fault, which may be before the one at which the parser stopped."""
+    """Describe a parser's error by the line at fault, which may come before the one where the parser stopped."""
     mark = error.problem_mark or error.context_mark
     assert mark is not None, "the parser marks what it stops at"
     for line in _lines(text):
@@ -74,7 +74,7 @@ def explained(text: str, error: yaml.MarkedYAMLError) -> Problem:
 
 
 def _misplaced(lines: list[_Line]) -> Problem | None:
-    """What is wrong with the place of the last line, or with the key before it."""
+    """Say what is wrong with the indentation of the last of these lines, or with the key above it."""
     if len(lines) < 2:
         return None
     *above, line = lines

@@ -1,4 +1,4 @@
-"""Stack files on disk: where they are, and what to say where there is none that can be read."""
+"""Finds and loads stack files, and explains why one is missing or unreadable."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def stack_file(project: Path, name: str, *, examples: bool = True) -> Path:
 
 
 def example_files(project: Path) -> dict[str, Path]:
-    """By name."""
+    """The examples' stack files, by their names."""
     return _files(project, _EXAMPLES)
 
 
@@ -60,7 +60,7 @@ def _files(project: Path, folders: tuple[str, ...]) -> dict[str, Path]:
 
 
 def load(project: Path, name: str) -> Stack:
-    """Read and check `stacks/Pulumi.<name>.yaml`. Raises StackError, whatever the file is or is not."""
+    """Read and check `stacks/Pulumi.NAME.yaml`. Every failure is raised as a StackError."""
     if not STACK_NAME.fullmatch(name):
         of_file = _FILE.fullmatch(name)
         hint = f"; did you mean --stack {of_file[1]}?" if of_file else ""
@@ -95,8 +95,10 @@ def warnings(data: bytes, source: str) -> list[str]:
 
 
 def load_deployed(name: str, file: Path) -> Stack | None:
-    """The stack of a cloud that is there, from the file that it was made from: what today's rules say of that does not
-    count. None for what describes no cloud."""
+    """Read the stack file that an existing cloud was built from, without today's rules.
+
+    None if it describes no cloud.
+    """
     if not STACK_NAME.fullmatch(name):
         return None
     try:
@@ -124,7 +126,7 @@ def _noted(text: str, heading: str) -> tuple[tuple[str, Any], ...]:
 
 
 def noting_defaults(text: str, stack: Stack) -> str:
-    """A stack file's text as the description of a cloud: its last lines have the defaults that the host decided."""
+    """Append comments to a stack file's text that record the defaults which the host has chosen for the cloud."""
     plain = re.sub(rf"(?m)^{_VCPUS}.*\n", "", _NOTE.sub("", text)).removesuffix("\n")
     if stack.default_vcpus:
         plain += f"\n{_VCPUS}{json.dumps(dict(stack.default_vcpus))}"
@@ -222,7 +224,7 @@ def _stray(key: str, there: tuple[Keys, ...], line: int) -> Problem:
 
 
 def _absent(found: document.Document, config: object) -> Problem:
-    """What to say where no stack is described."""
+    """The problem to report for a file that has no `halab:stack`."""
     rule = f"the key '{CONFIG_KEY}' with the stack's description is needed, as in stacks/Pulumi.collapsed.yaml"
     if not isinstance(found.root, Mapping):
         return Problem((), shown(found.root), f"a mapping with the key config is needed; in it, {rule}")

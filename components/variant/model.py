@@ -1,4 +1,4 @@
-"""What a stack can be: its kinds and its frozen values. Which values are allowed is components/variant/keys.py's."""
+"""The frozen classes that describe a stack. keys.py says which values they may have."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from halab.components.variant.timers import Timers as Timers
 
 
 class Variant(StrEnum):
-    """The seeds' architectures. A label: what differs is in the other keys, never in a branch on this value."""
+    """The five architectures. This is only a label: they differ by their other keys, and no code branches on it."""
 
     COLLAPSED = "collapsed"
     SEGREGATED = "segregated"
@@ -25,10 +25,10 @@ class Variant(StrEnum):
 
 
 class Role(StrEnum):
-    """What a node is for. The order is that of address blocks and never changes.
+    """What a node is for. The order decides the nodes' addresses, so it must never change.
 
-    From CACHE on: the tiers of a cloud that has a cluster for each of its services. What a tier is called says what it
-    is meant for; what runs on it is what its `services` say.
+    The roles from CACHE on are the *tiers* of a cloud that has a cluster for each service. A role's name is only a
+    label: its `services` decide what runs on it.
     """
 
     CONTROLLER = "controller"
@@ -121,9 +121,9 @@ REMOTE_IMAGES = frozenset({"compute", "compute-full"})
 
 
 def image(role: Role, services: Iterable[Service], *, ceph: bool = False) -> str:
-    """The image of a role's nodes; where none has all that they run, the last, which a check refuses.
+    """The first image that has all of a role's services. If none has, it is the last, and a check refuses the stack.
 
-    `ceph`: whether the stack's storage is Ceph. Glance then needs librbd, which comes with cinder's packages.
+    `ceph` says whether the stack's storage is Ceph. Glance then needs librbd, which comes with cinder's packages.
     """
     wanted = frozenset(services)
     if ceph and Service.GLANCE in wanted:
@@ -174,10 +174,10 @@ class RoleSpec:
 
 @dataclass(frozen=True, slots=True)
 class Networks:
-    """`cloud` joins all nodes; `outer` is the outside, where only gateways have a foot. None: derived from the name.
+    """The section `networks`. `cloud` joins all nodes, and `outer` only the gateways. None derives them from the name.
 
-    `open`: what of the cloud the outside reaches, where it runs. `egress`: whether nodes and instances reach what
-    this host reaches. `host_link`: whether this host's own programs reach the cloud network.
+    `open` lists the services that the outside may reach. With `egress`, nodes and instances reach what this host
+    reaches. With `host_link`, this host's programs reach the cloud's network.
     """
 
     cloud: IPv4Network | None = None
@@ -197,7 +197,7 @@ class ClusterOptions:
 
 @dataclass(frozen=True, slots=True)
 class Evacuation:
-    """What the evacuator does: of more than `computes` lost within `window` seconds no instance leaves."""
+    """The settings of the evacuator. It moves no instance if more than `computes` are lost within `window` seconds."""
 
     instances: Evacuees = Evacuees.ALL
     computes: int = 2
@@ -264,7 +264,7 @@ class Stack:
 
     @property
     def cloud(self) -> str:
-        """What guests and libvirt objects are named after: the stack, or the one that it is a fork of."""
+        """The name in the names of nodes and libvirt objects: that of the stack, or for a fork that of its original."""
         return self.fork_of or self.name
 
     def with_auto(self, profile: Profile) -> Stack:

@@ -28,7 +28,7 @@ def quorums(stack: Stack) -> dict[str, frozenset[str]]:
 
 
 def _stays_first(spec: RoleSpec) -> bool:
-    """The cloud does not outlive its NFS server or its gateway, just as halab does not outlive its own host."""
+    """Whether the role's nodes must run on halab's own host: the cloud cannot outlive its NFS or gateway anyway."""
     return Service.NFS in spec.services or (spec.role is Role.GATEWAY and spec.count == 1)
 
 

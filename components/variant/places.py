@@ -1,4 +1,4 @@
-"""Where a stack's description knows a key: what to say of one that stands somewhere else."""
+"""Finds where a misplaced or misspelt key belongs, for the hints in error messages."""
 
 from __future__ import annotations
 
@@ -25,23 +25,25 @@ def _all() -> tuple[Path, ...]:
 
 
 def places(name: str, value: object = None, here: Path = ()) -> tuple[Path, ...]:
-    """The paths, but for `here`, at which a key of that name is known, `ANY` being every role: where there are some
-    that take a mapping and some that do not, those that take one like `value`."""
+    """The paths other than `here` at which a key of this name exists. `ANY` in a path stands for every role.
+
+    If some of them take a mapping and some do not, only those that suit `value` are returned.
+    """
     found = tuple(path for path in _all() if path[-1] == name and path != here)
     return tuple(path for path in found if holds_keys(path) == isinstance(value, Mapping)) or found
 
 
 def holds_keys(path: Path) -> bool:
-    """Whether the value there is a mapping."""
+    """Whether the key at this path takes a mapping."""
     top = path[0] in (*SECTIONS, "settings") and len(path) == 1
     return top or (path[0] == "roles" and len(path) < 3) or path == ("hypervisor", "hosts")
 
 
 def meant(name: str) -> str:
-    """The key of a stack's description that a misspelt one is nearest to, or an empty string."""
+    """The known key that is closest to a misspelt one, or ""."""
     return nearest(name, {path[-1] for path in _all()}, 0.8)
 
 
 def told(paths: tuple[Path, ...]) -> str:
-    """Places in words."""
+    """The paths as a phrase for a message."""
     return " and ".join(sorted(".".join("ROLE" if key == ANY else key for key in path) for path in paths))

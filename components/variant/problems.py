@@ -1,4 +1,4 @@
-"""What is said of a mistake: the key's path, the value, the rule, and what would be right. One safe line each."""
+"""The mistakes in a stack file, each as one printable line with its key, its value and the rule that it breaks."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _LONGEST = 60
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """`value` as `shown` gives it, empty where there is none to show; `line` of the file from 1, 0 where not known."""
+    """One mistake. `value` comes from `shown`, or is "". `line` counts from 1, and is 0 if it is unknown."""
 
     path: Path
     value: str
@@ -51,14 +51,16 @@ class Problem:
 
 @dataclass(frozen=True, slots=True)
 class Odd:
-    """A value that YAML's versions read differently, or none should have: `text` as written, `rule` what to write."""
+    """A value that YAML 1.1 and 1.2 read differently, or that is never allowed. `rule` says what to write instead of
+    `text`.
+    """
 
     text: str
     rule: str
 
 
 class StackError(ValueError):
-    """A stack file that cannot be used: `found`, and `problems`, the same as a line each."""
+    """A stack file cannot be used. `found` has its mistakes, and `problems` has them as lines of text."""
 
     def __init__(self, source: str, problems: Iterable[str | Problem]) -> None:
         self.source = source
@@ -69,12 +71,12 @@ class StackError(ValueError):
 
 
 def is_secret(key: str) -> bool:
-    """Whether a key's name says that its value is nobody's business."""
+    """Whether the key's name suggests a secret, whose value must not be printed."""
     return _SECRET.search(key) is not None
 
 
 def shown(value: object, longest: int = 60) -> str:
-    """A value as its file would have it: short, on one line, with nothing a terminal obeys, and no private key."""
+    """The value for a message: as YAML, shortened to one line, without control characters and private keys."""
     if value is None:
         return "nothing"
     if isinstance(value, bool):
@@ -95,7 +97,7 @@ def shown(value: object, longest: int = 60) -> str:
 
 
 def nearest(word: str, known: Iterable[str], alike: float = 0.7) -> str:
-    """The known word that was most likely meant, or an empty string; `alike`: how much they must share, up to 1."""
+    """The known word that is most like `word`, or "". `alike` is the least similarity that counts, from 0 to 1."""
     from difflib import get_close_matches
 
     plain = {re.sub(r"[\W_]", "", one.lower()): one for one in known}
@@ -107,11 +109,11 @@ def nearest(word: str, known: Iterable[str], alike: float = 0.7) -> str:
 
 
 def did_you_mean(word: str, known: Iterable[str]) -> str:
-    """The question whether the nearest known word was meant, before what else is said; an empty string without one."""
+    """A "did you mean …?" to put before the rest of a message, or "" if no known word is close."""
     meant = nearest(word, known)
     return f"did you mean {meant}? " if meant else ""
 
 
 def meets(pattern: Path, path: Path) -> bool:
-    """Whether one of the two is the other or above it, `ANY` being every key."""
+    """Whether one of the two paths begins with the other. `ANY` in the pattern matches every key."""
     return all(ANY in (one, other) or one == other for one, other in zip(pattern, path, strict=False))

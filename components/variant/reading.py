@@ -1,4 +1,4 @@
-"""From the tree of a stack file to a Stack, or to every mistake in it at once."""
+"""Turns the parsed values of a stack file into a `Stack`, or reports all their mistakes at once."""
 
 from __future__ import annotations
 
@@ -21,7 +21,9 @@ _HERE: Path = ("config", CONFIG_KEY)
 
 
 class _Reading:
-    """Takes keys out of mappings and notes what breaks a rule; a default stands in so that reading goes on."""
+    """Reads keys by their rules, and collects the problems. A wrong value is replaced by its default, so reading goes
+    on.
+    """
 
     def __init__(self, lines: Mapping[Path, int], wrong: Iterable[Path] = ()) -> None:
         self._lines = lines
@@ -32,7 +34,7 @@ class _Reading:
         self.problems.append(Problem(path, shown(value), rule, self._line(path)))
 
     def _line(self, path: Path) -> int:
-        """Where the key is, or the nearest one above it."""
+        """The key's line in the file, or that of its nearest parent."""
         above = (*_HERE, *path)
         return next((self._lines[above[:n]] for n in range(len(above), 0, -1) if above[:n] in self._lines), 0)
 
@@ -70,7 +72,7 @@ class _Reading:
         return found
 
     def _astray(self, path: Path, value: object) -> str:
-        """Of a mapping where a value belongs, or the other way round: where a key of that name is what this one is."""
+        """A hint for a mapping where a value belongs, or the reverse: the place where that key would be right."""
         there = places(path[-1], value, path) if path else ()
         fits = tuple(one for one in there if holds_keys(one) == isinstance(value, Mapping))
         self.wrong |= {*fits}
@@ -93,7 +95,9 @@ class _Reading:
 
 
 class _Recalling(_Reading):
-    """Takes every value that still has a meaning, whatever today's rules say of it; a default stands for the others."""
+    """Reads an existing cloud's values even if today's rules forbid them. A value without a meaning becomes its
+    default.
+    """
 
     def values(self, path: Path, raw: Mapping[str, object], keys: Iterable[Key]) -> dict[str, Any]:
         found: dict[str, Any] = {}
@@ -157,9 +161,9 @@ def read(
     before: Sequence[Problem] = (),
     astray: Iterable[Path] = (),
 ) -> model.Stack:
-    """`before`: what is wrong with the text itself; `astray`: keys whose values stand where nothing reads them.
+    """Build the stack. Raises StackError with all problems, in the order of their lines.
 
-    Raises StackError with all problems, in the order of lines.
+    `before` has the problems of the YAML itself. `astray` has the keys that stand outside `halab:stack`.
     """
     earlier = [replace(one, path=one.path if one.path == _HERE else _below(one.path)) for one in before]
     reading = _Reading(lines or {}, (*(_below(problem.path) for problem in before), *astray))
@@ -171,7 +175,7 @@ def read(
 
 
 def recall(name: str, raw: object) -> model.Stack:
-    """The stack of a cloud that is there, from the mapping that it was made from; no rule forbids it any more."""
+    """Build the stack of an existing cloud from the mapping that it was made from, without today's rules."""
     return _stack(name, raw, _Recalling({}))
 
 

@@ -1,4 +1,4 @@
-"""The kinds of values that keys have. A kind reads one value, or says what it needs and what was probably meant."""
+"""The rules for the values of keys. Each reads a value, or says what it needs and what was probably meant."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Wrong(Exception):
 
 
 class Rule(Protocol):
-    """`str()` of a rule completes "… is needed"."""
+    """The rule for a key's value. Its `str()` completes the sentence "… is needed"."""
 
     def __str__(self) -> str: ...
     def read(self, value: object) -> Any:
@@ -39,8 +39,9 @@ class Rule(Protocol):
         ...
 
     def recall(self, value: object) -> Any:
-        """The same of a cloud that is there, which an earlier rule let pass. Raises ValueError for what has no meaning
-        any more."""
+        """Like `read`, for an existing cloud, whose value only an older rule may allow. Raises ValueError if it is
+        meaningless.
+        """
         ...
 
 
@@ -55,7 +56,7 @@ def _wrong(rule: object, value: object, hint: str = "") -> Wrong:
 
 @dataclass(frozen=True, slots=True)
 class Whole:
-    """A whole number, both ends allowed; `unit` is said to the user."""
+    """A whole number within two inclusive bounds. Messages name its `unit`."""
 
     low: int
     high: int
@@ -157,7 +158,7 @@ class Choices:
 
 @dataclass(frozen=True, slots=True)
 class Text:
-    """A text of the form `pattern`, in words `form`."""
+    """A text that matches `pattern`. Messages describe that as `form`."""
 
     pattern: re.Pattern[str]
     form: str
@@ -177,7 +178,7 @@ class Text:
 
 @dataclass(frozen=True, slots=True)
 class Texts:
-    """A list of different texts, in words `form`. Their order means nothing."""
+    """A list of different texts, in any order. Messages describe them as `form`."""
 
     each: Text
     form: str
@@ -205,7 +206,9 @@ class Texts:
 
 @dataclass(frozen=True, slots=True)
 class Cidr:
-    """A private IPv4 network of a size; `auto` (None): one that follows from the stack's name."""
+    """A private IPv4 network of a limited size. `auto` is read as None, which derives the network from the stack's
+    name.
+    """
 
     longest: int
     example: str
@@ -239,7 +242,7 @@ class Cidr:
 
 
 def _of_kind(value: object, kind: type[_T]) -> _T:
-    """Raises ValueError for another kind of value; true is no number."""
+    """Return the value if it has this type, and otherwise raise ValueError. A boolean does not count as a number."""
     if type(value) is not kind:
         raise ValueError(value)
     return value

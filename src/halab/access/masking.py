@@ -22,7 +22,7 @@ _PATTERNS = (
 
 
 class Mask:
-    """Replaces every secret of a stack; `hits` counts how many it found."""
+    """A function that replaces secrets in a text by "[secret]". `hits` counts its replacements."""
 
     def __init__(self, values: Iterable[bytes]) -> None:
         longest_first = sorted({value for value in values if len(value) >= 12}, key=len, reverse=True)
@@ -31,17 +31,19 @@ class Mask:
 
     @classmethod
     def of(cls, secrets: Secrets | None, plan: StepGraph) -> Mask:
-        """For every secret that the plan's steps name. Without `secrets`, only the generic patterns."""
+        """A mask for the secrets that the plan's steps use.
+
+        Without `secrets`, it masks only private keys and tokens.
+        """
         if secrets is None:
             return cls(())
         names = set().union(*(step.secrets for step in plan.steps)) | {*KEYS, *FERNET}
         values: set[bytes] = set()
         for name in names - NAMED:
             value = secrets.value(name)
-            # keys are files: part of their base64, and no more, may stand on a line
-            pieces = (
-                [value[at : at + 60] for at in range(0, len(value), 60)] if name.startswith(tuple(KEYS)) else [value]
-            )
+            pieces = [value]
+            if name.startswith(tuple(KEYS)):  # A key is long, and a line of a log may have only a part of it.
+                pieces = [value[start : start + 60] for start in range(0, len(value), 60)]
             values.update(piece.encode() for piece in pieces)
             values.update(base64.b64encode(piece.encode()) for piece in pieces)
         values.update(line.encode() for line in secrets.ssh_private("client").splitlines()[1:-1])
@@ -50,14 +52,15 @@ class Mask:
 
     @classmethod
     def of_stack(cls, workspace: Workspace) -> Mask:
-        """After `down` has removed the stack's keys, only the generic patterns are left."""
+        """A mask for the stack's secrets. After `down` has deleted those, it masks only private keys and tokens."""
         keys = Keys.load(workspace.stack, workspace.state)
         return cls.of(keys.secrets if keys else None, workspace.plan)
 
     def __call__(self, content: bytes) -> bytes:
-        for pattern in (*([self._values] if self._values else []), *_PATTERNS):
-            content, found = pattern.subn(_REPLACEMENT, content)
-            self.hits += found
+        patterns = (self._values, *_PATTERNS) if self._values else _PATTERNS
+        for pattern in patterns:
+            content, replacements = pattern.subn(_REPLACEMENT, content)
+            self.hits += replacements
         return content
 
     def text(self, content: str) -> str:

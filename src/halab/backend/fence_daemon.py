@@ -21,13 +21,16 @@ _DESTROY = {"destroy", "down", "dn"}
 
 
 def parse(text: str) -> tuple[str, FenceConfig]:
-    """The libvirt URI and the daemon's configuration. Raises HalabError for anything but the agreed JSON."""
+    """Read the libvirt URI and the daemon's configuration from the program's JSON. Raises HalabError."""
     try:
-        found: dict[str, Any] = json.loads(text)
-        groups = tuple(FenceGroup(g["name"], tuple(g["addresses"]), tuple(g["domains"])) for g in found["groups"])
-        key = base64.b64decode(found["key"], validate=True)
-        config = FenceConfig(found["bridge"], key, groups, int(found.get("port", PORT)))
-        return found["uri"], config
+        document: dict[str, Any] = json.loads(text)
+        groups = tuple(
+            FenceGroup(group["name"], tuple(group["addresses"]), tuple(group["domains"]))
+            for group in document["groups"]
+        )
+        key = base64.b64decode(document["key"], validate=True)
+        config = FenceConfig(document["bridge"], key, groups, int(document.get("port", PORT)))
+        return document["uri"], config
     except (ValueError, KeyError, TypeError) as error:
         raise HalabError(f"fence-daemon start: stdin is not the program's JSON ({type(error).__name__})") from None
 
@@ -66,5 +69,5 @@ def _command(pid: int) -> list[str]:
 
 def _destroys_all(line: Sequence[str]) -> bool:
     """Whether it is `pulumi destroy` of a whole stack. The daemon also stops when it is replaced or removed."""
-    part = any(word.startswith(("--target", "--exclude", "-t", "-x")) for word in line)
-    return Path(line[0]).name == "pulumi" and not part and not _DESTROY.isdisjoint(line) and "up" not in line
+    is_partial = any(word.startswith(("--target", "--exclude", "-t", "-x")) for word in line)
+    return Path(line[0]).name == "pulumi" and not is_partial and not _DESTROY.isdisjoint(line) and "up" not in line

@@ -26,7 +26,9 @@ class EmbeddedLibvirt(LibvirtProvider):
 
     def __init__(self) -> None:
         super().__init__()
-        self._lock, self._started, self._deleting = threading.Lock(), False, 0
+        self._lock = threading.Lock()
+        self._started = False
+        self._deleting = 0
 
     def _hypervisor(self) -> Hypervisor:
         uri = super()._configured().uri
@@ -65,7 +67,8 @@ class Commands(CommandProvider):
 
     def __init__(self) -> None:
         super().__init__(Path.cwd())
-        self._lock, self._entered = threading.Lock(), False
+        self._lock = threading.Lock()
+        self._entered = False
 
     def _ran(self, type_: str, call: Call, command: str | None, inputs: Props, previous: Props) -> Props:
         with self._lock:
@@ -86,7 +89,7 @@ class Commands(CommandProvider):
 
 
 def serve(package: str, engine: str) -> int:
-    """`engine`: the address of the Pulumi CLI."""
+    """Serve the provider of `package` to the Pulumi CLI at the address `engine`, until that CLI is done."""
     if package not in OWN:
         raise RefusedError(f"PACKAGE: {package!r}: there are {', '.join(OWN)}")
     plugin.run(EmbeddedLibvirt() if package == "libvirt" else Commands(), OWN[package], engine)

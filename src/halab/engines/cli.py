@@ -1,4 +1,4 @@
-"""The Pulumi CLI as a runner. Its progress is read from its event log."""
+"""Runs the program with the Pulumi CLI, and follows its progress in the CLI's event log."""
 
 from __future__ import annotations
 
@@ -38,20 +38,24 @@ from halab.stack.workspace import Workspace
 
 _FAILED = "resOpFailedEvent"
 _SEVERITIES: Mapping[str, Severity] = {"debug": "debug", "warning": "warning", "error": "error"}
-#: Of the caller's environment: a state that only the CLI could read, and an SSH agent that may be dead.
+#: Not passed on to the CLI: settings that would make its state unreadable for halab, and an SSH agent that may be dead.
 _UNWANTED = re.compile(r"PULUMI_(DIY_BACKEND|SELF_MANAGED_STATE)_(GZIP|ZSTD|LEGACY_LAYOUT)|SSH_AUTH_SOCK")
 
 
 def _targets(target: Sequence[str], replace: Sequence[str]) -> list[str]:
-    chosen = (("--target", name) for name in target), (("--replace", name) for name in replace)
-    return [word for flags in chosen for flag, name in flags for word in (flag, _pattern(name))]
+    words = []
+    for name in target:
+        words += ["--target", _pattern(name)]
+    for name in replace:
+        words += ["--replace", _pattern(name)]
+    return words
 
 
 def _pattern(name: str) -> str:
     return name if name.startswith("urn:") else f"**::{name}"
 
 
-def _quiet() -> dict[str, str]:
+def _base_environment() -> dict[str, str]:
     return {
         **{name: value for name, value in children.environment().items() if not _UNWANTED.fullmatch(name)},
         **children.modules(),
@@ -62,7 +66,7 @@ def _quiet() -> dict[str, str]:
 
 
 class PulumiCli:
-    """The Pulumi CLI, with the state where the embedded engine has it too."""
+    """The Pulumi CLI as a `Runner`. It keeps the state in the same place as the embedded engine."""
 
     name: Literal["cli", "embedded"] = "cli"
 
@@ -70,11 +74,12 @@ class PulumiCli:
         if (name := project.name_of(workspace.project)) != project.NAME:
             rule = "--engine cli needs a project named halab; use --engine embedded, or pulumi up"
             raise RefusedError(f"Pulumi.yaml: name: {name!r}: {rule}")
-        self._workspace, self._parallel = workspace, parallel
+        self._workspace = workspace
+        self._parallel = parallel
         state = workspace.engine_state
         state.mkdir(parents=True, exist_ok=True, mode=0o700)
         self._env = {
-            **_quiet(),
+            **_base_environment(),
             **environment,
             "PULUMI_BACKEND_URL": f"file://{state}",
             "PULUMI_CONFIG_PASSPHRASE": workspace.passphrase(),
@@ -100,7 +105,7 @@ class PulumiCli:
         return self._run(on_event, ["destroy", "--yes", "--skip-preview", "--continue-on-error"])
 
     def cancel(self) -> None:
-        """The CLI cancels by itself: Ctrl-C reaches it through the terminal, and `children` passes SIGTERM on."""
+        """Does nothing, because the CLI gets Ctrl-C from the terminal, and SIGTERM from `children`."""
 
     @property
     def _config(self) -> Path:
@@ -118,10 +123,10 @@ class PulumiCli:
             Embedded(self._workspace, "", {}).clear()
         # This also clears the lock of a CLI that was killed.
         with locked(file, lambda line: None):
-            whole = json.loads(file.read_text())
-            state = whole["checkpoint"]["latest"]
+            checkpoint = json.loads(file.read_text())
+            state = checkpoint["checkpoint"]["latest"]
             if former.migrate(state.get("resources") or []):
-                write_json(file, whole)
+                write_json(file, checkpoint)
         described = made_from if made_from and made_from.exists() else self._workspace.file
         document = config.needed(described)
         document["encryptionsalt"] = state["secrets_providers"]["state"]["salt"]
@@ -134,10 +139,10 @@ class PulumiCli:
         log.touch(mode=0o600)
         settings = ["--parallel", str(self._parallel), "--config-file", str(self._config), "--event-log", str(log)]
         command = [str(pulumi_cli.cli()), *arguments, *settings, "--stack", self._workspace.stack, "--non-interactive"]
-        said = self._workspace.new_log("pulumi")
+        output = self._workspace.new_log("pulumi")
         try:
-            with said.open("w") as out:
-                begun = children.start(
+            with output.open("w") as out:
+                process = children.start(
                     command,
                     cwd=self._workspace.project,
                     env=self._env,
@@ -146,14 +151,14 @@ class PulumiCli:
                     stderr=out,
                     text=True,
                 )
-                with children.attended(begun):
-                    followed, raw = itertools.tee(_follow(log, begun))
+                with children.attended(process):
+                    followed, raw = itertools.tee(_follow(log, process))
                     for event in events(followed):
                         on_event(event)
         finally:
             # It holds the providers' debug output.
             log.unlink()
-        return summary(raw, f"pulumi {arguments[0]}", begun.returncode, said)
+        return summary(raw, f"pulumi {arguments[0]}", process.returncode, output)
 
 
 def _follow(log: Path, writer: subprocess.Popen[str]) -> Iterator[Mapping[str, Any]]:
@@ -162,8 +167,8 @@ def _follow(log: Path, writer: subprocess.Popen[str]) -> Iterator[Mapping[str, A
         rest = ""
         while True:
             ended = writer.poll() is not None
-            *whole, rest = (rest + lines.read()).split("\n")
-            for line in whole:
+            *complete_lines, rest = (rest + lines.read()).split("\n")
+            for line in complete_lines:
                 yield {**json.loads(line), "timestamp": time.time()}
             if ended:
                 return
@@ -171,27 +176,27 @@ def _follow(log: Path, writer: subprocess.Popen[str]) -> Iterator[Mapping[str, A
 
 
 def events(raw: Iterable[Mapping[str, Any]]) -> Iterator[Event]:
-    """The CLI's event log (apitype.EngineEvent) as the embedded engine's events."""
-    begun: dict[str, float] = {}
-    said: dict[str, str] = {}
+    """Translate the CLI's events (apitype.EngineEvent) into those of the embedded engine."""
+    start_times: dict[str, float] = {}
+    errors: dict[str, str] = {}
     for event in raw:
         at = float(event.get("timestamp") or 0)
-        if found := event.get("resourcePreEvent"):
-            meta = found["metadata"]
+        if body := event.get("resourcePreEvent"):
+            meta = body["metadata"]
             # A "replace" only announces the next two operations.
             if meta["op"] != "replace":
-                begun[meta["urn"]] = at
+                start_times[meta["urn"]] = at
                 yield ResourceStarted(meta["op"], meta["urn"], meta["type"], meta["urn"].rpartition("::")[2], at)
-        elif (found := event.get("resOutputsEvent")) or (found := event.get(_FAILED)):
-            meta = found["metadata"]
+        elif (body := event.get("resOutputsEvent")) or (body := event.get(_FAILED)):
+            meta = body["metadata"]
             if meta["op"] != "replace":
-                error = said.get(meta["urn"], "failed") if _FAILED in event else ""
-                yield ResourceFinished(meta["op"], meta["urn"], not error, error, at - begun.pop(meta["urn"], at))
-        elif (found := event.get("diagnosticEvent")) and not found.get("ephemeral"):
-            urn, text = found.get("urn") or "", (found.get("message") or "").strip()
-            if found.get("severity") == "error":
-                said[urn] = text
-            severity = _SEVERITIES.get(found.get("severity") or "", "info")
+                error = errors.get(meta["urn"], "failed") if _FAILED in event else ""
+                yield ResourceFinished(meta["op"], meta["urn"], not error, error, at - start_times.pop(meta["urn"], at))
+        elif (body := event.get("diagnosticEvent")) and not body.get("ephemeral"):
+            urn, text = body.get("urn") or "", (body.get("message") or "").strip()
+            if body.get("severity") == "error":
+                errors[urn] = text
+            severity = _SEVERITIES.get(body.get("severity") or "", "info")
             if urn:
                 yield ResourceLog(urn, severity, text)
             elif severity != "info":
@@ -199,19 +204,19 @@ def events(raw: Iterable[Mapping[str, Any]]) -> Iterator[Event]:
 
 
 def summary(raw: Iterable[Mapping[str, Any]], command: str, code: int, log: Path) -> Summary:
-    """The event log as the embedded engine's summary. `code` is the command's exit code, `log` has its output."""
+    """Sum up the CLI's events as the embedded engine would. `command` has ended with `code`, and written `log`."""
     counts: dict[str, int] = {}
     steps: list[tuple[Any, str, Mapping[str, Any]]] = []
     failures: list[Failure] = []
     seconds = 0.0
     for item in raw:
-        if found := item.get("resourcePreEvent"):
-            steps.append((found["metadata"]["op"], found["metadata"]["urn"], {}))
-        elif found := item.get("summaryEvent"):
-            counts = dict(found.get("resourceChanges") or {})
-            seconds = float(found.get("durationSeconds") or 0)
-        elif (found := item.get("diagnosticEvent")) and found.get("severity") == "error":
-            failures.append(Failure(found.get("urn") or "", (found.get("message") or "").strip()))
+        if body := item.get("resourcePreEvent"):
+            steps.append((body["metadata"]["op"], body["metadata"]["urn"], {}))
+        elif body := item.get("summaryEvent"):
+            counts = dict(body.get("resourceChanges") or {})
+            seconds = float(body.get("durationSeconds") or 0)
+        elif (body := item.get("diagnosticEvent")) and body.get("severity") == "error":
+            failures.append(Failure(body.get("urn") or "", (body.get("message") or "").strip()))
     # The stack's own error only repeats that a resource failed.
     failures = [item for item in failures if name_of(item.urn) and type_of(item.urn) != STACK_TYPE] or failures
     if code and not failures:

@@ -1,4 +1,4 @@
-"""The part of a stack file that an engine gets."""
+"""Prepares a stack file as the configuration of an engine, and warns of what is left out."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from halab.components.variant import CONFIG_KEY, document, warnings
 
 
 def needed(file: Path) -> dict[str, Any]:
-    """The file without encrypted values and their salt, which belong to another project and perhaps passphrase.
+    """The file's content without encrypted values and their salt. Those belong to other programs and passphrases.
 
-    Empty for an unreadable file: a stack can be taken down without it.
+    It is empty for an unreadable file, since a stack can be taken down without one.
     """
     tree = _tree(file)
     if isinstance(config := tree.get("config"), dict) and CONFIG_KEY in config:

@@ -1,4 +1,4 @@
-"""halab's own engine as a runner."""
+"""Runs the program with halab's own engine."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ class Embedded:
         keep: bool = True,
         parallel: int = PARALLEL,
     ) -> None:
-        """Without `keep` nothing is written on disk, for a preview. Raises RefusedError with too few threads."""
+        """Without `keep`, a new passphrase is not stored, so that a preview writes nothing.
+
+        Raises RefusedError if this process may not start enough threads.
+        """
         if (short := doctor.threads()) and short.verdict is doctor.Verdict.FAIL:
             raise RefusedError(f"{short.seen}: {short.fix}")
         self._sink: OnEvent = lambda event: None

@@ -1,7 +1,7 @@
 """Migrates states of halab 0.1.0 for the Pulumi CLI.
 
-They replace a node's disk, seed and dependent steps through `replaceWith`. Pulumi deletes those in any order, so the
-node could be gone before its clusters are told.
+Those states tie a node's disk, seed and steps to its domain by `replaceWith`. Pulumi deletes such resources in any
+order, so the node could be gone before its clusters are told.
 """
 
 from __future__ import annotations
@@ -11,7 +11,9 @@ from typing import Any
 
 from halab.labels import type_of
 
-_COMMAND, _NETWORK, _DOMAIN = "command:remote:Command", "libvirt:index/network:Network", "libvirt:index/domain:Domain"
+_COMMAND = "command:remote:Command"
+_NETWORK = "libvirt:index/network:Network"
+_DOMAIN = "libvirt:index/domain:Domain"
 #: The property by which a step depends on its members (components/bootstrap.py).
 _DEPENDS = "logging"
 

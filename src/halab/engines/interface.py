@@ -7,7 +7,7 @@ from typing import Literal, Protocol
 
 from halab.embedded.engine.events import Event, Summary
 
-#: Operations at once: steps wait for nodes more than they work.
+#: How many operations run at once. It can be high, because steps mostly wait for their nodes.
 PARALLEL = 64
 OnEvent = Callable[[Event], object]
 
@@ -19,7 +19,10 @@ class Runner(Protocol):
 
     def preview(self, on_event: OnEvent, target: Sequence[str] = (), replace: Sequence[str] = ()) -> Summary: ...
     def up(self, on_event: OnEvent, target: Sequence[str] = (), replace: Sequence[str] = ()) -> Summary:
-        """`target`: names or URN patterns that limit the run; `replace`: resources to replace even if unchanged."""
+        """Create or update the cloud. `target` limits the run, and `replace` replaces resources even if unchanged.
+
+        Both have names of resources, or patterns of URNs.
+        """
         ...
 
     def refresh(self, on_event: OnEvent) -> Summary: ...

@@ -1,4 +1,4 @@
-"""Bundles are tar files in the cache, named after a digest of their content."""
+"""Packs the user's code, files and packages into *bundles*: tar files in the cache, named after their digest."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ from halab.components.model.images import Image, Tree
 from halab.debug import ignoring
 from halab.project import cache_root
 
-MOST_FILES, MOST_MIB = 20_000, 512
+MOST_FILES = 20_000
+MOST_MIB = 512
 _KEPT_DAYS = 14
 _LINK = 0o777
 
@@ -53,38 +54,41 @@ def walk(folder: Path, skipped: Iterable[str] = ()) -> Iterator[str]:
 
 
 def read(folder: Path, names: Iterable[str]) -> dict[str, Entry]:
-    """Raises InputError or OSError."""
-    modes, size = {}, 0
+    """Read these files and links below `folder`. Raises InputError past the limits of a bundle, and OSError."""
+    modes = {}
+    size = 0
     for name in names:
         status = os.lstat(f"{folder}/{name}")
-        modes[name], size = status.st_mode, size + status.st_size
+        modes[name] = status.st_mode
+        size += status.st_size
         if len(modes) > MOST_FILES or size > MOST_MIB << 20:
             raise InputError(f"at most {MOST_FILES} files and {MOST_MIB} MiB are allowed")
         if not stat.S_ISREG(status.st_mode) and not stat.S_ISLNK(status.st_mode):
             raise InputError(f"{name!r} is not a regular file")
-    return {
-        name: Entry(os.fsencode(os.readlink(folder / name)), _LINK)
-        if stat.S_ISLNK(mode)
-        else Entry((folder / name).read_bytes(), 0o755 if mode & 0o100 else 0o644)
-        for name, mode in modes.items()
-    }
+    return {name: _entry(folder / name, mode) for name, mode in modes.items()}
+
+
+def _entry(file: Path, mode: int) -> Entry:
+    if stat.S_ISLNK(mode):
+        return Entry(os.fsencode(os.readlink(file)), _LINK)
+    return Entry(file.read_bytes(), 0o755 if mode & stat.S_IXUSR else 0o644)
 
 
 def content(file: Path) -> bytes:
-    """One file, within the same limits."""
+    """The content of one file. Raises as `read` does."""
     real = file.resolve(strict=True)
     return read(real.parent, [real.name])[real.name].content
 
 
 def digest(entries: Entries) -> str:
-    found = hashlib.sha256()
+    checksum = hashlib.sha256()
     for name, entry in sorted(entries.items()):
-        found.update(os.fsencode(f"{name}\0{entry.mode} {len(entry.content)}\0") + entry.content)
-    return found.hexdigest()[:24]
+        checksum.update(os.fsencode(f"{name}\0{entry.mode} {len(entry.content)}\0") + entry.content)
+    return checksum.hexdigest()[:24]
 
 
 def downloaded(digest: str, booted: Image | Tree) -> str:
-    """The name of the bundle with the packages that the bundle `digest` asks for."""
+    """The name of the bundle that has the packages which the bundle `digest` lists, as downloaded for that image."""
     return f"{digest}-{booted.build_name}"
 
 
@@ -93,7 +97,7 @@ def path(name: str) -> Path:
 
 
 def cached(name: str) -> bool:
-    """Also keeps the file from expiring."""
+    """Whether the cache has the bundle. Asking for it also keeps it from expiring."""
     with ignoring(FileNotFoundError):
         os.utime(path(name))
         return True
@@ -115,15 +119,19 @@ def store(name: str, data: bytes) -> None:
 
 
 def pack(entries: Entries, name: str = "") -> str:
-    """Returns the bundle's name, by default its digest."""
-    if not cached(name := name or digest(entries)):
-        with tarfile.open(fileobj=(data := io.BytesIO()), mode="w:gz", compresslevel=1) as archive:
+    """Store the entries as a bundle unless it exists, and return its name. By default that is their digest."""
+    name = name or digest(entries)
+    if not cached(name):
+        data = io.BytesIO()
+        with tarfile.open(fileobj=data, mode="w:gz", compresslevel=1) as archive:
             for relative, entry in sorted(entries.items()):
                 member = tarfile.TarInfo(relative)
                 if entry.is_link:
-                    member.type, member.linkname = tarfile.SYMTYPE, os.fsdecode(entry.content)
+                    member.type = tarfile.SYMTYPE
+                    member.linkname = os.fsdecode(entry.content)
                 else:
-                    member.size, member.mode = len(entry.content), entry.mode
+                    member.size = len(entry.content)
+                    member.mode = entry.mode
                 archive.addfile(member, io.BytesIO(entry.content))
         store(name, data.getvalue())
     return name

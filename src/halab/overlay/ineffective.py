@@ -17,7 +17,10 @@ _MARIADB_FILE = re.compile(r"/etc/mysql/.*\.cnf")
 
 
 def warnings(topology: Topology) -> list[str]:
-    """Files count only once they have been read (`Workspace.with_contents`)."""
+    """A line for each setting or file that has no effect, or another than it seems to have.
+
+    Files are checked only if the topology comes from `Workspace.with_contents`.
+    """
     lines = review.warnings(topology)
     nodes = {f"roles.{node.role}.files": node for node in topology.nodes}
     for bundle in (topology.stack.contents or Contents()).bundles:
@@ -43,7 +46,7 @@ def _of_files(topology: Topology, node: Node, files: Mapping[str, str]) -> Itera
 
 
 def _haproxy_reads(path: str, files: Mapping[str, str]) -> bool:
-    """The user may have changed its command line."""
+    """Whether one of the user's `files` adds the folder of `path` to HAProxy's command line."""
     starting = [text for name, text in files.items() if re.match(r"etc/(default|systemd/system)/haproxy", name)]
     folder = path.rpartition("/")[0]
     return any(folder in text for text in starting)
@@ -59,7 +62,8 @@ def _is_read_last(path: str) -> bool:
 
 
 def _server_options(text: str) -> set[str]:
-    group, names = "", set()
+    group = ""
+    names = set()
     for line in map(str.strip, text.splitlines()):
         if line.startswith("["):
             group = line.strip("[]")

@@ -1,4 +1,4 @@
-"""Reads the files that a stack names, for the commands that plan a change."""
+"""Reads and checks the user's code, files, scripts and packages that a stack file names, and packs them as bundles."""
 
 from __future__ import annotations
 
@@ -29,13 +29,16 @@ _LONGEST_PATH = 250
 
 
 def read(topology: Topology, project: Path, roles: tuple[str, ...]) -> Contents:
-    """`roles`: those that have had changes before. Raises RefusedError."""
+    """Pack everything, and return the bundles' digests. Raises RefusedError.
+
+    `roles` are those that have had changes before. They keep their steps, which undo what is no longer wanted.
+    """
     if refusals := review.refusals(topology):
         raise RefusedError("\n".join(refusals))
     # An installed halab generates its project, with a link to the user's stacks/.
     base = (project / "stacks").readlink().parent if (project / "shipped").is_symlink() else project
-    found = [bundle for spec in topology.stack.roles for bundle in _of_role(topology, spec, base)]
-    contents = Contents(tuple(sorted([*found, *_code(topology, base)])), roles)
+    role_bundles = [bundle for spec in topology.stack.roles for bundle in _of_role(topology, spec, base)]
+    contents = Contents(tuple(sorted([*role_bundles, *_code(topology, base)])), roles)
     steps = plan(replace(topology, stack=replace(topology.stack, contents=contents))).steps
     changed = {str(topology.node(step.node).role) for step in steps if step.recipe is RECIPE}
     return replace(contents, roles=tuple(sorted(changed)))
@@ -43,6 +46,7 @@ def read(topology: Topology, project: Path, roles: tuple[str, ...]) -> Contents:
 
 @contextmanager
 def _named(key: str, value: str, base: Path) -> Iterator[Path]:
+    """Yields the path that the stack file's `key` names. An error in the block becomes a refusal that quotes both."""
     try:
         yield Path(os.path.normpath(base / os.path.expanduser(value)))
     except InputError as error:
@@ -60,7 +64,8 @@ def _code(topology: Topology, base: Path) -> Iterator[Bundle]:
     given: dict[str, str] = {}
     for value in topology.stack.code:
         with _named("code", value, base) as path:
-            name = (bundle := wheels.bundle(path)).key.removeprefix("code.")
+            bundle = wheels.bundle(path)
+            name = bundle.key.removeprefix("code.")
             if name in PROJECTS - running:
                 raise InputError(f"no role runs {name}")
             if given.setdefault(name, value) != value:
@@ -70,21 +75,25 @@ def _code(topology: Topology, base: Path) -> Iterator[Bundle]:
 
 def _of_role(topology: Topology, spec: RoleSpec, base: Path) -> Iterator[Bundle]:
     if spec.packages:
-        key, files = f"roles.{spec.role}.packages", [value for value in spec.packages if value.endswith(".deb")]
+        key = f"roles.{spec.role}.packages"
+        files = [value for value in spec.packages if value.endswith(".deb")]
         entries = {NAMES: Entry(" ".join(value for value in spec.packages if value not in files).encode())}
         for index, value in enumerate(files):
             with _named(key, value, base) as path:
-                if not (content := bundles.content(path)).startswith(b"!<arch>\ndebian-binary"):
+                content = bundles.content(path)
+                if not content.startswith(b"!<arch>\ndebian-binary"):
                     raise InputError("a Debian package is needed")
             entries[f"{index}.deb"] = Entry(content)
         yield Bundle(key, bundles.pack(entries))
     if spec.files:
-        with _named(key := f"roles.{spec.role}.files", spec.files, base) as path:
+        key = f"roles.{spec.role}.files"
+        with _named(key, spec.files, base) as path:
             entries = bundles.read(path, bundles.walk(path, (".git", ".DS_Store")))
             _check_tree(topology, spec, [f"/{name}" for name in entries])
         yield Bundle(key, bundles.pack(entries))
     if spec.script:
-        with _named(key := f"roles.{spec.role}.script", spec.script, base) as path:
+        key = f"roles.{spec.role}.script"
+        with _named(key, spec.script, base) as path:
             script = _script(bundles.content(path))
         yield Bundle(key, bundles.pack({"script": Entry(script, 0o755)}))
 
@@ -101,7 +110,7 @@ def _check_tree(topology: Topology, spec: RoleSpec, paths: list[str]) -> None:
 
 
 def _script(content: bytes) -> bytes:
-    """Accepts a script as Windows saves it. Without a first line #! it is for bash, and stops at an error."""
+    """The script without the BOM and line ends of Windows. If it has no #! line, it gets one for `bash -e`."""
     if b"\0" in content:
         raise InputError("a text in UTF-8 is needed")
     text = content.removeprefix(b"\xef\xbb\xbf").replace(b"\r\n", b"\n")

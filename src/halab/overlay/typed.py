@@ -1,4 +1,4 @@
-"""Settings as the user typed them. The Pulumi CLI sorts the keys of its configuration, and turns 3.0 into 3."""
+"""Recovers the settings as the user typed them. The Pulumi CLI sorts their keys, and turns 3.0 into 3."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ from halab.components.variant.own import Settings
 
 
 def restored(topology: Topology, description: object, file: Path) -> tuple[Topology, object]:
-    """The topology and its description with the file's settings, if the program has got those from its engine."""
+    """Return the topology and the stack's `description` with the settings as `file` spells them.
+
+    Both stay unchanged if the engine has passed other settings than those of that file.
+    """
     if not isinstance(description, Mapping) or not description.get("settings"):
         return topology, description
     try:
@@ -28,7 +31,7 @@ def restored(topology: Topology, description: object, file: Path) -> tuple[Topol
 
 
 def _meaning(value: object) -> object:
-    """What is left of a value in any engine."""
+    """The value with its numbers and texts in one spelling, so that it is the same from either engine."""
     if isinstance(value, Mapping):
         return {key: _meaning(item) for key, item in value.items()}
     if isinstance(value, list):

@@ -1,4 +1,7 @@
-"""From a checkout or a wheel to a bundle of code. Nodes have no pip, so the host builds, in a copy of the checkout."""
+"""Turns a checkout or a wheel into a bundle of code.
+
+Nodes have no pip, so the host builds, in a copy of the checkout.
+"""
 
 from __future__ import annotations
 
@@ -25,29 +28,32 @@ _BUILD_TIMEOUT = 900
 
 
 def check(path: Path) -> None:
-    """Raises InputError or OSError, without building anything."""
+    """Raises InputError or OSError unless the path is a wheel or a Python project. It builds nothing."""
     path.stat()
     if not (path.suffix == ".whl" or any((path / name).is_file() for name in ("pyproject.toml", "setup.py"))):
         raise InputError("a .whl file, or a folder with pyproject.toml or setup.py, is needed")
 
 
 def bundle(path: Path) -> Bundle:
-    """Raises InputError or OSError."""
+    """The bundle of a wheel or a checkout, from the cache if that is unchanged. Raises InputError or OSError."""
     source = _source(path) if path.is_dir() else {"": Entry(bundles.content(path))}
     digest = bundles.digest(source)
     if not (bundles.cached(digest) and bundles.cached(f"{digest}.json")):
         entries = _built(path, source) if path.is_dir() else _unzipped(source[""].content)
-        names = [found[1] for name in entries if (found := re.fullmatch(r"([^/-]+)-[^/]+\.dist-info/METADATA", name))]
+        matches = (re.fullmatch(r"([^/-]+)-[^/]+\.dist-info/METADATA", name) for name in entries)
+        names = [match[1] for match in matches if match]
         if len(names) != 1:
             raise InputError("a wheel with exactly one .dist-info/METADATA is needed")
         migrations = bundles.digest({name: entry for name, entry in entries.items() if _MIGRATION.match(name)})
-        made = Bundle(f"code.{re.sub(r'[^a-z0-9]+', '-', names[0].lower())}", bundles.pack(entries, digest), migrations)
-        bundles.store(f"{digest}.json", json.dumps(astuple(made)).encode())
+        packed = Bundle(
+            f"code.{re.sub(r'[^a-z0-9]+', '-', names[0].lower())}", bundles.pack(entries, digest), migrations
+        )
+        bundles.store(f"{digest}.json", json.dumps(astuple(packed)).encode())
     return Bundle(*json.loads(bundles.path(f"{digest}.json").read_text()))
 
 
 def _source(folder: Path) -> Entries:
-    """Uncommitted and new files count; those that git ignores do not."""
+    """The checkout's files, including new and uncommitted ones, but not those that git ignores."""
     asked = ("ls-files", "-z", "--cached", "--others", "--exclude-standard")
     if (folder / ".git").exists() and not (listed := children.git(folder, *asked)).returncode:
         names = iter([name for name in listed.stdout.split("\0") if os.path.isfile(f"{folder}/{name}")])
@@ -75,24 +81,32 @@ def _unzipped(wheel: bytes) -> dict[str, Entry]:
 
 
 def _built(folder: Path, source: Entries) -> Entries:
-    """The last build is reused if only files have changed that it copied as they were."""
-    last = "build-" + bundles.digest({name: Entry(b"") for name in source})
+    """The files of the checkout's wheel.
 
-    def rest(copied: dict[str, str]) -> str:
+    Most source files go into a wheel unchanged. If only such files were edited, the last wheel is reused with their new
+    content, which saves a build.
+    """
+    # The cache has the list of those files under this name, which changes when a file is added or deleted.
+    list_name = "build-" + bundles.digest({name: Entry(b"") for name in source})
+
+    def wheel_name(copied: dict[str, str]) -> str:
+        """Depends on the content of all files except the `copied` ones."""
         return "wheel-" + bundles.digest({name: Entry(b"") if name in copied else source[name] for name in source})
 
-    copied = json.loads(bundles.path(last).read_text()) if bundles.cached(last) else {}
-    if not bundles.cached(rest(copied)):
-        entries = _unzipped(wheel := _build(folder, source))
+    copied = json.loads(bundles.path(list_name).read_text()) if bundles.cached(list_name) else {}
+    if not bundles.cached(wheel_name(copied)):
+        wheel = _build(folder, source)
+        entries = _unzipped(wheel)
         places = {name: name.removeprefix("src/") for name in source}
         copied = {name: place for name, place in places.items() if entries.get(place) == source[name]}
-        bundles.store(rest(copied), wheel)
-        bundles.store(last, json.dumps(copied).encode())
-    return _unzipped(bundles.path(rest(copied)).read_bytes()) | {place: source[name] for name, place in copied.items()}
+        bundles.store(wheel_name(copied), wheel)
+        bundles.store(list_name, json.dumps(copied).encode())
+    last_build = _unzipped(bundles.path(wheel_name(copied)).read_bytes())
+    return last_build | {place: source[name] for name, place in copied.items()}
 
 
 def _version(folder: Path, source: Entries) -> str:
-    """The copy has no git history, from which pbr and setuptools-scm would take the version."""
+    """The version to give the wheel. pbr and setuptools-scm cannot find it out, because the copy has no git history."""
     stated = re.search(rb"^Version: (\S+)", source.get("PKG-INFO", Entry(b"")).content, re.MULTILINE)
     asked = ("describe", "--tags", "--abbrev=0", "--match=[0-9]*", "--exclude=*-*")
     tag = children.git(folder, *asked).stdout.strip() if (folder / ".git").exists() else ""
@@ -102,11 +116,13 @@ def _version(folder: Path, source: Entries) -> str:
 
 def _build(folder: Path, source: Entries) -> bytes:
     with tempfile.TemporaryDirectory() as scratch:
-        copy, out = Path(scratch, "source"), Path(scratch, "out")
+        copy = Path(scratch, "source")
+        out = Path(scratch, "out")
         # Without git, pbr would leave out the files that are not modules, such as migrations.
         manifest = Entry(b"global-include *\n" + source.get("MANIFEST.in", Entry(b"")).content)
         for name, entry in {**source, "MANIFEST.in": manifest}.items():
-            (file := copy / name).parent.mkdir(parents=True, exist_ok=True)
+            file = copy / name
+            file.parent.mkdir(parents=True, exist_ok=True)
             if entry.is_link:
                 file.symlink_to(os.fsdecode(entry.content))
             else:
@@ -115,10 +131,11 @@ def _build(folder: Path, source: Entries) -> bytes:
         version = _version(folder, source)
         variables = children.environment(PBR_VERSION=version, SETUPTOOLS_SCM_PRETEND_VERSION=version)
         pip = ("-m", "pip", "wheel", "--no-deps", "--use-pep517", "--ignore-requires-python")
-        done = children.ask(["timeout", str(_BUILD_TIMEOUT), sys.executable, *pip, "-w", out, copy], env=variables)
-        if done.returncode:
-            bundles.store(log := f"build-{folder.name}.log", (done.stdout + done.stderr).encode())
+        build = children.ask(["timeout", str(_BUILD_TIMEOUT), sys.executable, *pip, "-w", out, copy], env=variables)
+        if build.returncode:
+            log = f"build-{folder.name}.log"
+            bundles.store(log, (build.stdout + build.stderr).encode())
             raise InputError(
-                f"pip could not build a wheel of it (exit code {done.returncode}); see {bundles.path(log)}"
+                f"pip could not build a wheel of it (exit code {build.returncode}); see {bundles.path(log)}"
             )
         return next(out.glob("*.whl")).read_bytes()

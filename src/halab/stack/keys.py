@@ -25,13 +25,13 @@ class KeysError(HalabError):
 
 def read_seed(path: Path) -> Secrets:
     """Raises OSError, and ValueError, KeyError or TypeError for a damaged file."""
-    found = json.loads(path.read_text())
-    return Secrets(bytes.fromhex(found["seed"]), datetime.fromisoformat(found["made"]), int(found.get("version", 1)))
+    stored = json.loads(path.read_text())
+    return Secrets(bytes.fromhex(stored["seed"]), datetime.fromisoformat(stored["made"]), int(stored.get("version", 1)))
 
 
 @dataclass(frozen=True)
 class Keys:
-    """The folder has mode 0700, the files 0600. `ephemeral` keys have no files."""
+    """A stack's secrets, and the private folder that has their files."""
 
     folder: Path
     secrets: Secrets
@@ -71,10 +71,12 @@ class Keys:
     @classmethod
     def of(cls, workspace: Workspace) -> Keys:
         """The keys of a stack that is up, with their files written. Raises RefusedError if there are none."""
-        if (found := cls.load(stack := workspace.stack, workspace.state)) is None:
+        stack = workspace.stack
+        keys = cls.load(stack, workspace.state)
+        if keys is None:
             raise RefusedError(f"{stack}: no keys, so it is not up; run ./halab up --stack {stack}")
-        found.write_files(workspace.topology)
-        return found
+        keys.write_files(workspace.topology)
+        return keys
 
     @classmethod
     def ephemeral(cls, stack: str, state: Path | None = None) -> Keys:
@@ -85,25 +87,29 @@ class Keys:
     @classmethod
     def create(cls, stack: str, state: Path | None = None) -> Keys:
         """The stack's keys, created if there are none. Concurrent callers get the same keys."""
-        found = cls.load(stack, state)
-        if found is not None:
-            return found
+        existing = cls.load(stack, state)
+        if existing is not None:
+            return existing
         keys = cls.ephemeral(stack, state)
         keys.folder.mkdir(parents=True, exist_ok=True)
         keys.folder.chmod(0o700)
         seed = {"version": keys.secrets.version, "seed": keys.secrets.seed.hex(), "made": keys.secrets.made.isoformat()}
         write_text(keys.folder / _SEED, json.dumps(seed), overwrite=False)
-        made = cls.load(stack, state)
-        assert made is not None, "the seed was there a moment ago"
-        return made
+        stored = cls.load(stack, state)
+        assert stored is not None, "the seed was there a moment ago"
+        return stored
 
     def write_files(self, topology: Topology) -> None:
-        """The files that ssh and TLS clients need, as they follow from the seed and the topology."""
+        """Write the SSH key, the known hosts and the CA certificate, where they are missing or differ."""
         known = (
             f"{node.name},{node.name}.{topology.domain},{node.ip} {self.secrets.ssh_public(node.name)}\n"
             for node in topology.nodes
         )
-        client, ca = self.secrets.ssh_private("client"), self.secrets.ca_pem
-        for path, text in {self.client: client, self.known_hosts: "".join(known), self.ca: ca}.items():
+        contents = {
+            self.client: self.secrets.ssh_private("client"),
+            self.known_hosts: "".join(known),
+            self.ca: self.secrets.ca_pem,
+        }
+        for path, text in contents.items():
             if not (path.exists() and path.read_text() == text and path.stat().st_mode & 0o777 == 0o600):
                 write_text(path, text)

@@ -24,9 +24,9 @@ def host() -> dict[str, Any]:
 
 
 def commit(project: Path) -> str:
-    """The last commit that changed more than the manual and the tests; "" outside a checkout and without git.
+    """The last commit that changed more than the manual and the tests; "" without git or a checkout.
 
-    So a campaign goes on in the same table after its figures so far were committed.
+    So results still count as being of the same version after the first of them were committed to the manual.
     """
     paths = (":/", ":!docs", ":!tests", ":!*.md")
     return children.git(project, "log", "-1", "--no-show-signature", "--format=%H", "--", *paths).stdout[:12]

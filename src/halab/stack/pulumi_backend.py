@@ -75,7 +75,11 @@ def folder_of(url: str) -> Path | None:
 
 @lru_cache(maxsize=64)
 def _is_manageable(file: Path, _modified: int) -> bool:
-    """A restore and a `down` replace the whole state, so Pulumi would forget any resource of the user's in it."""
+    """Whether halab can use this state: it is encrypted by a passphrase, and has nothing but the cloud.
+
+    A restore and a `down` replace the whole state, so Pulumi would forget any other resource in it. `_modified` only
+    renews the cached answer.
+    """
     try:
         deployment = json.loads(file.read_bytes())["checkpoint"].get("latest") or {}
         secrets_provider = (deployment.get("secrets_providers") or {}).get("type", "passphrase")

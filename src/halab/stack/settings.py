@@ -1,4 +1,4 @@
-"""What the environment sets for halab, each value with a rule; a line per mistake, as a stack file's are told."""
+"""Checks halab's environment variables. Each mistake gets a line, like those in a stack file."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from halab.backend.hypervisor.paths import HypervisorError, Paths
 from halab.components.variant.keys import DOMAIN_TYPES
 from halab.components.variant.problems import Problem, shown
 
-#: What a path may have in it: it goes into URIs, sockets' names and the configuration of libvirt's and fencing daemons.
+#: A path may have only these characters, because it goes into URIs, sockets' names and the daemons' configuration.
 _PATH = re.compile(r"[A-Za-z0-9/._@+~,=:-]+")
 _MIRROR = re.compile(r"(https?|file|copy)://?[A-Za-z0-9/._@+~,=:%\[\]-]+")
 _PATHS = ("HALAB_STATE", "HALAB_CACHE", "HALAB_PROJECT", "PULUMI_HOME", "PULUMI_CONFIG_PASSPHRASE_FILE")
@@ -23,21 +23,26 @@ _FORMS = {
 
 
 def paths(environ: Mapping[str, str]) -> dict[str, str]:
-    """The paths among the settings, absolute: what halab starts runs in other folders, and neither a unit file nor
-    quotes expand a ~. One of an unknown user's stays, to be refused."""
+    """The variables that hold paths, with their values made absolute.
+
+    The programs that halab starts run in other folders, and do not expand ~. A path in the home of an unknown user is
+    left out, so that `problems` reports it.
+    """
     expanded = {name: os.path.expanduser(environ[name]) for name in _PATHS if environ.get(name)}
     return {name: str(Path(path).absolute()) for name, path in expanded.items() if not path.startswith("~")}
 
 
 def problems(environ: Mapping[str, str]) -> list[str]:
-    """Every mistake among the settings: variable, value, rule, what would be right. Empty values are none."""
+    """A line for each variable whose value breaks a rule. An empty value counts as unset."""
     return [str(problem) for problem in _problems({key: value for key, value in environ.items() if value})]
 
 
 def _problems(given: Mapping[str, str]) -> Iterator[Problem]:
     for name in ("HALAB_STATE", "HALAB_CACHE"):
         if name in given:
-            rule = _folder(given[name]) or (_state(Path(given[name]).absolute()) if name == "HALAB_STATE" else "")
+            rule = _folder(given[name])
+            if not rule and name == "HALAB_STATE":
+                rule = _state(Path(given[name]).absolute())
             if rule:
                 yield Problem((name,), shown(given[name], 200), rule)
     project = given.get("HALAB_PROJECT")
@@ -58,20 +63,20 @@ def _folder(value: str) -> str:
     if _PATH.fullmatch(value) is None:
         return "a path of letters, digits and / . _ - + @ ~ , = : is needed"
     path = Path(value).absolute()
-    there = next(one for one in (path, *path.parents) if os.path.lexists(one))
-    if not there.is_dir():
+    existing = next(folder for folder in (path, *path.parents) if os.path.lexists(folder))
+    if not existing.is_dir():
         return (
-            f"a folder is needed; {there} is not a folder"
-            if there != path
+            f"a folder is needed; {existing} is not a folder"
+            if existing != path
             else "a folder is needed; this is not a folder"
         )
-    if not os.access(there, os.W_OK | os.X_OK, effective_ids=True):
-        return f"a folder that this user may write in is needed; {there} is not"
+    if not os.access(existing, os.W_OK | os.X_OK, effective_ids=True):
+        return f"a folder that this user may write in is needed; {existing} is not"
     return ""
 
 
 def _state(path: Path) -> str:
-    """Whether there is a stack name short enough for it."""
+    """Why this cannot be the state folder even for a stack with the shortest name, or ""."""
     try:
         Paths.of("a", path)
     except HypervisorError as error:
@@ -80,7 +85,7 @@ def _state(path: Path) -> str:
 
 
 def _passphrase(path: Path) -> str:
-    """Without reading it: a pipe can be read once."""
+    """What is wrong with the passphrase file, or "". It is not read, because it may be a pipe."""
     try:
         empty = path.is_file() and path.stat().st_size == 0
         if path.is_dir() or not path.exists() or not os.access(path, os.R_OK, effective_ids=True):

@@ -17,7 +17,7 @@ from halab.labels import key, label, stage
 
 @dataclass(frozen=True, slots=True)
 class StepTime:
-    """One finished operation; seconds since the run began."""
+    """A finished operation. `start` and `end` are seconds since the run began."""
 
     urn: str
     start: float
@@ -39,7 +39,7 @@ class StepTime:
 
 @dataclass(frozen=True, slots=True)
 class StageTime:
-    """`busy`: the sum of its steps; `start` to `end`: when its first began and its last ended; seconds."""
+    """A stage, from the `start` of its first step to the `end` of its last. `busy` is the sum of its steps' seconds."""
 
     name: str
     steps: int
@@ -62,12 +62,16 @@ class CpuTime:
 
 def spent(before: Mapping[str, float], after: Mapping[str, float]) -> float:
     """The increase of the nodes' CPU counters. A new counter, or one that a restart has reset, counts from zero."""
-    return sum(end - start if end >= (start := before.get(name, 0.0)) else end for name, end in after.items())
+    total = 0.0
+    for name, end in after.items():
+        start = before.get(name, 0.0)
+        total += end - start if end >= start else end
+    return total
 
 
 @dataclass(frozen=True)
 class RunTimes:
-    """A whole run. `after`: the dependencies of each URN. `cpu` is None if it could not be measured."""
+    """The times of a whole run. `after` maps each URN to its dependencies. `cpu` is None if it was not measured."""
 
     steps: tuple[StepTime, ...]
     cores: int
@@ -77,7 +81,9 @@ class RunTimes:
     @property
     def makespan(self) -> float:
         """From the start of the first step to the end of the last."""
-        return max((s.end for s in self.steps), default=0.0) - min((s.start for s in self.steps), default=0.0)
+        return max((step.end for step in self.steps), default=0.0) - min(
+            (step.start for step in self.steps), default=0.0
+        )
 
     @property
     def total(self) -> float:
@@ -86,7 +92,7 @@ class RunTimes:
 
     @cached_property
     def critical_path(self) -> tuple[StepTime, ...]:
-        """The chain of steps, each waiting for the one before, that took longest."""
+        """The chain of dependent steps that took the longest."""
         times = {step.urn: step for step in self.steps}
         graph = {urn: set(self.after.get(urn, ())) for urn in {*times, *self.after}}
         try:
@@ -116,26 +122,29 @@ class RunTimes:
 
     @property
     def efficiency(self) -> float:
-        """max(critical path, CPU seconds ÷ cores) ÷ makespan; the critical path alone where `cpu` is unknown.
+        """How close the run came to the shortest that is possible: max(critical path, CPU seconds ÷ cores) ÷ makespan.
 
-        A step that waits for a guest takes no core, so the sum of the steps' durations says nothing about the machine.
-        1: the longest chain, or the machine, was never idle.
+        It is 1 if the critical path or the processors were never idle. Without `cpu`, only the critical path counts.
         """
         return max(self.chained, self.busy or 0.0)
 
     @property
     def stages(self) -> tuple[StageTime, ...]:
-        """In the order in which they began."""
+        """The times of each stage, in the order in which the stages began."""
         groups: dict[str, list[StepTime]] = {}
         for step in self.steps:
             groups.setdefault(step.stage, []).append(step)
-        found = (
+        stage_times = (
             StageTime(
-                name, len(group), min(s.start for s in group), max(s.end for s in group), sum(s.seconds for s in group)
+                name,
+                len(group),
+                min(member.start for member in group),
+                max(member.end for member in group),
+                sum(member.seconds for member in group),
             )
             for name, group in groups.items()
         )
-        return tuple(sorted(found, key=lambda group: group.start))
+        return tuple(sorted(stage_times, key=lambda group: group.start))
 
     def as_json(self) -> dict[str, Any]:
         return {
@@ -163,14 +172,13 @@ class RunTimes:
 
 def whole(times: Mapping[str, Any], steps: Iterable[str]) -> bool:
     """Whether a run, in the format of RunTimes.as_json, ran all these steps without a failure."""
-    return all(step.get("ok") is True for step in times["steps"]) and {step["step"] for step in times["steps"]} >= {
-        *steps
-    }
+    all_succeeded = all(step.get("ok") is True for step in times["steps"])
+    return all_succeeded and set(steps) <= {step["step"] for step in times["steps"]}
 
 
 def dependencies(resources: Iterable[Mapping[str, Any]]) -> dict[str, frozenset[str]]:
     """The dependencies of each URN, from the `resources` of a Pulumi v3 checkpoint."""
-    found: dict[str, frozenset[str]] = {}
+    by_urn: dict[str, frozenset[str]] = {}
     for resource in resources:
         before = {*(resource.get("dependencies") or ())}
         for urns in (resource.get("propertyDependencies") or {}).values():
@@ -178,40 +186,46 @@ def dependencies(resources: Iterable[Mapping[str, Any]]) -> dict[str, frozenset[
         before.update(resource.get("replaceWith") or ())
         if resource.get("parent"):
             before.add(resource["parent"])
-        found[resource["urn"]] = frozenset(before - {resource["urn"]})
-    return found
+        by_urn[resource["urn"]] = frozenset(before - {resource["urn"]})
+    return by_urn
 
 
 @dataclass(frozen=True, slots=True)
 class History:
-    """What earlier runs on this host took. `seconds` by labels.key; `together`: the mean of parallel steps."""
+    """What earlier runs on this host took. `seconds` has each step's duration, by its `labels.key`.
+
+    `together` is the number of steps that ran at once, on average.
+    """
 
     seconds: Mapping[str, float] = field(default_factory=dict)
     together: float = 1.0
 
     @classmethod
     def read(cls, path: Path) -> History:
-        """Empty without a readable file."""
+        """Read the history from its file. It is empty if that is missing or damaged."""
         try:
-            found = json.loads(path.read_text())
-            return cls(dict(found["seconds"]), float(found["together"]))
+            stored = json.loads(path.read_text())
+            return cls(dict(stored["seconds"]), float(stored["together"]))
         except (OSError, ValueError, KeyError, TypeError):
             debug.handled()
             return cls()
 
     def learn(self, run: RunTimes) -> History:
-        """Updated with this run's durations. A run of a few steps does not change `together`."""
+        """Return the history with this run's durations. A run of only a few steps does not change `together`."""
         done = {key(step.urn): round(step.seconds, 2) for step in run.steps if step.ok}
         whole = len(done) >= len(self.seconds) / 2 and run.makespan > 0
         return History({**self.seconds, **done}, run.total / run.makespan if whole else self.together)
 
     def remaining(self, labels: Iterable[str], running: Mapping[str, float]) -> float | None:
-        """Seconds until the waiting steps (`labels`) and the `running` ones (label to seconds so far) end, if known."""
+        """Estimate the seconds until all steps have ended. None if over a fifth of them have never run before.
+
+        `labels` has the steps that are waiting. `running` maps the others to the seconds for which they have run.
+        """
         waiting = [self.seconds.get(name) for name in labels]
         begun = [(self.seconds.get(name), so_far) for name, so_far in running.items()]
-        known = [s for s in waiting if s is not None] + [s for s, _ in begun if s is not None]
+        known = [usual for usual in waiting if usual is not None] + [usual for usual, _ in begun if usual is not None]
         if len(known) < 0.8 * (len(waiting) + len(begun)):
             return None
-        left = [max(s - so_far, 0.0) for s, so_far in begun if s is not None]
-        total = sum(s for s in waiting if s is not None) + sum(left)
+        left = [max(usual - so_far, 0.0) for usual, so_far in begun if usual is not None]
+        total = sum(usual for usual in waiting if usual is not None) + sum(left)
         return max(total / max(self.together, 1.0), max(left, default=0.0))

@@ -1,4 +1,4 @@
-"""A stack file as a flat mapping, to tell two files apart whatever their layout and comments."""
+"""Reads a stack file as flat keys and values, so that two files can be compared whatever their layout and comments."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from halab.components.variant import CONFIG_KEY, document
 
 
 def read(file: Path) -> dict[str, object]:
-    """For example {"timers.token": 3000}. Empty if the file describes no stack."""
+    """The values by their dotted keys, such as {"timers.token": 3000}. Empty if the file describes no stack."""
     try:
         return dict(_flat(document.tree(file.read_bytes())["config"][CONFIG_KEY]))
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
@@ -30,6 +30,9 @@ def _flat(tree: Mapping[str, object], prefix: str = "") -> Iterator[tuple[str, o
 
 
 def digest(file: Path) -> str:
-    """It leaves out the timer profile, which `compare --profile` overrides and a result stores by itself."""
+    """A short hash of the file's values, or "" if it has none.
+
+    It leaves out the timer profile, which `compare --profile` overrides, and which a result stores separately.
+    """
     values = {key: value for key, value in read(file).items() if key != "timers.profile"}
     return hashlib.sha256(json.dumps(values, sort_keys=True, default=str).encode()).hexdigest()[:12] if values else ""

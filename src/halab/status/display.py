@@ -29,10 +29,12 @@ def _members(members: tuple[Member, ...]) -> Text:
 
 def screen(report: Report) -> RenderableType:
     placed = any(node.host for node in report.nodes)
-    nodes = table("node", *["host"] * placed, "health", "power", "cluster", "up")
+    host_column = ["host"] if placed else []
+    nodes = table("node", *host_column, "health", "power", "cluster", "up")
     for node in report.nodes:
         up = "" if node.up is None else duration(node.up)
-        nodes.add_row(node.name, *[node.host] * placed, _word(node.health, node.health), node.vm, node.cluster, up)
+        host = [node.host] if placed else []
+        nodes.add_row(node.name, *host, _word(node.health, node.health), node.vm, node.cluster, up)
     vips = table("VIP", "health", "address", "held by")
     for vip in report.vips:
         vips.add_row(vip.name, _word(vip.health, vip.health), vip.address, vip.owner)

@@ -85,9 +85,10 @@ def encoded(headers: Mapping[str, str]) -> list[tuple[bytes, bytes]]:
 @contextmanager
 def as_os_errors(*wrappers: type[Exception]) -> Iterator[None]:
     """Turns the failures of httpcore, and the exceptions of these types that wrap them, into OSErrors."""
+    failures: tuple[type[Exception], ...] = (*_FAILURES, *wrappers)
     try:
         yield
-    except (*_FAILURES, *wrappers) as error:
+    except failures as error:
         raise _os_error(error) from None
 
 

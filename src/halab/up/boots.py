@@ -1,4 +1,7 @@
-"""VMs that boot by turns, where the host's own processors emulate theirs."""
+"""Boots emulated VMs a few at a time.
+
+If fifteen of them boot at once on two cores, their units take minutes, and systemd gives up after seconds.
+"""
 
 from __future__ import annotations
 
@@ -15,33 +18,35 @@ from halab.embedded.engine.events import Event, Op, PropertyDiff, ResourceFinish
 from halab.errors import HalabError
 from halab.labels import name_of, type_of
 
-_MADE: frozenset[Op] = frozenset({"create", "create-replacement"})
+_CREATIONS: frozenset[Op] = frozenset({"create", "create-replacement"})
 
 
 def boot_order(plan: StepGraph, steps: Iterable[tuple[Op, str, PropertyDiff]]) -> list[str]:
-    """The nodes that a run will make and wait for, that one first which most steps wait for.
+    """The nodes that a run will create, beginning with the one that the most steps depend on.
 
-    `steps`: what the run's preview decided, as in `Summary.steps`.
+    `steps` are the operations that its preview has planned.
     """
-    waiting = Counter(name for step in plan.steps for name in plan.ancestors(step.name))
-    ready = {name for op, urn, _ in steps if op in _MADE and (name := name_of(urn)).startswith(BOOT)}
-    return [name.removeprefix(BOOT) for name in sorted(ready, key=lambda name: (-waiting[name], name))]
+    dependents = Counter(name for step in plan.steps for name in plan.ancestors(step.name))
+    created = {name_of(urn) for op, urn, _ in steps if op in _CREATIONS}
+    boot_steps = [name for name in created if name.startswith(BOOT)]
+    boot_steps.sort(key=lambda name: (-dependents[name], name))
+    return [name.removeprefix(BOOT) for name in boot_steps]
 
 
 class Boots(AbstractContextManager["Boots"]):
-    """Holds new VMs, from their first instructions on, while `at_once` others boot. At its end all run.
+    """Pauses each new VM while `at_once` others are booting, and resumes it when its turn in `order` comes.
 
-    Fifteen that boot at once on two cores need minutes for what systemd gives them seconds. `order`: nodes, first to
-    last. `feed` takes a run's events, from any thread.
+    It follows the run through the events that any thread gives to `feed`. At the end of the block all VMs run.
     """
 
     def __init__(self, power: Power, order: Sequence[str], at_once: int) -> None:
-        self._power, self._lock = power, threading.Lock()
+        self._power = power
+        self._lock = threading.Lock()
         self._waiting = list(order[at_once:])
         self._held: set[str] = set()
 
     def feed(self, event: Event) -> None:
-        if not isinstance(event, ResourceFinished) or event.op not in _MADE:
+        if not isinstance(event, ResourceFinished) or event.op not in _CREATIONS:
             return
         name = name_of(event.urn)
         with self._lock:
@@ -52,7 +57,7 @@ class Boots(AbstractContextManager["Boots"]):
                 if not event.ok:
                     self._booted(node)
                 elif node in self._waiting:
-                    # One that cannot be held boots beside the others.
+                    # A VM that cannot be paused boots beside the others.
                     with ignoring(HalabError):
                         self._power.pause(node)
                         self._held.add(node)
@@ -65,7 +70,7 @@ class Boots(AbstractContextManager["Boots"]):
 
     def _release(self, node: str) -> None:
         if node in self._held:
-            # One that is gone needs nothing; any other is still held at the end, and is tried again.
+            # If this fails, the VM stays in `_held`, and `__exit__` tries again.
             with ignoring(HalabError):
                 self._power.resume(node)
                 self._held.remove(node)

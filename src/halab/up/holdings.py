@@ -1,4 +1,7 @@
-"""Which data exists only on nodes whose disks are about to be deleted. The nodes are asked (holdings.sh)."""
+"""Finds the data that exists only on nodes whose disks are about to be deleted. holdings.sh lists it on each node.
+
+In this module, `going` has the names of those nodes.
+"""
 
 from __future__ import annotations
 
@@ -50,14 +53,19 @@ _NOUNS = {
     "folder": "files outside the shared storage in",
 }
 #: Seconds for a login and for an answer; rabbitmqctl alone takes an emulated node a minute.
-_LOGIN, _TIMEOUT = 60.0, 300.0
+_LOGIN = 60.0
+_TIMEOUT = 300.0
 #: Items of one kind that a refusal names.
 _SHOWN = 5
 
 
 @dataclass(frozen=True, slots=True)
 class Item:
-    """`version` tells two copies of the same name apart; for a queue it is the count of messages, then the members."""
+    """A piece of data on a node, such as a table. `check` is the part of the script that has listed it.
+
+    `version` tells two different copies of the same name apart. For a queue it has the number of messages, followed by
+    the names of its members.
+    """
 
     check: str
     kind: str
@@ -67,7 +75,7 @@ class Item:
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """`answered`: the checks that came to their end; `problem`: why the node said nothing."""
+    """What a node has listed, and which checks it has `answered` in full. `problem` is why it could not be asked."""
 
     items: frozenset[Item] = frozenset()
     answered: frozenset[str] = frozenset()
@@ -83,7 +91,7 @@ class Holdings:
 
 
 def require(workspace: Workspace, going: Collection[str], override: str, reporter: Reporter) -> None:
-    """Raises RefusedError if only the nodes `going` hold some data. `override`: the command that accepts the loss."""
+    """Raises RefusedError if some data would be lost. Its message offers the command `override`, which accepts that."""
     if lost := tell(workspace, going, reporter).lost:
         raise RefusedError(
             "\n".join(["up: nothing was changed:", *lost, f"to continue and lose that data: {override}"])
@@ -91,23 +99,25 @@ def require(workspace: Workspace, going: Collection[str], override: str, reporte
 
 
 def tell(workspace: Workspace, going: Collection[str], reporter: Reporter) -> Holdings:
-    """Asks the nodes, from inside their network, and prints which of them did not answer."""
+    """Ask the nodes which data would be lost, and print a warning for each node that does not answer."""
     topology = workspace.topology
     going = [node.name for node in topology.nodes if node.name in going]
     if not going:
         return Holdings()
-    found = connected(workspace, lambda connection: _ask(connection, going))
-    for line in found.unasked:
+    holdings = connected(workspace, lambda connection: _ask(connection, going))
+    for line in holdings.unasked:
         reporter.warn(line, "warning: ")
-    return found
+    return holdings
 
 
 async def _ask(connection: Connection, going: Collection[str]) -> Holdings:
-    topology, remote, vms = connection.topology, connection.remote, connection.power.states()
+    topology = connection.topology
+    remote = connection.remote
+    power_states = connection.power.states()
     asked = questions(topology, going)
 
     async def everyone() -> dict[str, Answer]:
-        answers = (_answer(remote, node, vms[node], checks) for node, checks in asked.items())
+        answers = (_answer(remote, node, power_states[node], checks) for node, checks in asked.items())
         return dict(zip(asked, await asyncio.gather(*answers), strict=True))
 
     answers = await everyone()
@@ -122,9 +132,9 @@ async def _ask(connection: Connection, going: Collection[str]) -> Holdings:
     return judge(topology, going, answers)
 
 
-async def _answer(remote: Remote, node: str, vm: str, checks: Iterable[str]) -> Answer:
-    if vm != "running":
-        return Answer(problem=f"it is {vm}")
+async def _answer(remote: Remote, node: str, power_state: str, checks: Iterable[str]) -> Answer:
+    if power_state != "running":
+        return Answer(problem=f"it is {power_state}")
     try:
         await remote.dial(node, timeout=_LOGIN)
         return parse((await remote.execute(node, script(checks), timeout=_TIMEOUT)).stdout)
@@ -138,7 +148,10 @@ def _checks(topology: Topology, name: str) -> frozenset[str]:
 
 
 def questions(topology: Topology, going: Collection[str]) -> dict[str, frozenset[str]]:
-    """The checks by node: all its own for a node that goes, and for the others those that could find a copy."""
+    """Map each node to the checks that it has to run.
+
+    A node that goes runs the checks of all its services. The others run only those that could find a copy of its data.
+    """
     compared = _COMPARED & {check for name in going for check in _checks(topology, name)}
     own = {node.name: _checks(topology, node.name) for node in topology.nodes}
     wanted = {name: checks if name in going else checks & compared for name, checks in own.items()}
@@ -155,19 +168,24 @@ def script(checks: Iterable[str]) -> str:
 
 
 def parse(output: str) -> Answer:
-    items = {Item(*fields) for line in output.split("\n") if len(fields := line.split("\t")) == 4}
+    rows = [line.split("\t") for line in output.split("\n")]
+    items = {Item(*fields) for fields in rows if len(fields) == 4}
     answered = frozenset(item.check for item in items if item.kind == "answered")
     return Answer(frozenset(item for item in items if item.kind in _NOUNS), answered)
 
 
 def judge(topology: Topology, going: Collection[str], answers: Mapping[str, Answer]) -> Holdings:
-    """Pure. `answers`: by node, to its `questions`."""
+    """Work out from the nodes' `answers` what would be lost, and what is unknown. Pure."""
     queues_known = any("rabbitmq" in answer.answered for answer in answers.values())
     lost: list[str] = []
     unasked: list[str] = []
-    for node in (node for node in going if node in answers):
+    for node in going:
+        if node not in answers:
+            continue
         answer = answers[node]
-        silent = _checks(topology, node) - answer.answered - ({"rabbitmq"} if queues_known else set())
+        silent = _checks(topology, node) - answer.answered
+        if queues_known:
+            silent -= {"rabbitmq"}  # Any member lists the queues of the whole cluster.
         if silent:
             why = answer.problem or "no answer from the service"
             unasked.append(
@@ -178,6 +196,7 @@ def judge(topology: Topology, going: Collection[str], answers: Mapping[str, Answ
 
 
 def _only_copies(node: str, going: Collection[str], answers: Mapping[str, Answer]) -> Iterator[Item]:
+    """Yields the items of the node that no staying node has, and the queues that cannot do without it."""
     staying = [answer for name, answer in answers.items() if name not in going]
     copies = {_identity(item) for answer in staying for item in answer.items}
     keys_compared = any("keystone" in answer.answered for answer in staying)
@@ -190,7 +209,10 @@ def _only_copies(node: str, going: Collection[str], answers: Mapping[str, Answer
 
 
 def _identity(item: Item) -> Item:
-    """A rotation renames a key."""
+    """What two nodes' items are compared by.
+
+    keystone's keys are compared without their names, which rotation changes.
+    """
     return replace(item, name="") if item.kind == "key" else item
 
 

@@ -1,6 +1,6 @@
 """Stops a node's services before the node is deleted, so that its peers need no timeout to notice.
 
-Pacemaker's own services are not among them: standby stops those.
+The services that Pacemaker runs are left out, because putting the node into standby stops those.
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ from halab.stack.workspace import Workspace
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: Seconds for a node: its database may have to write everything that it has in memory.
 _TIMEOUT = 600.0
-#: In the order in which they are stopped: the addresses go first; then the APIs, since a load balancer sends a request
-#: elsewhere at once where a connection is refused, but waits for a VM that is gone; then what votes.
+#: In the order in which they are stopped. keepalived gives up its VIPs first. The APIs follow, because a load balancer
+#: retries a refused connection at once, but waits for a VM that is gone. The members of quorums go last.
 _UNITS = {
     Service.KEEPALIVED: ("keepalived",),
     **{api.service: (api.unit,) for api in APIS},
@@ -40,7 +40,7 @@ _UNITS = {
 
 
 def units(topology: Topology, node: Node) -> tuple[str, ...]:
-    """The systemd units that the node stops; empty where Pacemaker sees to all."""
+    """The node's systemd units that halab has to stop, in that order."""
     return tuple(
         unit
         for service, units in _UNITS.items()
@@ -50,31 +50,33 @@ def units(topology: Topology, node: Node) -> tuple[str, ...]:
 
 
 def script(topology: Topology, node: Node) -> str:
-    """What `bash -s` is given on the node."""
+    """The bash script that stops those units on the node."""
     values = {"UNITS": " ".join(units(topology, node)), "PORT": str(galera.PORT)}
     return f"set -- leave\n{RECIPE.script('leave', values, ())}"
 
 
 def with_nodes(topology: Topology, names: tuple[str, ...]) -> Topology:
-    """The topology in which nodes that a smaller count took out are there again, as they were."""
+    """Return the topology with its roles enlarged until it has the nodes of these names, which were removed."""
     counts: dict[str, int] = {}
     for name in names:
         role, _, ordinal = name.rpartition("-")
         if ordinal.isdigit():
             counts[role] = max(counts.get(role, 0), int(ordinal))
-    roles = tuple(replace(one, count=max(one.count, counts.get(str(one.role), 0))) for one in topology.stack.roles)
+    roles = tuple(replace(spec, count=max(spec.count, counts.get(str(spec.role), 0))) for spec in topology.stack.roles)
     return derive(replace(topology.stack, roles=roles))
 
 
 def ahead(workspace: Workspace, touched: Change, reporter: Reporter) -> None:
-    """Stop the services of the nodes that will be removed or rebuilt, one node at a time, as far as they answer."""
+    """Stop the services of each node that will be removed or rebuilt, in turn. A silent node only gives a warning."""
     topology = with_nodes(workspace.topology, touched.removed)
     known = {node.name: node for node in topology.nodes}
-    for node in (known[name] for name in (*touched.removed, *touched.rebuilt) if name in known):
+    for name in (*touched.removed, *touched.rebuilt):
+        node = known.get(name)
+        if node is None or not units(topology, node):
+            continue
         try:
-            if units(topology, node):
-                with Connection(replace(workspace, topology=topology)) as connection:
-                    request = connection.remote.run(node.name, script(topology, node), timeout=_TIMEOUT)
-                    reporter.say(connection.wait(request).strip())
+            with Connection(replace(workspace, topology=topology)) as connection:
+                request = connection.remote.run(node.name, script(topology, node), timeout=_TIMEOUT)
+                reporter.say(connection.wait(request).strip())
         except HalabError as error:
             reporter.warn(f"{node.name} is removed without stopping its services: {error}")

@@ -1,4 +1,4 @@
-"""How an `up` changes the user's own changes: the difference in each generated file, and the keys of other files."""
+"""For `preview`: what the user's edited settings, code and files will change on the nodes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ from halab.up.views.diff import Steps
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """`subject` is a path or a key. `lines` are those of the first of `nodes`; the others differ in addresses only."""
+    """The diff of one generated file or one key of the stack file, on the nodes of one role.
+
+    `lines` is the diff on the first of `nodes`. On the others it differs only in addresses.
+    """
 
     subject: str
     nodes: tuple[str, ...]
@@ -26,30 +29,45 @@ class Difference:
 
 
 def differences(plan: StepGraph, planned: Steps) -> list[Difference]:
-    found: dict[tuple[str, str], Difference] = {}
-    changes = {name_of(urn): diff.get("stdin") for op, urn, diff in planned if op == "create" or "stdin" in diff}
+    """The differences that the `planned` operations cause, with the nodes of a role taken together."""
+    script_changes = {name_of(urn): diff.get("stdin") for op, urn, diff in planned if op == "create" or "stdin" in diff}
+    by_subject_and_role: dict[tuple[str, str], Difference] = {}
     for step in plan.steps:
-        if step.recipe is RECIPE and step.action == "prepare" and step.name in changes:
-            old = str(change.old) if (change := changes[step.name]) else ""
-            placed = (file for other in plan.steps if other.node == step.node for file in other.files)
-            files = {file.path: file.content for file in as_read(placed)}
-            for subject, lines in _of_node(files, wanted_in(old), wanted_in(step.script())):
-                key = (subject, role_of(step.node))
-                first = found.get(key, Difference(subject, (), lines))
-                found[key] = Difference(subject, (*first.nodes, step.node), first.lines)
-    return list(found.values())
+        if step.recipe is not RECIPE or step.action != "prepare" or step.name not in script_changes:
+            continue
+        change = script_changes[step.name]
+        old = wanted_in(str(change.old) if change else "")
+        new = wanted_in(step.script())
+        for subject, lines in _of_node(_generated_files(plan, step.node), old, new):
+            key = (subject, role_of(step.node))
+            known = by_subject_and_role.get(key, Difference(subject, (), lines))
+            by_subject_and_role[key] = Difference(subject, (*known.nodes, step.node), known.lines)
+    return list(by_subject_and_role.values())
+
+
+def _generated_files(plan: StepGraph, node: str) -> dict[str, str]:
+    """The content of each file that halab writes on the node, without the user's settings."""
+    files = [file for step in plan.steps if step.node == node for file in step.files]
+    return {file.path: file.content for file in as_read(files)}
 
 
 def _of_node(files: dict[str, str], old: dict[str, Any], new: dict[str, Any]) -> Iterator[tuple[str, tuple[str, ...]]]:
+    """Yields each path or key that differs between the `old` and the `new` changes of a node, with its diff."""
     for path, entry in {**old["settings"], **new["settings"]}.items():
-        if path in files:
-            before, after = (
-                merge(entry["syntax"], files[path], side["settings"].get(path, {}).get("options", ())).splitlines()
-                for side in (old, new)
-            )
-            if lines := tuple(difflib.unified_diff(before, after, lineterm="", n=1))[2:]:
-                yield path, lines
+        if path not in files:
+            continue
+        before = _with_settings(old, path, files[path], entry["syntax"])
+        after = _with_settings(new, path, files[path], entry["syntax"])
+        lines = tuple(difflib.unified_diff(before, after, lineterm="", n=1))
+        if lines:
+            yield path, lines[2:]  # The first two lines would name the files.
     for key in sorted({*old["bundles"], *new["bundles"]}):
-        was, becomes = (side["bundles"].get(key, "(none)")[:12] for side in (old, new))
-        if was != becomes:
-            yield key, (f"{was} → {becomes}",)
+        old_digest = old["bundles"].get(key, "(none)")[:12]
+        new_digest = new["bundles"].get(key, "(none)")[:12]
+        if old_digest != new_digest:
+            yield key, (f"{old_digest} → {new_digest}",)
+
+
+def _with_settings(changes: dict[str, Any], path: str, content: str, syntax: str) -> list[str]:
+    options = changes["settings"].get(path, {}).get("options", ())
+    return merge(syntax, content, options).splitlines()

@@ -1,4 +1,4 @@
-"""What a stack is, and what `up` would change."""
+"""halab preview: shows a stack's nodes and steps, and what `up` would change."""
 
 from __future__ import annotations
 
@@ -31,7 +31,8 @@ from halab.up.views import diff
 
 def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> bool:
     """Print the preview. Returns whether the program succeeded."""
-    reporter = Reporter(console := text.console(error=as_json))
+    console = text.console(error=as_json)
+    reporter = Reporter(console)
     if not model_only:
         kind = hypervisors.expected_kind(workspace)
         workspace = workspace.timed(kind).sized(kind)
@@ -44,8 +45,8 @@ def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> bool:
     for line in warnings:
         reporter.warn(line, "warning: ")
     if as_json:
-        told = {"warnings": warnings, "resets": undone.edits, "refusals": undone.refusals}
-        print(json.dumps({**document(workspace, summary), **told}, indent=1))
+        remarks = {"warnings": warnings, "resets": undone.edits, "refusals": undone.refusals}
+        print(json.dumps({**document(workspace, summary), **remarks}, indent=1))
     elif summary is not None:
         show_changes(workspace, summary, console)
         resets.show(undone, reporter)
@@ -55,7 +56,7 @@ def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> bool:
 
 
 def obstacles(workspace: Workspace) -> list[str]:
-    """What would stand against an up on this host now, a line each; no lab host is asked."""
+    """A line for each reason why `up` would refuse this stack now. Other hosts are not asked."""
     try:
         moves.require(workspace)
         backend = hypervisors.expected(workspace)
@@ -76,7 +77,10 @@ def _show_model(workspace: Workspace, console: Console) -> None:
 def changes(
     workspace: Workspace, reporter: Reporter, target: Sequence[str] = (), replace: Sequence[str] = ()
 ) -> Summary:
-    """The embedded engine's preview against the stack's state, which both engines keep in the same place."""
+    """Run the program as a preview, and return the operations that it plans.
+
+    The embedded engine does this for every stack, since both engines keep the state in the same place.
+    """
     backend = hypervisors.recorded(workspace)
     runner = Embedded(workspace, backend.uri, engines.environment(backend), keep=False)
 
@@ -96,20 +100,26 @@ def show_changes(workspace: Workspace, summary: Summary, console: Console) -> No
     else:
         for line in lines:
             console.print(line)
-    for found in own_diff.differences(workspace.plan, summary.steps):
-        console.print(Text(f"{found.subject} on {', '.join(found.nodes)}:"), *map(diff.coloured, found.lines), sep="\n")
+    for difference in own_diff.differences(workspace.plan, summary.steps):
+        console.print(
+            Text(f"{difference.subject} on {', '.join(difference.nodes)}:"),
+            *map(diff.coloured, difference.lines),
+            sep="\n",
+        )
     for failure in summary.failures:
         head = label(failure.urn) if failure.urn else "the program"
         console.print(Text.assemble((f"failed: {head}", "bold red"), f": {failure.error.strip()}"))
-    told = ", ".join(f"{counts.get(op, 0)} to {op}" for op in ("create", "update", "replace", "delete"))
-    console.print(f"{told}, {counts.get('same', 0)} unchanged")
+    totals = ", ".join(f"{counts.get(op, 0)} to {op}" for op in ("create", "update", "replace", "delete"))
+    console.print(f"{totals}, {counts.get('same', 0)} unchanged")
     change = impact.change(summary.steps)
     if touched := impact.words(workspace.topology, change):
         console.print("this affects:")
         console.print("\n".join(f"  {line}" for line in touched))
     if problems := _losses(workspace, change):
-        each = impact.one_by_one(workspace.topology, change) or ("fewer nodes at a time" if change.removed else "")
-        way = f"{each} instead, or --at-once" if each else "--at-once accepts the loss"
+        alternative = impact.one_by_one(workspace.topology, change)
+        if not alternative and change.removed:
+            alternative = "fewer nodes at a time"
+        way = f"{alternative} instead, or --at-once" if alternative else "--at-once accepts the loss"
         console.print(Text.assemble(("up refuses to do that at once: ", "yellow"), way))
         console.print("\n".join(f"  {line}" for line in problems))
 
@@ -119,8 +129,9 @@ def _losses(workspace: Workspace, change: impact.Change) -> list[str]:
 
 
 def document(workspace: Workspace, summary: Summary | None) -> dict[str, Any]:
-    """What `preview --json` says."""
-    topology, plan = workspace.topology, workspace.plan
+    """The output of `preview --json`."""
+    topology = workspace.topology
+    plan = workspace.plan
     document: dict[str, Any] = {
         "stack": workspace.stack,
         "variant": str(topology.stack.variant),
@@ -158,8 +169,8 @@ def document(workspace: Workspace, summary: Summary | None) -> dict[str, Any]:
             if op != "same"
         ]
         change = impact.change(summary.steps)
-        document["own_changes"] = [asdict(found) for found in own_diff.differences(plan, summary.steps)]
+        document["own_changes"] = [asdict(difference) for difference in own_diff.differences(plan, summary.steps)]
         document["touches"] = impact.words(topology, change)
         document["too_many_at_once"] = _losses(workspace, change)
-        document["failures"] = [{"urn": f.urn, "error": f.error} for f in summary.failures]
+        document["failures"] = [{"urn": failure.urn, "error": failure.error} for failure in summary.failures]
     return document

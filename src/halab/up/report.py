@@ -29,7 +29,7 @@ from halab.status import Report
 from halab.up.views.times import times
 from halab.verify import Finding
 
-#: Bytes: with less, a failed up is told of it.
+#: A failed `up` mentions the disk if fewer bytes than this are free.
 _SCARCE = 256 << 20
 
 
@@ -64,19 +64,21 @@ class Parts:
 
 @dataclass(frozen=True, slots=True)
 class Accepted:
-    """`checks`: what the verification found. `proof`: the seconds of each node's fencing. `kept`: the golden snapshot
-    that was saved. `health`: the last status, if one was taken.
-    """
+    """The result of the checks that follow a build."""
 
     ok: bool
+    #: What the verification has found.
     checks: tuple[Finding, ...] = ()
+    #: The seconds that the test fencing of each node took.
     proof: Mapping[str, float] = field(default_factory=dict)
+    #: The golden snapshot, if one was saved.
     kept: Snapshot | None = None
+    #: The last status, if one was taken.
     health: Report | None = None
 
     @property
     def verdict(self) -> str:
-        """For the last line of an up that succeeded."""
+        """The words after the stack's name in the last lines of a successful `up`."""
         if self.health:
             return "is up" if self.health.healthy else "is up, but degraded,"
         return "is up" if self.checks else "is built, but not verified,"
@@ -84,23 +86,26 @@ class Accepted:
 
 @dataclass(frozen=True, slots=True)
 class UpResult:
-    """`parts`: the seconds of each phase. `restored`: the golden snapshot that was used instead of a build.
-
-    `outputs`: the stack's, without secrets. The last three list manual edits on the nodes.
-    """
+    """The result of an `up` or a `replace`."""
 
     stack: str
     ok: bool
     verdict: str
     seconds: float
+    #: The seconds of each phase.
     parts: Mapping[str, float]
     engine: str
     built: Built
     accepted: Accepted
+    #: The golden snapshot, if that was restored instead of a build.
     restored: Snapshot | None = None
+    #: The stack's outputs, without secrets.
     outputs: Mapping[str, Any] = field(default_factory=dict)
+    #: The manual edits that the repeated steps have undone.
     resets: tuple[str, ...] = ()
+    #: The drift that `repair` has undone.
     repaired: tuple[Mapping[str, str], ...] = ()
+    #: The drift that remains after `repair`.
     not_repaired: tuple[Mapping[str, str], ...] = ()
 
     @property
@@ -109,7 +114,7 @@ class UpResult:
         return self.built.times is not None
 
     def require(self) -> UpResult:
-        """Raises unless it is `ok`."""
+        """Return this result if it is `ok`. Otherwise raise UpError, or UpInterrupt after Ctrl-C."""
         if not self.ok:
             raise (UpInterrupt if self.built.summary.cancelled else UpError)(self)
         return self
@@ -127,11 +132,13 @@ class UpError(HalabError):
     """An `up` or a `replace` ran and did not end with a working cloud."""
 
     def __init__(self, result: UpResult) -> None:
-        self.result, found, log = result, result.accepted, result.built.log
+        self.result = result
+        accepted = result.accepted
+        log = result.built.log
         causes = [
             *(f"{_name(failure)}: {readable(failure.error).strip()}" for failure in result.built.summary.failures),
-            *(f"{finding.check}: {finding.evidence}" for finding in found.checks if not finding.ok),
-            *(found.health.troubles if found.health else ()),
+            *(f"{finding.check}: {finding.evidence}" for finding in accepted.checks if not finding.ok),
+            *(accepted.health.troubles if accepted.health else ()),
         ]
         super().__init__("\n".join([f"{result.stack} {result.verdict}{f'; log: {log}' if log else ''}", *causes[:6]]))
 
@@ -142,7 +149,8 @@ def _name(failure: Failure) -> str:
 
 def tell(workspace: Workspace, built: Built, reporter: Reporter) -> None:
     """Report the failures, their logs and how to continue; or that there was nothing to do."""
-    summary, stack = built.summary, workspace.stack
+    summary = built.summary
+    stack = workspace.stack
     if built.times is None and summary.ok:
         reporter.say(f"nothing to do: {text.counted(len(summary.steps), 'resource')} unchanged")
     for failure in summary.failures:
@@ -177,9 +185,9 @@ def show(result: UpResult, console: Console, *, advice: bool = True) -> None:
         console.print(f"  next: ./halab status · ./halab fault list · ./halab down   (--stack {result.stack})")
 
 
-def note_times(workspace: Workspace, found: RunTimes, accelerator: str, parts: Parts, *, ok: bool) -> None:
-    """Record the times of this up; those of a complete and successful one also for `compare`."""
-    noted = {**found.as_json(), "parts": _rounded(parts.seconds)}
+def note_times(workspace: Workspace, run_times: RunTimes, accelerator: str, parts: Parts, *, ok: bool) -> None:
+    """Store the times of this `up` for `graph`. If it has built a whole cloud, store them for `compare` too."""
+    noted = {**run_times.as_json(), "parts": _rounded(parts.seconds)}
     write_json(workspace.times, noted)
     if ok and whole(noted, workspace.plan.by_name):
         began = datetime.now(UTC) - timedelta(seconds=parts.total)
@@ -193,24 +201,25 @@ def _rounded(seconds: Mapping[str, float]) -> dict[str, float]:
 
 def document(result: UpResult) -> dict[str, Any]:
     """The output of `up --json`."""
-    built, found = result.built, result.accepted
+    built = result.built
+    accepted = result.accepted
     return {
         "stack": result.stack,
         "ok": result.ok,
-        "health": found.health and found.health.health,
+        "health": accepted.health and accepted.health.health,
         "seconds": round(result.seconds, 1),
         "parts": _rounded(result.parts),
         "engine": result.engine,
         "changed": result.changed,
         "counts": dict(built.summary.counts),
         "failures": [{"resource": key(f.urn), "error": f.error} for f in built.summary.failures],
-        "fence_proof": dict(found.proof),
-        "checks": [{"check": f.check, "ok": f.ok, "evidence": f.evidence} for f in found.checks],
+        "fence_proof": dict(accepted.proof),
+        "checks": [{"check": f.check, "ok": f.ok, "evidence": f.evidence} for f in accepted.checks],
         "times": built.times.as_json() if built.times else None,
         "log": str(built.log) if built.log else None,
         "outputs": result.outputs,
         "resets": result.resets,
         "repaired": result.repaired,
         "not_repaired": result.not_repaired,
-        "golden": {"from": result.restored and result.restored.name, "kept": found.kept and found.kept.name},
+        "golden": {"from": result.restored and result.restored.name, "kept": accepted.kept and accepted.kept.name},
     }

@@ -1,4 +1,4 @@
-"""The edits by hand that the steps of an `up` would undo, read from the running cloud before anything is changed."""
+"""Finds the manual edits that an `up` would undo. It reads them from the running cloud, and changes nothing."""
 
 from __future__ import annotations
 
@@ -28,7 +28,8 @@ from halab.stack.workspace import Workspace
 from halab.status.drift.command import end_maintenance
 
 #: Seconds for a login, and for the answer.
-_LOGIN, _ANSWER = 20.0, 60.0
+_LOGIN = 20.0
+_ANSWER = 60.0
 _BETWEEN = "== former\n"
 _QUERY = f"cibadmin --query --scope configuration || exit\necho {_BETWEEN}cat {pacemaker.FORMER_FILE} || true\n"
 _CATALOG = f"mysql -N -B --raw --default-character-set=utf8mb4 -e {shlex.quote(keystone_catalog.QUERY)} keystone\n"
@@ -36,7 +37,7 @@ _CATALOG = f"mysql -N -B --raw --default-character-set=utf8mb4 -e {shlex.quote(k
 
 @dataclass(frozen=True, slots=True)
 class Resets:
-    """A line each. `edits`: what would be undone; `refusals`: why `up` must not run; `unknown`: what did not answer."""
+    """Lines for the user: the `edits` that `up` would undo, its `refusals` to run, and what is `unknown`."""
 
     edits: tuple[str, ...] = ()
     refusals: tuple[str, ...] = ()
@@ -47,18 +48,21 @@ class Resets:
 
 
 def foresee(workspace: Workspace, planned: Summary) -> Resets:
-    """For the steps that `planned` runs again."""
+    """Find the edits in the CIBs and in keystone's catalog that the steps of the `planned` run would undo."""
     topology = workspace.topology
-    again = {name_of(urn) for op, urn, _ in planned.steps if op in ("update", "replace")}
+    repeated_steps = {name_of(urn) for op, urn, _ in planned.steps if op in ("update", "replace")}
     clusters = [
-        cluster for cluster in topology.clusters if on(pacemaker.RECIPE, "push", cluster.members[0].name) in again
+        cluster
+        for cluster in topology.clusters
+        if on(pacemaker.RECIPE, "push", cluster.members[0].name) in repeated_steps
     ]
-    if not clusters and not writes_catalog(again):
+    if not clusters and not writes_catalog(repeated_steps):
         return Resets()
 
     async def ask(connection: Connection) -> Resets:
         sources = [_cluster(topology, connection.remote, cluster) for cluster in clusters]
-        sources += [of_catalog(topology, connection.remote)] if writes_catalog(again) else []
+        if writes_catalog(repeated_steps):
+            sources.append(of_catalog(topology, connection.remote))
         return sum(await asyncio.gather(*sources), Resets())
 
     try:
@@ -67,21 +71,23 @@ def foresee(workspace: Workspace, planned: Summary) -> Resets:
         return Resets(unknown=(f"the edits by hand that up resets are unknown: {error}",))
 
 
-def show(found: Resets, reporter: Reporter) -> None:
-    if found.edits:
-        reporter.warn("".join(f"\n  {line}" for line in found.edits), "up resets:")
+def show(resets: Resets, reporter: Reporter) -> None:
+    if resets.edits:
+        reporter.warn("".join(f"\n  {line}" for line in resets.edits), "up resets:")
 
 
 def writes_catalog(steps: Iterable[str]) -> bool:
+    """Whether one of the steps with these names writes keystone's catalog."""
     return any(name.startswith(f"{keystone.RECIPE.name}.bootstrap@") for name in steps)
 
 
 async def of_catalog(topology: Topology, remote: Remote) -> Resets:
-    """The entries of keystone's catalog that would be reset or removed."""
-    if (rows := await _first_answer(remote, topology.running(Service.GALERA), _CATALOG)) is None:
+    """Find the entries of keystone's catalog that `up` would reset or remove."""
+    rows = await _first_answer(remote, topology.running(Service.GALERA), _CATALOG)
+    if rows is None:
         return Resets(unknown=("no database member answered, so the catalog's entries that up resets are unknown",))
-    found = keystone_catalog.changes(json.loads(keystone.catalog(topology)), *keystone_catalog.parse(rows))
-    return Resets(tuple(f"keystone's catalog: {line}" for line in keystone_catalog.losses(found)))
+    changes = keystone_catalog.changes(json.loads(keystone.catalog(topology)), *keystone_catalog.parse(rows))
+    return Resets(tuple(f"keystone's catalog: {line}" for line in keystone_catalog.losses(changes)))
 
 
 async def _first_answer(remote: Remote, nodes: Iterable[Node], script: str) -> str | None:
@@ -101,7 +107,10 @@ async def _cluster(topology: Topology, remote: Remote, cluster: Cluster) -> Rese
 
 
 def of_cib(topology: Topology, cluster: Cluster, configuration: str, former: str) -> Resets:
-    """What a push does to the live `configuration`. `former`: the document that an older release pushed, or ""."""
+    """Find the edits that pushing halab's CIB would undo in the cluster's live `configuration`.
+
+    `former` is the copy of the last push that older releases kept in a file, or "".
+    """
     live = ET.fromstring(configuration)
     refusals = tuple(
         f"{node or f'cluster {cluster.name}'} is in maintenance mode; to end it: "

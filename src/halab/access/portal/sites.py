@@ -19,7 +19,10 @@ _ORIGIN = re.compile(rb"https://([\w.-]+)(?::(\d{1,5}))?")
 
 @dataclass(frozen=True, slots=True)
 class Site:
-    """`host` and `address` are its VIP's. `gateways` are the outer addresses by which the cloud may also link to it."""
+    """An HTTPS service of the cloud, with the host name and the address of its VIP.
+
+    `gateways` has the outer addresses, which the cloud may also use in its links to this service.
+    """
 
     name: str
     host: str
@@ -36,17 +39,20 @@ class Site:
 
 
 def sites(topology: Topology) -> tuple[Site, ...]:
-    """Horizon comes first."""
+    """The services that the portal offers, beginning with Horizon."""
     gateways = tuple(str(node.nics[1].ip) for node in topology.running(Service.GATEWAY))
-    return tuple(
-        Site(one.proxy, topology.endpoint_host(one.service), str(topology.vip(one.service).ip), one.port, gateways)
-        for one in sorted(haproxy.listeners(topology), key=lambda one: one.service is not Service.HORIZON)
-        if one.mode == "http" and one.tls and not one.inside
-    )
+    listeners = sorted(haproxy.listeners(topology), key=lambda listener: listener.service is not Service.HORIZON)
+    offered = []
+    for listener in listeners:
+        if listener.mode == "http" and listener.tls and not listener.inside:
+            host = topology.endpoint_host(listener.service)
+            address = str(topology.vip(listener.service).ip)
+            offered.append(Site(listener.proxy, host, address, listener.port, gateways))
+    return tuple(offered)
 
 
 def localized(text: bytes, known: Iterable[Site], port: int) -> bytes:
-    """The text with every link to one of the sites leading to the local port."""
+    """Rewrite each link to one of the `known` sites, so that it leads to the portal's local `port`."""
     local = {
         (host.encode(), site.port): site.local(port).encode()
         for site in known

@@ -1,6 +1,7 @@
-"""Attaches a stack's machines to its networks, and detaches them.
+"""Sets up a stack's tunnels and fence daemon on each of its lab hosts, and removes them.
 
-The program's last attachment of each machine is stored among the keys, so that `up` can repeat it after a reboot.
+An `Attachment` has these settings for one host. Each is stored among the stack's keys, so that `up` can apply it again
+after the host has rebooted.
 """
 
 from __future__ import annotations
@@ -22,12 +23,12 @@ from halab.host.files import write_text
 
 
 def parse(text: str, source: object) -> Attachment:
-    """Raises HalabError for anything but the program's JSON."""
+    """Read the JSON that the Pulumi program writes. Raises HalabError, which names `source`, for anything else."""
     try:
-        found = json.loads(text)
-        if found["version"] > VERSION:
-            raise NewerError(source, found["version"], VERSION)
-        return Attachment(**found)
+        document = json.loads(text)
+        if document["version"] > VERSION:
+            raise NewerError(source, document["version"], VERSION)
+        return Attachment(**document)
     except (ValueError, KeyError, TypeError) as error:
         raise HalabError(f"{source}: not the attachment of a host ({type(error).__name__})") from None
 
@@ -41,7 +42,10 @@ def stored(paths: Paths) -> list[Attachment]:
 
 
 def resolved(attachment: Attachment) -> Attachment:
-    """With the two addresses that the host of a remote `hypervisor.uri` sees for an SSH connection."""
+    """Replace the placeholders for this machine's and the remote host's addresses by those of an SSH connection.
+
+    Only a stack with a remote `hypervisor.uri` has them, since its file names no addresses.
+    """
     if attachment.address not in (CLIENT, SERVER):
         return attachment
     words = shell.command(attachment.via, 'echo "$SSH_CONNECTION"').split()
@@ -53,7 +57,7 @@ def resolved(attachment: Attachment) -> Attachment:
 
 
 def run(attachment: Attachment, action: str, **variables: object) -> str:
-    """An action of host.sh on the attachment's machine. Raises HalabError, which names the host."""
+    """Run a function of host.sh on the attachment's host, and return its output. Raises HalabError."""
     common = {
         "CLOUD": attachment.cloud,
         "BRIDGES": " ".join(f"{bridge}={address}" for bridge, address in attachment.bridges.items()),
@@ -67,9 +71,13 @@ def run(attachment: Attachment, action: str, **variables: object) -> str:
 
 
 def attach(paths: Paths, attachment: Attachment) -> None:
-    """Changes only what differs, and ends a cut."""
+    """Store the attachment, and apply it on its host.
+
+    That changes only what differs, and also undoes an injected cut.
+    """
     write_text(_file(paths, attachment.host), attachment.json())
-    given, folder = resolved(attachment), Path("/run/halab", attachment.cloud)
+    given = resolved(attachment)
+    folder = Path("/run/halab", attachment.cloud)
     groups = tuple(FenceGroup(*group) for group in given.groups)
     fence = FenceConfig(next(iter(given.bridges)), b"", groups, given.fence_port)
     run(
@@ -86,14 +94,14 @@ def attach(paths: Paths, attachment: Attachment) -> None:
 
 
 def detach(paths: Paths, attachment: Attachment) -> list[str]:
-    """Returns what is left, a line each."""
+    """Remove the tunnels and the fence daemon from the host. Returns a line for each thing that is left."""
     left = run(attachment, "detach").splitlines()
     _file(paths, attachment.host).unlink(missing_ok=True)
     return left
 
 
 def resume(paths: Paths) -> None:
-    """Repeat the stored attachments. One whose bridge is gone waits for the program, which makes both again."""
+    """Apply the stored attachments again. A host whose bridge is gone is skipped: the program will recreate both."""
 
     def repeat(attachment: Attachment) -> None:
         with ignoring(shell.NoBridgeError):
@@ -103,7 +111,10 @@ def resume(paths: Paths) -> None:
 
 
 def stop_fencing(attachments: Iterable[Attachment]) -> None:
-    """Before nodes go, so that no cluster powers their hosts off. A host that does not answer is skipped."""
+    """Stop the hosts' fence daemons and their relays to the BMCs. A host that does not answer is skipped.
+
+    Call it before nodes are deleted, or their cluster might power their hosts off.
+    """
 
     def stop(attachment: Attachment) -> None:
         with ignoring(shell.UnreachableError):
@@ -115,8 +126,8 @@ def stop_fencing(attachments: Iterable[Attachment]) -> None:
 def largest_packets(attachment: Attachment, addresses: dict[str, str], size: int) -> dict[str, int]:
     """For each name, the largest packet of up to `size` bytes that its address answers; 0 if it answers none."""
     lines = run(attachment, "paths", PEERS=" ".join(addresses.values()), SIZE=size).split()
-    found = dict(line.split("=") for line in lines)
-    return {name: int(found[address]) for name, address in addresses.items()}
+    sizes = dict(line.split("=") for line in lines)
+    return {name: int(sizes[address]) for name, address in addresses.items()}
 
 
 def require_tunnels(paths: Paths) -> None:
@@ -132,8 +143,10 @@ def require_tunnels(paths: Paths) -> None:
         ]
 
     # A host that was removed from the stack is detached only after this test.
-    every = stored(paths)
-    wanted = {name for one in every if not is_remote(one.uri) for name in (one.host, *one.peers)}
-    attached = [one for one in every if one.host in wanted]
-    if found := [line for lines in shell.each(problems, attached) for line in lines]:
-        raise HalabError("\n".join([*found, f"then run ./halab up --stack {paths.stack} again"]))
+    attachments = stored(paths)
+    wanted = {
+        name for candidate in attachments if not is_remote(candidate.uri) for name in (candidate.host, *candidate.peers)
+    }
+    attached = [candidate for candidate in attachments if candidate.host in wanted]
+    if failures := [line for lines in shell.each(problems, attached) for line in lines]:
+        raise HalabError("\n".join([*failures, f"then run ./halab up --stack {paths.stack} again"]))

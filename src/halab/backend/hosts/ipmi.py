@@ -1,4 +1,4 @@
-"""A lab host's power, through its BMC."""
+"""Reads and sets a lab host's power through its BMC."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _TIMEOUT = 60.0
 
 
 def power(bmc: Bmc, action: str) -> str:
-    """`action`: status or on. Returns the last word of the answer, such as "off". Raises HalabError."""
+    """Run `ipmitool chassis power ACTION`, and return the last word of its answer, such as "off". Raises HalabError."""
     try:
         password = read_password(bmc)
     except ValueError as error:
@@ -24,9 +24,9 @@ def power(bmc: Bmc, action: str) -> str:
         print(password, file=file, flush=True)
         words = ["ipmitool", *login, "-f", f"/proc/self/fd/{file.fileno()}", "chassis", "power", action]
         try:
-            done = children.ask(words, pass_fds=[file.fileno()], timeout=_TIMEOUT)
+            reply = children.ask(words, pass_fds=[file.fileno()], timeout=_TIMEOUT)
         except subprocess.TimeoutExpired:
             raise HalabError(f"no answer within {_TIMEOUT:.0f} s") from None
-    if done.returncode or not done.stdout.strip():
-        raise HalabError((done.stderr.strip() or "no answer").splitlines()[-1])
-    return done.stdout.split()[-1]
+    if reply.returncode or not reply.stdout.strip():
+        raise HalabError((reply.stderr.strip() or "no answer").splitlines()[-1])
+    return reply.stdout.split()[-1]

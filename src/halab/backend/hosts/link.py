@@ -1,4 +1,4 @@
-"""A lasting connection to a lab host's libvirtd, for polls that must not wait again and again for an absent host."""
+"""A lasting connection to a lab host's libvirtd. Repeated polls wait for an absent host only once."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ class Link:
         self._retry: Future[Any] | None = None
 
     def read(self, request: Callable[[Any], _T]) -> _T | None:
-        """None if the host does not answer. From then on it is retried in the background, and None comes at once."""
+        """Call `request` with the libvirt connection, and return its result. Returns None if the host does not answer.
+
+        After such a failure, calls return None at once until a retry in the background has succeeded.
+        """
         if self._retry is not None:
             if not self._retry.done():
                 return None
@@ -40,7 +43,7 @@ class Link:
         return answer
 
     def _ask(self, request: Callable[[Any], _T]) -> _T:
-        """Only a failed request reveals that an idle connection has ended."""
+        """Tries twice, because only a failed request reveals that an idle connection has ended."""
         try:
             return request(self._host.connection())
         except api().libvirtError:

@@ -1,4 +1,7 @@
-"""A conversation with probe_program.py on each lab host. It stays open, so that no login is part of a round trip."""
+"""Runs probe_program.py on each lab host, to read its clock and to test the tunnels' UDP port.
+
+The program keeps running between requests, so that no SSH login is part of a measured round trip.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +21,12 @@ from halab.errors import HalabError
 PYTHON = "/usr/bin/python3"
 _PROGRAM = Path(__file__).with_name("probe_program.py")
 #: Seconds.
-_ANSWER_TIMEOUT, _EXIT_TIMEOUT = 60.0, 5.0
+_ANSWER_TIMEOUT = 60.0
+_EXIT_TIMEOUT = 5.0
 
 
 class Probe:
-    """Each request raises HalabError, which names the host, if it gets no answer."""
+    """The program on one host. A request that gets no answer raises a HalabError that names the host."""
 
     def __init__(self, machine: Attachment, token: str) -> None:
         self.machine = machine
@@ -33,7 +37,7 @@ class Probe:
         self._process = children.start(command, stdin=pipe, stdout=pipe, stderr=pipe, bufsize=0)
 
     def wait_until_listening(self) -> None:
-        """Skips what the login prints."""
+        """Read until the program prints the token. The login's own messages come before that."""
         while not self._read_line().endswith(self._token):
             pass
 
@@ -41,7 +45,7 @@ class Probe:
         return float(self._ask("clock"))
 
     def send(self, address: str) -> None:
-        """A datagram to the tunnels' port at that address."""
+        """Have this host send a datagram to the tunnels' port at that address."""
         self._ask("send", address)
 
     def senders(self) -> list[str]:
@@ -49,7 +53,7 @@ class Probe:
         return self._ask("senders").split()
 
     def close(self) -> str:
-        """Returns the last line of its errors."""
+        """End the program, and return the last line that it wrote to stderr."""
         if self._process.returncode is not None:
             return ""
         with self._process:
@@ -81,7 +85,7 @@ class Probe:
 
 @contextmanager
 def started(machines: Iterable[Attachment]) -> Iterator[list[Probe]]:
-    """All of them listen when the block begins. Raises HalabError."""
+    """Yields a probe for each host once all of them listen, and ends them after the block. Raises HalabError."""
     token = secrets.token_hex(8)
     probes = []
     with ExitStack() as running:

@@ -29,7 +29,7 @@ class NoBridgeError(HalabError):
     """A network of the stack does not run on the host."""
 
 
-#: By exit status: of ssh's own failures, and of host.sh.
+#: ssh exits with 255 when it fails itself, and host.sh with 69 when a bridge is missing.
 _ERRORS: dict[int, type[HalabError]] = {255: UnreachableError, 69: NoBridgeError}
 
 
@@ -38,35 +38,38 @@ def _on_host(uri: str, line: str) -> list[str]:
 
 
 def root_command(uri: str, program: Iterable[str]) -> list[str]:
-    """What to start on this machine so that the program runs as root on the host."""
+    """The command line, for this machine, that runs `program` as root on the host at `uri`."""
     return _on_host(uri, _AS_ROOT.format(program=shlex.join(program)))
 
 
 def command(uri: str, line: str, stdin: str = "") -> str:
     """The output of a shell command. Raises HalabError with the last line of its errors."""
     try:
-        done = children.ask(_on_host(uri, line), stdin=None, input=stdin, timeout=_TIMEOUT)
+        process = children.ask(_on_host(uri, line), stdin=None, input=stdin, timeout=_TIMEOUT)
     except subprocess.TimeoutExpired:
         raise UnreachableError(f"no answer within {_TIMEOUT:.0f} s") from None
-    if done.returncode:
-        said = (done.stderr.strip() or f"exit status {done.returncode}").splitlines()[-1]
-        raise _ERRORS.get(done.returncode, HalabError)(said)
-    return done.stdout
+    if process.returncode:
+        last_error = (process.stderr.strip() or f"exit status {process.returncode}").splitlines()[-1]
+        raise _ERRORS.get(process.returncode, HalabError)(last_error)
+    return process.stdout
 
 
 def run(uri: str, action: str, **variables: object) -> str:
-    """The variables travel on stdin, so they may be secrets. Raises HalabError."""
+    """Run a function of host.sh as root on the host, and return its output. Raises HalabError.
+
+    The variables travel on stdin, so they may be secrets.
+    """
     values = "".join(f"{name}={shlex.quote(str(value))}\n" for name, value in variables.items())
     return as_root(uri, f"{values}{_SCRIPT.read_text()}\n{action} </dev/null\n")
 
 
 def as_root(uri: str, script: str) -> str:
-    """Raises HalabError."""
+    """Run a bash script as root on the host, and return its output. Raises HalabError."""
     return command(uri, _AS_ROOT.format(program="bash -s"), f"PATH=$PATH:/usr/sbin:/sbin\n{script}")
 
 
 def each(work: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:
-    """All at once, so that the timeouts of absent hosts do not add up."""
+    """Call `work` on all items at once, in threads, so that the timeouts of absent hosts do not add up."""
     given = list(items)
     with ThreadPoolExecutor(len(given) or 1) as pool:
         return list(pool.map(work, given))

@@ -1,4 +1,4 @@
-"""The configuration files of a stack's libvirtd and virtlogd, how each is started, and whether libvirtd answers."""
+"""Configures and starts a stack's libvirtd and virtlogd, and tests whether libvirtd answers."""
 
 from __future__ import annotations
 
@@ -20,25 +20,25 @@ from halab.host.processes import Process
 
 _UUIDS = uuid.UUID("5a0c9a52-6b3f-4bb8-9f0e-0a5d0b0d7c11")
 QEMU_USER = "libvirt-qemu"
+#: Seconds for a daemon to start. It needs two on an idle host, and many times that while emulated VMs boot.
 START_LIMIT = 60.0
-"""Seconds for a daemon to come up: two seconds alone, many times that beside VMs that boot under emulation."""
 
 #: A console log keeps its last 3 x 8 MiB.
 _VIRTLOGD_CONF = 'max_size = 8388608\nmax_backups = 2\nlog_outputs = "3:file:/var/log/libvirt/virtlogd.log"\n'
 #: An init needs what AppArmor's profile for containers forbids.
 _LXC_CONF = 'security_driver = "none"\n'
 
-# the daemon itself must not have the lock; `exit` keeps bash from becoming its command, which has none
+#: bash keeps the lock while its command runs, but does not pass it on. Without `exit`, bash would exec the command.
 _KEEP_LOCKED = 'lock=$1; shift; "$@" {lock}>&-; exit "$?"'
 
-# the smallest call libvirt's protocol has: program, version, REMOTE_PROC_AUTH_LIST, call, serial, status
+#: The smallest call of libvirt's protocol: length, program, version, REMOTE_PROC_AUTH_LIST, call, serial, status
 _PING = struct.pack(">7I", 28, 0x20008086, 1, 66, 0, 1, 0)
 
 
 def libvirtd_conf(stack: str) -> str:
-    """libvirtd.conf: one unix socket for root, its mode instead of polkit, up to 64 calls at once.
+    """The text of libvirtd.conf. Only root can open its socket, so it needs no polkit.
 
-    Its `host_uuid` derives from the stack, so that a domain saved here is taken back after a reboot of the host.
+    `host_uuid` derives from the stack's name, so that libvirt accepts a saved domain after a reboot of the host.
     """
     return "\n".join(
         [
@@ -61,10 +61,10 @@ def libvirtd_conf(stack: str) -> str:
 
 
 def qemu_conf(user: str, gid: int, *, confined: bool = True) -> str:
-    """qemu.conf: unprivileged qemu, files handed to it on start and taken back on stop (dynamic_ownership).
+    """The text of qemu.conf. QEMU runs as `user`, who owns a VM's files only while that VM runs.
 
-    `cgroup_controllers` is empty so that nothing depends on systemd or on a writable cgroup tree. If `confined`,
-    `security_driver` is left to libvirt: AppArmor or SELinux where the host has it, else file ownership alone.
+    `cgroup_controllers` is empty, so that nothing depends on systemd or on a writable cgroup tree. If `confined`,
+    libvirt uses AppArmor or SELinux where the host has it.
     """
     return "\n".join(
         [
@@ -91,14 +91,15 @@ def qemu_gid() -> int:
 
 
 def lay_out(paths: Paths, *, containers: bool) -> None:
-    """Make the stack's folders and write the daemons' configuration; what is already right stays untouched."""
+    """Create the stack's folders, and write the daemons' configuration files where they differ."""
     paths.root.mkdir(parents=True, exist_ok=True)
     paths.root.chmod(0o700)
+    # QEMU has to pass through lib and pool as an unprivileged user.
+    modes = {paths.keys: 0o700, paths.fence: 0o700, paths.pool: 0o711}
     for folder in paths.folders:
         folder.mkdir(exist_ok=True)
-        # qemu walks through lib and pool as an unprivileged user
-        folder.chmod(0o700 if folder in {paths.keys, paths.fence} else 0o711 if folder == paths.pool else 0o755)
-    # folders that packages bring and libvirt does not make: MAC tables of networks, logs of VMs, locks of consoles
+        folder.chmod(modes.get(folder, 0o755))
+    # libvirt expects its packages to bring the folders for networks' leases, VMs' logs and consoles' locks.
     for folder in (paths.lib / "dnsmasq", paths.log / "qemu", paths.run / "lock"):
         folder.mkdir(exist_ok=True)
     paths.cache.mkdir(parents=True, exist_ok=True)
@@ -117,9 +118,9 @@ def lay_out(paths: Paths, *, containers: bool) -> None:
 
 
 def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None:
-    """Start `program` ("libvirtd" or "virtlogd") in the holder's namespaces; returns when it is ready.
+    """Start `program`, which is "libvirtd" or "virtlogd", in the holder's namespaces. Returns when it is ready.
 
-    `lock`: a locked file that stays locked until then, also when this process dies.
+    `lock` is the descriptor of a locked file. It stays locked until the daemon is ready, even if this process dies.
     """
     log = paths.log / f"{program}.start.log"
     command = [
@@ -142,7 +143,7 @@ def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None
     command += ["--config", f"/etc/libvirt/{program}.conf"]
     with log.open("wb") as out:
         try:
-            done = children.ask(
+            launch = children.ask(
                 command,
                 stdout=out,
                 stderr=out,
@@ -156,18 +157,19 @@ def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None
             raise HypervisorError(
                 f"{program} of stack {paths.stack} not up after {START_LIMIT:.0f} s: {tail(log)}"
             ) from None
-    if done.returncode:
-        own = paths.log / f"{program}.log"
+    if launch.returncode:
+        daemon_log = paths.log / f"{program}.log"
         raise HypervisorError(
-            f"{program} of stack {paths.stack} did not start ({done.returncode}): {tail(log)}; {tail(own)}"
+            f"{program} of stack {paths.stack} did not start ({launch.returncode}): {tail(log)}; {tail(daemon_log)}"
         )
 
 
 def _scheduling(holder: Process) -> tuple[str, ...]:
-    """The prefix of a daemon whose VMs inherit its policy.
+    """The words before libvirtd's command that set the scheduling policy which its VMs inherit.
 
-    Under SCHED_BATCH a waking thread preempts no other VM: emulation that loses its caches so often needs a third more
-    processor time. On KVM and in containers it would delay corosync on a busy host (sched(7)).
+    Emulated VMs get SCHED_BATCH, under which a waking thread does not preempt another VM. Without it they lose their
+    caches so often that they need a third more processor time. On KVM it would delay corosync on a busy host
+    (sched(7)).
     """
     has_kvm = Path(f"/proc/{holder.pid}/root/dev/kvm").exists()
     return () if has_kvm else ("chrt", "--batch", "0")

@@ -22,8 +22,10 @@ _SETUP = Path(__file__).with_suffix(".sh")
 
 @dataclass(frozen=True, slots=True)
 class EgressConfig:
-    """`address`: the router's on the bridge, with its prefix. `transit`: the network of its uplink. `cloud`: the
-    nodes' network, which instances must not reach by way of the host."""
+    """The router's `address` on the `bridge`, and the network of its uplink (`transit`).
+
+    `cloud` is the nodes' network, which instances must not reach by way of the host.
+    """
 
     bridge: str
     address: str
@@ -37,7 +39,10 @@ class EgressConfig:
 
 @dataclass(frozen=True, slots=True)
 class Egress:
-    """`holder` is the embedded hypervisor's, or None if the bridge is on the host. Methods raise HypervisorError."""
+    """One stack's router. Its methods raise HypervisorError.
+
+    `holder` is the process that holds the embedded hypervisor's namespaces, or None if the bridge is on the host.
+    """
 
     paths: Paths
     holder: Process | None = None
@@ -59,7 +64,7 @@ class Egress:
         return links(in_network(self.holder) if self.holder else ())
 
     def start(self, config: EgressConfig) -> None:
-        """Does nothing if it runs and is on its bridge."""
+        """Start the router, unless it already runs and is attached to its bridge."""
         if self.processes() and self.links().get(config.port) == config.bridge:
             return
         namespaces = {
@@ -83,8 +88,8 @@ class Egress:
         command = [*children.detached(f"egress of {self.paths.stack}"), *apart, str(_SETUP)]
         log = self.paths.log / "egress.log"
         with log.open("wb") as out:
-            done = children.run(command, stdout=out, stderr=out, env=environment, cwd="/")
-        if done.returncode or not self.processes():
+            launch = children.run(command, stdout=out, stderr=out, env=environment, cwd="/")
+        if launch.returncode or not self.processes():
             self.stop()
             raise HypervisorError(f"the egress router of stack {self.paths.stack} did not start: {tail(log)}")
 

@@ -1,4 +1,4 @@
-"""fence_virtd of a stack: fences the stack's VMs when a guest of the stack, with the stack's key, asks for it."""
+"""A stack's fence_virtd. It powers a node off or on when another node asks for that with the stack's key."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ START_LIMIT = 60.0
 
 @dataclass(frozen=True, slots=True)
 class FenceGroup:
-    """Requests from `addresses` (IPv4 of guests) may fence `domains` (libvirt names, UUIDs); all else is refused."""
+    """Requests from the IPv4 `addresses` may fence the `domains`, which are names or UUIDs. Others are refused."""
 
     name: str
     addresses: tuple[str, ...]
@@ -33,7 +33,7 @@ class FenceGroup:
 
 @dataclass(frozen=True, slots=True)
 class FenceConfig:
-    """`bridge`: the interface whose multicast is heard; `key`: 512 bytes shared with the guests of this stack only."""
+    """The daemon listens for multicast requests on `bridge`. Only this stack's nodes know the 512 bytes of `key`."""
 
     bridge: str
     key: bytes
@@ -42,7 +42,7 @@ class FenceConfig:
 
 
 def render(config: FenceConfig, key_file: Path, uri: str, module_path: Path) -> str:
-    """fence_virt.conf(5). Raises ValueError for a value that its quoting cannot hold."""
+    """The text of fence_virt.conf(5). Raises ValueError for a value that this format cannot quote."""
     lines = [
         "fence_virtd {",
         '\tlistener = "multicast";',
@@ -90,17 +90,18 @@ def _target(link: Path) -> str:
 
 def module_path() -> Path:
     """The folder of fence_virtd's modules."""
-    found = sorted(glob.glob("/usr/lib/*/fence-virt")) or sorted(glob.glob("/usr/lib*/fence-virt"))
-    if not found:
+    folders = sorted(glob.glob("/usr/lib/*/fence-virt")) or sorted(glob.glob("/usr/lib*/fence-virt"))
+    if not folders:
         raise HypervisorError("no modules of fence_virtd in /usr/lib/*/fence-virt: run halab doctor")
-    return Path(found[0])
+    return Path(folders[0])
 
 
 @dataclass(frozen=True, slots=True)
 class Fence:
-    """The fencing daemon of one stack. `prefix` runs a command where its libvirtd and bridge are; empty: on the host.
+    """The fence daemon of one stack, which fences through the libvirtd at `uri`.
 
-    `uri` is the libvirtd it fences through, as seen from there.
+    In its methods, `prefix` has the words that run a command beside that libvirtd and its bridge. It is empty if those
+    are in the host's own namespaces.
     """
 
     paths: Paths
@@ -124,11 +125,11 @@ class Fence:
 
     @property
     def held(self) -> bool:
-        """Whether nobody may start the daemon for now, not even a command that heals what has died."""
+        """Whether `hold` forbids starting the daemon. Even a repair of the hypervisor respects that."""
         return self._held.exists()
 
     def hold(self) -> None:
-        """End the daemon and keep it ended, over the death of this process too, until `release`."""
+        """Stop the daemon, and keep it stopped until `release`, also if this process dies."""
         self._held.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         self._held.touch(mode=0o600)
         self.stop()
@@ -140,7 +141,7 @@ class Fence:
             self.start(prefix)
 
     def processes(self) -> list[Process]:
-        """The living daemon: known by the configuration file on its command line, which no other stack has."""
+        """The daemon's processes, which are recognized by this stack's configuration file on their command line."""
         return processes_with("fence_virtd", str(self.config_file))
 
     def setting(self, name: str) -> str | None:
@@ -163,15 +164,15 @@ class Fence:
         write(self.config_file, render(config, self.key_file, self.uri, module_path()).encode())
 
     def start(self, prefix: Sequence[str]) -> None:
-        """(Re)start the daemon from the files `configure` wrote; returns when it listens on its bridge."""
+        """Start or restart the daemon with the files that `configure` has written. Returns when it listens."""
         self.stop()
         detached = children.detached(f"fencing of {self.paths.stack}")
         command = [*detached, *prefix, "setsid", "--fork", "fence_virtd", "-F", "-f", str(self.config_file)]
         command += ["-p", str(self.paths.fence / "pid")]
         with self.log.open("wb") as out:
             self.log.chmod(0o600)
-            done = children.run(command, stdout=out, stderr=out, env=children.daemons(), cwd="/")
-        if done.returncode:
+            launch = children.run(command, stdout=out, stderr=out, env=children.daemons(), cwd="/")
+        if launch.returncode:
             raise HypervisorError(f"fence_virtd of stack {self.paths.stack} did not start: {tail(self.log)}")
         if not wait_for(self.listening, START_LIMIT, awaited="fence_virtd to listen"):
             seen = "it runs but does not listen" if self.processes() else "it exited"

@@ -17,12 +17,12 @@ _SETUP = Path(__file__).with_suffix(".sh")
 
 
 def device(bridge: str) -> str:
-    """The end on the host."""
+    """The name of the pair's end on the host."""
     return f"{bridge}-in"
 
 
 def connect(holder: Process, bridge: str, address: IPv4Interface) -> None:
-    """Does nothing if the link is on its bridge. Raises HypervisorError."""
+    """Create the pair, and give the host's end the `address`, unless it is on its bridge. Raises HypervisorError."""
     if links(in_network(holder)).get(PORT) == bridge:
         return
     outside = host_network(holder)
@@ -37,5 +37,5 @@ def connect(holder: Process, bridge: str, address: IPv4Interface) -> None:
 
 
 def disconnect(holder: Process) -> None:
-    """Does nothing if there is no link."""
+    """Delete the pair, if it exists."""
     children.ask([*in_network(holder), "ip", "link", "delete", PORT])

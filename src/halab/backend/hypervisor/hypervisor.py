@@ -1,4 +1,7 @@
-"""A stack's own hypervisor: libvirtd, virtlogd and fence_virtd in namespaces of the stack's own."""
+"""The embedded hypervisor: a libvirtd, a virtlogd and a fence_virtd for process stack, in namespaces of their own.
+
+A sleeping process, the *holder*, keeps those namespaces alive while the daemons restart.
+"""
 
 from __future__ import annotations
 
@@ -32,22 +35,25 @@ from halab.host.processes import Process, end, namespace_processes, stack_proces
 from halab.host.waiting import wait_for
 
 _RECORD = "namespaces.json"
+#: Seconds without an answer after which libvirtd counts as hung.
 _HUNG = 10.0
+#: Seconds for QEMU to report its capabilities. On an idle host it needs two.
 LEARN_LIMIT = 60.0
-"""Seconds for a QEMU to say what it can do: two alone."""
 _LEARN_TRIES = 3
 _NO_MACHINE = "none,accel="
 
 
 class Hypervisor:
-    """The embedded hypervisor of one stack. As root; every method may be called at any time, by any process."""
+    """The embedded hypervisor of one stack. It needs root. Any process may call any method at any time."""
 
     def __init__(
         self, stack: str, state: Path | None = None, kvm: bool | None = None, *, containers: bool = False
     ) -> None:
-        """Nothing is started. `state`: the folder of all stacks, default `state_folder()`; `kvm`: whether VMs may use
-        KVM, by default as its VMs do, or as `halab.host.probe` finds; `containers`: whether it is to have containers,
-        which it then has until it is removed. Raises HypervisorError for a stack name that cannot be one.
+        """Starts nothing. Raises HypervisorError if the stack's name is not valid.
+
+        `state` is the folder of all stacks. `kvm` says whether VMs may use KVM; by default the existing VMs or a probe
+        decide that. With `containers`, `start` sets the hypervisor up for containers, and it stays so until it is
+        removed.
         """
         self.paths = Paths.of(stack, state)
         self.kvm = kvm
@@ -67,11 +73,10 @@ class Hypervisor:
         return self.paths.uri.replace(self.paths.driver, self._driver, 1)
 
     def start(self) -> None:
-        """Make it run: heal what is dead, start what is missing, leave what runs.
+        """Start whatever does not run, and return when libvirtd answers. Raises HypervisorError.
 
-        Returns when libvirtd answers. A fence_virtd that was configured is started again when it has died and its
-        bridge is there: after a reboot of the host that is so only at a second `start`, with the networks started in
-        between. A VM whose virtlogd was killed runs on; its console log ends there. Raises HypervisorError.
+        A configured fence_virtd is restarted only if its bridge exists. So after a reboot of the host, call this, start
+        the networks, and call it again. A VM whose virtlogd was killed keeps running, but its console log ends.
         """
         if os.geteuid() != 0:
             raise HypervisorError(
@@ -81,15 +86,15 @@ class Hypervisor:
             self._end_orphans()
             self._forget_earlier_boot()
             lay_out(self.paths, containers=self._driver == "lxc")
-            holder = self._held(lock)
-            restarted = self._serve(holder, lock)
+            holder = self._ensure_holder(lock)
+            restarted = self._ensure_libvirtd(holder, lock)
             if self.paths.driver == "qemu":
-                self._learn()
+                self._cache_capabilities()
             if self._fence_wanted(holder) and (restarted or not self.fence.listening()):
                 self.fence.start(inside(holder))
 
     def leave_unconfined(self) -> None:
-        """From the next start of libvirtd until the stack is removed, its VMs get no AppArmor profile.
+        """Give the stack's VMs no AppArmor profile, from the next start of libvirtd until the stack is removed.
 
         libvirt names a profile after the VM's UUID, and a fork's VMs have the original's UUIDs. Starting one would
         rewrite the original's profile, and stopping it would unload that profile.
@@ -98,7 +103,7 @@ class Hypervisor:
         self.paths.unconfined.touch()
 
     def start_fence(self, config: FenceConfig) -> None:
-        """Write key and configuration, (re)start fence_virtd on the stack's bridge. Raises HypervisorError."""
+        """Write fence_virtd's key and configuration, and start or restart it. Raises HypervisorError."""
         with self._locked():
             self.fence.configure(config)
             self.fence.start(inside(self.holder()))
@@ -109,22 +114,23 @@ class Hypervisor:
             self.fence.remove()
 
     def unlink_host(self) -> None:
-        """Delete the host link, if there is one."""
-        if holder := _role(self.processes(), "holder"):
+        """Delete the host link, if there is process."""
+        if holder := _first_with_role(self.processes(), "holder"):
             host_link.disconnect(holder)
 
     def stop(self) -> list[str]:
-        """End every process of the stack, its VMs too: with the last one the namespaces, mounts and bridges vanish.
+        """End all processes of the stack, including its nodes. Returns a line for each thing that could not be ended.
 
-        What is stored (domains, volumes, logs, the fence key) stays for the next start. Returns what is left after all.
+        The namespaces, mounts and bridges vanish with the last process. Domains, volumes, logs and the fence key stay
+        on disk for the next start.
         """
         with self._locked():
             return self._stop()
 
     def remove(self) -> list[str]:
-        """`stop`, then delete everything the hypervisor kept: domains, networks, volumes, leases, keys, logs.
+        """Stop the hypervisor, and delete its domains, networks, volumes, leases, keys and logs.
 
-        Returns `leftovers()`: empty is the proof that nothing is left.
+        Returns a line for each thing that is left.
         """
         with self._locked():
             left = self._stop()
@@ -154,40 +160,41 @@ class Hypervisor:
         move_thread(self.holder())
 
     def inside(self) -> list[str]:
-        """What to put before a command to run it in the stack's mount and network namespaces."""
+        """The words before a command that make it run in the stack's mount and network namespaces."""
         return inside(self.holder())
 
     def leftovers(self) -> list[str]:
-        """What of the stack still exists on this host, a line each."""
+        """A line for each process, interface, mount and file of the stack that still exists on this host."""
         processes = self.processes()
-        found = [f"process {one.pid} ({one.role})" for one in (*processes, *Egress(self.paths).processes())]
+        running = (*processes, *Egress(self.paths).processes())
+        lines = [f"process {process.pid} ({process.role})" for process in running]
         netns = self._recorded_netns(processes)
         if netns is not None:
-            mine = {one.pid for one in processes} | {os.getpid()}
+            mine = {process.pid for process in processes} | {os.getpid()}
             inhabitants = namespace_processes(netns)
-            strangers = [one for one in inhabitants if one.pid not in mine]
-            found += [f"process {one.pid} ({one.role}) in the network namespace" for one in strangers]
+            strangers = [process for process in inhabitants if process.pid not in mine]
+            lines += [f"process {process.pid} ({process.role}) in the network namespace" for process in strangers]
             if inhabitants and inhabitants[0].pid != os.getpid():
-                found += [f"network namespace {netns}"]
+                lines += [f"network namespace {netns}"]
                 with debug.ignoring(HypervisorError):  # it may end meanwhile
-                    found += [f"link {name}" for name in links(in_network(inhabitants[0])) if name != "lo"]
+                    lines += [f"link {name}" for name in links(in_network(inhabitants[0])) if name != "lo"]
         if (policy := apparmor.namespace(self.paths.root)).exists():
-            found.append(f"AppArmor namespace {policy}")
-        return [*found, *mounts(self.paths), *files(self.paths)]
+            lines.append(f"AppArmor namespace {policy}")
+        return [*lines, *mounts(self.paths), *files(self.paths)]
 
     def _stop(self) -> list[str]:
         processes = self.processes()
         netns = self._recorded_netns(processes)
         Egress(self.paths).stop()
         self.unlink_host()  # The kernel would delete it with the namespace, but only in the background.
-        # libvirtd first, lest it note as a crash what is an end; then its VMs, the logs they write, the namespaces
         self.fence.stop()
         for process in _with_role(processes, ("lxc",)):
             freezer.release(process.pid)
+        # libvirtd ends first, or it would record the end of its nodes as crashes. virtlogd and the holder end last.
         for roles, grace in ((("libvirtd",), 5.0), (("container",), 0.0), (("qemu",), 5.0), ((), 2.0)):
             left = end(lambda roles=roles: _with_role(self.processes(), roles), grace)  # type: ignore[misc]
             if left:
-                return [f"process {one.pid} ({one.role}) does not exit" for one in left]
+                return [f"process {process.pid} ({process.role}) does not exit" for process in left]
         if self.paths.driver == "lxc":
             drop_groups()
             apparmor.remove_namespace(self.paths.root)
@@ -196,18 +203,18 @@ class Hypervisor:
         (self.paths.root / _RECORD).unlink(missing_ok=True)
         if netns is None:
             return mounts(self.paths)
-        strangers = [one for one in namespace_processes(netns) if one.pid != os.getpid()]
+        strangers = [process for process in namespace_processes(netns) if process.pid != os.getpid()]
         return mounts(self.paths) + [
-            f"process {one.pid} ({one.role}) still uses the stack's network namespace" for one in strangers
+            f"process {process.pid} ({process.role}) still uses the stack's network namespace" for process in strangers
         ]
 
-    def _held(self, lock: int) -> Process:
-        """The holder, new when it was dead; its network namespace is that of whatever of the stack still lives."""
-        holder = _role(self.processes(), "holder")
+    def _ensure_holder(self, lock: int) -> Process:
+        """Return the holder, and start a new one if it has died."""
+        holder = _first_with_role(self.processes(), "holder")
         if holder is None:
             kvm = self._needs_kvm() if self.kvm is None else self.kvm
-            wait_for(lambda: self._hold(kvm, lock), 30.0, awaited="the stack's namespaces")
-            wait_for(lambda: _role(self.processes(), "holder") is not None, 30.0, awaited="their holder")
+            wait_for(lambda: self._start_holder(kvm, lock), 30.0, awaited="the stack's namespaces")
+            wait_for(lambda: _first_with_role(self.processes(), "holder") is not None, 30.0, awaited="their holder")
             holder = self.holder()
         self._record(holder)
         return holder
@@ -217,37 +224,40 @@ class Hypervisor:
             return any("<domain type='kvm'" in file.read_text() for file in definitions)
         return self._driver == "qemu" and virt_type(self.paths.root.parent.parent).kvm
 
-    def _hold(self, kvm: bool, lock: int) -> bool:
-        """False when whose network namespace was to be shared has ended meanwhile."""
-        neighbour = next(iter(_not_inside(self.processes())), None)
+    def _start_holder(self, kvm: bool, lock: int) -> bool:
+        """Start a holder. It joins the network namespace of the stack's surviving processes, if there are any.
+
+        Returns False if the process whose namespace it was to join has ended meanwhile. The caller then tries again.
+        """
+        neighbour = next(iter(_outside_containers(self.processes())), None)
         if neighbour is None:
             self._forget_autostarts()
         try:
             hold(self.paths, neighbour, kvm=kvm, gid=qemu_gid(), lock=lock)
         except HypervisorError:
-            if neighbour is None or neighbour.pid in {one.pid for one in self.processes()}:
+            if neighbour is None or neighbour.pid in {process.pid for process in self.processes()}:
                 raise
             return False
         return True
 
     def holder(self) -> Process:
-        holder = _role(self.processes(), "holder")
+        holder = _first_with_role(self.processes(), "holder")
         if holder is None:
             raise HypervisorError(
                 f"the hypervisor of stack {self.paths.stack} is not running: {tail(self.paths.log / 'namespace.log')}"
             )
         return holder
 
-    def _serve(self, holder: Process, lock: int) -> bool:
-        """virtlogd and libvirtd up and answering; True when libvirtd had to be started."""
-        if self._driver == "qemu" and _role(self.processes(), "virtlogd") is None:
+    def _ensure_libvirtd(self, holder: Process, lock: int) -> bool:
+        """Make sure that virtlogd runs and that libvirtd answers. Returns whether libvirtd had to be started."""
+        if self._driver == "qemu" and _first_with_role(self.processes(), "virtlogd") is None:
             start_daemon(self.paths, holder, "virtlogd", lock)
-        libvirtd = _role(self.processes(), "libvirtd")
+        libvirtd = _first_with_role(self.processes(), "libvirtd")
         if libvirtd is not None:
             if answers(self.paths.socket, _HUNG):
                 return False
             self._end("libvirtd", grace=0.0)
-        end(self._unnoted, grace=0.0)
+        end(self._unknown_qemus, grace=0.0)
         delete_unnoted_bridges(self.paths, holder)
         start_daemon(self.paths, holder, "libvirtd", lock)
         if not wait_for(lambda: answers(self.paths.socket, _HUNG), START_LIMIT, awaited="an answer of libvirtd"):
@@ -255,61 +265,73 @@ class Hypervisor:
                 f"libvirtd of stack {self.paths.stack}: no answer on {self.paths.socket} in {START_LIMIT:.0f} s: "
                 f"{tail(self.paths.log / 'libvirtd.log')}"
             )
-        # libvirtd answers before it has looked for the VMs it noted: until then it calls the dead ones active
-        if not wait_for(lambda: not self._noted_dead(), START_LIMIT, awaited="libvirtd to notice dead nodes"):
+        # libvirtd answers before it has checked the VMs in its status files. Until then it calls dead ones active.
+        if not wait_for(lambda: not self._dead_but_listed(), START_LIMIT, awaited="libvirtd to notice dead nodes"):
             raise HypervisorError(
                 f"libvirtd of stack {self.paths.stack} still reports dead domains as running after "
-                f"{START_LIMIT:.0f} s: {', '.join(self._noted_dead())}; "
+                f"{START_LIMIT:.0f} s: {', '.join(self._dead_but_listed())}; "
                 f"{tail(self.paths.log / 'libvirtd.log')}"
             )
         return True
 
-    def _learn(self) -> None:
-        """Have libvirtd ask QEMU what it can do, which it notes for all stacks of the host.
+    def _cache_capabilities(self) -> None:
+        """Have libvirtd ask QEMU for its capabilities, which it then caches for all stacks of the host.
 
-        A QEMU that is started for that sometimes never answers, and libvirtd would wait for it at the first VM, for
-        good. Ended here, it is asked anew. A start that was killed may have left the question open.
+        The QEMU that libvirtd starts for this sometimes never answers, and the first VM would wait for it forever. So
+        this kills such a QEMU and asks again. It runs at every start, because an earlier one may have been interrupted.
         """
         for _ in range(_LEARN_TRIES):
             with debug.ignoring(subprocess.TimeoutExpired):
                 children.ask(["virsh", "--quiet", "-c", self.uri, "domcapabilities"], timeout=LEARN_LIMIT)
                 return
-            end(self._asked, grace=0.0)
+            end(self._capability_probes, grace=0.0)
         raise HypervisorError(
             f"QEMU did not report its capabilities in {_LEARN_TRIES} attempts of {LEARN_LIMIT:.0f} s each: "
             f"{tail(self.paths.log / 'libvirtd.log')}"
         )
 
-    def _asked(self) -> list[Process]:
-        """The QEMUs that libvirtd started for a question, which have no machine."""
-        return [one for one in self.processes() if any(part.startswith(_NO_MACHINE) for part in one.argv)]
+    def _capability_probes(self) -> list[Process]:
+        """The QEMU processes that libvirtd has started only to ask for their capabilities."""
+        return [process for process in self.processes() if any(part.startswith(_NO_MACHINE) for part in process.argv)]
 
-    def _unnoted(self) -> list[Process]:
-        """The QEMUs that a libvirtd started just before it was killed: the next one would never know of them."""
+    def _unknown_qemus(self) -> list[Process]:
+        """The QEMU processes for which libvirt has no status file, because libvirtd was killed just after starting
+        them.
+        """
         notes = "".join(status.read_text() for status in (self.paths.run / "libvirt" / "qemu").glob("*.xml"))
-        return [one for one in self.processes() if one.role.startswith("qemu") and f"pid='{one.pid}'" not in notes]
+        return [
+            process
+            for process in self.processes()
+            if process.role.startswith("qemu") and f"pid='{process.pid}'" not in notes
+        ]
 
-    def _noted_dead(self) -> list[str]:
-        """The VMs in libvirt's notes on active ones (run/libvirt/qemu/<name>.xml) that have no process."""
+    def _dead_but_listed(self) -> list[str]:
+        """The domains that libvirt's status files list as active, but that have no process."""
         noted = {status.stem for status in (self.paths.run / "libvirt" / self.paths.driver).glob("*.xml")}
-        return sorted(noted - {one.role.removeprefix(f"{self.paths.driver}:") for one in self.processes()})
+        return sorted(noted - {process.role.removeprefix(f"{self.paths.driver}:") for process in self.processes()})
 
     def _end(self, role: str, grace: float) -> None:
         if left := end(lambda: _with_role(self.processes(), (role,)), grace):
             raise HypervisorError(f"{role} of stack {self.paths.stack}: pid {left[0].pid} does not exit")
 
     def _end_orphans(self) -> None:
-        """What cannot be healed: processes whose folders were deleted under them, and containers that are served no
-        more. libvirt forgets those, and would start another with the same root.
+        """Kill the processes that libvirt cannot take over again. Raises HypervisorError if one does not exit.
+
+        Those are processes whose folders were deleted, and containers whose libvirt_lxc has died. libvirt forgets such
+        a container, and would start a second one on the same root.
         """
 
         def unserved() -> list[Process]:
-            there = self.processes()
-            served = {one.role.removeprefix("lxc:") for one in there}
-            return [one for one in _with_role(there, ("container",)) if one.role.partition(":")[2] not in served]
+            living = self.processes()
+            served = {process.role.removeprefix("lxc:") for process in living}
+            return [
+                process
+                for process in _with_role(living, ("container",))
+                if process.role.partition(":")[2] not in served
+            ]
 
         def orphans() -> list[Process]:
-            return [one for one in self.processes() if one.orphaned]
+            return [process for process in self.processes() if process.orphaned]
 
         if left := [*end(unserved, grace=0.0), *end(orphans, grace=2.0)]:
             raise HypervisorError(
@@ -317,13 +339,16 @@ class Hypervisor:
             )
 
     def _forget_earlier_boot(self) -> None:
-        """Sockets, pids and the state of domains from before a reboot of the host say nothing any more."""
+        """Delete the sockets, pid files and status files if they date from before a reboot of the host."""
         record = self._read_record()
         if record.get("boot") not in {None, _boot_id()} and not self.processes():
             shutil.rmtree(self.paths.run, ignore_errors=True)
 
     def _forget_autostarts(self) -> None:
-        """libvirt starts its autostarted networks and pools once a boot; with the namespaces gone it must again."""
+        """Make libvirt autostart its networks and pools again in new namespaces.
+
+        It would do that only once per boot.
+        """
         for driver in ("network", "storage", self.paths.driver):
             (self.paths.run / "libvirt" / driver / "autostarted").unlink(missing_ok=True)
 
@@ -340,23 +365,26 @@ class Hypervisor:
 
     def _read_record(self) -> dict[str, object]:
         try:
-            found = json.loads((self.paths.root / _RECORD).read_text())
+            record = json.loads((self.paths.root / _RECORD).read_text())
         except (OSError, ValueError):
             debug.handled()
             return {}
-        return found if isinstance(found, dict) else {}
+        return record if isinstance(record, dict) else {}
 
     def _recorded_netns(self, processes: list[Process]) -> int | None:
-        """The stack's network namespace: of what lives, else as noted when it was made (in this boot)."""
-        if there := _not_inside(processes):
-            return there[0].netns
+        """The inode of the stack's network namespace: from a living process, or else as recorded during this boot."""
+        if living := _outside_containers(processes):
+            return living[0].netns
         record = self._read_record()
         netns = record.get("netns")
         return netns if record.get("boot") == _boot_id() and isinstance(netns, int) else None
 
     @contextmanager
     def _locked(self) -> Iterator[int]:
-        """One command at a time starts or stops a stack; the lock goes with the process that held it."""
+        """Hold the lock that lets one command at a time start or stop the stack.
+
+        Yields the lock's file descriptor.
+        """
         self.paths.lock.parent.mkdir(parents=True, exist_ok=True)
         fd = os.open(self.paths.lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
@@ -366,18 +394,18 @@ class Hypervisor:
             os.close(fd)
 
 
-def _role(processes: list[Process], role: str) -> Process | None:
-    return next((one for one in processes if one.role == role), None)
+def _first_with_role(processes: list[Process], role: str) -> Process | None:
+    return next((process for process in processes if process.role == role), None)
 
 
 def _with_role(processes: list[Process], roles: tuple[str, ...]) -> list[Process]:
-    """Those whose role is one of `roles` (a VM's role without its name); no roles: all."""
-    return [one for one in processes if not roles or one.role.split(":")[0] in roles]
+    """The processes that have one of these roles, or all if `roles` is empty. "qemu" also matches "qemu:NAME"."""
+    return [process for process in processes if not roles or process.role.split(":")[0] in roles]
 
 
-def _not_inside(processes: list[Process]) -> list[Process]:
-    """Those in the stack's own network namespace: a container has another."""
-    return [one for one in processes if not one.role.startswith("container:")]
+def _outside_containers(processes: list[Process]) -> list[Process]:
+    """The processes outside the containers. Only these are in the stack's own network namespace."""
+    return [process for process in processes if not process.role.startswith("container:")]
 
 
 def _boot_id() -> str:

@@ -1,4 +1,4 @@
-"""What of a stack's hypervisor is still on the host when nothing of it runs."""
+"""Finds the files and mounts that a stack's hypervisor has left on the host, and removes its control groups."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _GROUPS = Path("/sys/fs/cgroup")
 
 
 def files(paths: Paths) -> list[str]:
-    """What is stored of the stack, a line each."""
+    """A line for each file and folder of the stack's hypervisor that exists."""
     patterns = (
         ("socket", paths.run, "libvirt/**/*-sock*"),
         ("pid file", paths.run, "*.pid"),
@@ -32,19 +32,21 @@ def files(paths: Paths) -> list[str]:
         ("key", paths.keys, "*"),
         ("fencing", paths.fence, "*"),
     )
-    found = [
+    lines = [
         f"{kind} {path}"
         for kind, folder, pattern in patterns
         for path in sorted(folder.glob(pattern))
         if not path.is_dir()
     ]
-    found += [f"folder {folder}" for folder in paths.folders if folder.exists()]
-    return found
+    lines += [f"folder {folder}" for folder in paths.folders if folder.exists()]
+    return lines
 
 
 def drop_groups() -> None:
-    """Remove the control groups of containers that ended while no libvirtd was there to see it, and those in a cgroup2
-    beside cgroup1, which libvirt does not know (container/start.sh).
+    """Remove the containers' control groups that libvirt leaves behind.
+
+    It misses those of containers that ended while no libvirtd ran. It also misses those that container/start.sh makes
+    in a cgroup2 tree beside cgroup1.
     """
     deadline = time.monotonic() + 30  # killed processes stay in their group until they get a processor to end on
     for groups in (_GROUPS, *_GROUPS.glob("*/")):
@@ -55,7 +57,11 @@ def drop_groups() -> None:
 
 
 def _remove_unless_used(group: Path) -> bool:
-    """False if an unused group remains. Its name has the id of its start.sh or libvirt_lxc, which may be reused."""
+    """Try to remove a container's control group. Returns True if it is gone, or if its container still runs.
+
+    The group's name has the pid of the container's start.sh or libvirt_lxc. A pid can be reused, so the command line of
+    that process is checked.
+    """
     with ignoring(OSError):
         if "--name" in argv_of(int(group.name.split("-")[1])):
             return True
@@ -66,7 +72,7 @@ def _remove_unless_used(group: Path) -> bool:
 
 
 def mounts(paths: Paths) -> list[str]:
-    """What is mounted in its folders, seen from here, a line each."""
+    """A line for each mount below the stack's folder, as this process sees it."""
     root = str(paths.root)
     table = parse_mountinfo(Path("/proc/self/mountinfo").read_text(errors="replace"))
-    return [f"mount {one.target}" for one in table if one.target == root or one.target.startswith(root + "/")]
+    return [f"mount {mount.target}" for mount in table if mount.target == root or mount.target.startswith(root + "/")]

@@ -1,4 +1,4 @@
-"""The network interfaces beside a stack's bridges, and the bridges that a killed libvirtd left behind."""
+"""Lists a stack's network interfaces, and deletes the bridges that a killed libvirtd has left behind."""
 
 from __future__ import annotations
 
@@ -13,23 +13,23 @@ from halab.host.processes import Process
 
 
 def links(prefix: Sequence[str] = (), *which: str) -> dict[str, str | None]:
-    """Each interface, and the bridge that it is on or None; `which`: ip-link(8)'s words for some of them only.
+    """Map each interface to the bridge that it is attached to, or to None. Raises HypervisorError.
 
-    `prefix`: what to put before a command for it to run where they are. Raises HypervisorError where they are not told.
+    `prefix` has the words that run a command in the right network namespace. `which` is a filter of ip-link(8), such as
+    "type", "bridge".
     """
     command = [*prefix, "ip", "-json", "link", "show", *which]
-    done = children.ask(command)
-    if done.returncode:
-        raise HypervisorError(f"{' '.join(command)}: {done.stderr.strip() or f'exit {done.returncode}'}")
+    listing = children.ask(command)
+    if listing.returncode:
+        raise HypervisorError(f"{' '.join(command)}: {listing.stderr.strip() or f'exit {listing.returncode}'}")
     # Until the kernel has loaded the module for a type, ip prints {} for each interface of another type.
-    return {link["ifname"]: link.get("master") for link in json.loads(done.stdout or "[]") if link}
+    return {link["ifname"]: link.get("master") for link in json.loads(listing.stdout or "[]") if link}
 
 
 def delete_unnoted_bridges(paths: Paths, holder: Process) -> None:
-    """Delete every bridge in the stack's network namespace that is not of a network libvirt has noted as active.
+    """Delete each bridge in the stack's namespace that belongs to no active network. Raises HypervisorError.
 
-    To be called while no libvirtd runs. With such a bridge left, its network cannot be started: "File exists".
-    Raises HypervisorError.
+    Such a bridge would make the start of its network fail with "File exists". Call this only while no libvirtd runs.
     """
     noted = set(_noted(paths))
     for bridge in links(inside(holder), "type", "bridge"):
@@ -38,7 +38,7 @@ def delete_unnoted_bridges(paths: Paths, holder: Process) -> None:
 
 
 def _noted(paths: Paths) -> Iterator[str]:
-    """The bridges in libvirt's notes on active networks (run/libvirt/network/<name>.xml)."""
+    """Yields the bridge of each network that libvirt's status files list as active."""
     for status in (paths.run / "libvirt" / "network").glob("*.xml"):
         try:
             tree = ElementTree.parse(status)

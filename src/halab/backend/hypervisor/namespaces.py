@@ -1,4 +1,4 @@
-"""A stack's network and mount namespaces, held open by one sleeping process and by every daemon in them."""
+"""Creates and enters a stack's network and mount namespaces. A sleeping process, the *holder*, keeps them alive."""
 
 from __future__ import annotations
 
@@ -19,26 +19,36 @@ _OUTSIDE = "run/host-network"
 
 
 def inside(process: Process) -> list[str]:
-    """What to put before a command so that it runs in the mount and network namespace of `process`."""
+    """The words before a command that make it run in the mount and network namespaces of `process`."""
     return ["nsenter", "--target", str(process.pid), "--mount", "--net", "--"]
 
 
 def in_network(process: Process) -> list[str]:
-    """The same for its network namespace alone, with the files of this process."""
+    """The words before a command that make it run in the network namespace of `process`."""
     return ["nsenter", "--target", str(process.pid), "--net", "--"]
 
 
 def hold(paths: Paths, neighbour: Process | None, *, kvm: bool, gid: int, lock: int) -> None:
-    """Start a holder: in the network namespace of `neighbour`, else in a new one; always with a mount namespace new.
+    """Start a holder in a new mount namespace. It joins the network namespace of `neighbour`, or gets a new one.
 
-    Several mount namespaces of a stack differ in nothing: each binds the same folders. `kvm`: whether /dev/kvm is for
-    qemu to use; `gid`: the group qemu runs as. `lock`: a locked file that stays locked until all is made, also when
+    A stack may have several mount namespaces, since all bind the same folders. `kvm` lets QEMU, which runs in the group
+    `gid`, use /dev/kvm. `lock` is the descriptor of a locked file. It stays locked until the holder is ready, even if
     this process dies.
     """
-    before = in_network(neighbour) if neighbour else []
-    fresh = [] if neighbour else ["--net"]
+    join_neighbour = in_network(neighbour) if neighbour else []
+    new_network = [] if neighbour else ["--net"]
     detached = children.detached(f"namespaces of {paths.stack}")
-    command = [*detached, *before, "unshare", "--mount", "--propagation", "slave", *fresh, "--", str(SETUP)]
+    command = [
+        *detached,
+        *join_neighbour,
+        "unshare",
+        "--mount",
+        "--propagation",
+        "slave",
+        *new_network,
+        "--",
+        str(SETUP),
+    ]
     log = paths.log / "namespace.log"
     environment = {
         **children.daemons(),
@@ -50,15 +60,16 @@ def hold(paths: Paths, neighbour: Process | None, *, kvm: bool, gid: int, lock: 
         "HALAB_LOCK": str(lock),
     }
     with log.open("wb") as out:
-        done = children.run(command, stdout=out, stderr=out, env=environment, cwd="/", pass_fds=(lock,))
-    if done.returncode:
+        launch = children.run(command, stdout=out, stderr=out, env=environment, cwd="/", pass_fds=(lock,))
+    if launch.returncode:
         raise HypervisorError(f"cannot create the namespaces of stack {paths.stack}: {tail(log)}")
 
 
 def host_network(holder: Process) -> str:
     """The path of the host's network namespace, or "" if it is unknown. Raises HypervisorError.
 
-    An engine runs its commands in the stack's namespace, so a call from outside keeps the host's for them.
+    An engine's commands run inside the stack's namespace, and cannot find the host's by themselves. So the first call
+    from outside mounts it in the stack's mount namespace, where later calls find it.
     """
     kept = Path(f"/proc/{holder.pid}/root", _OUTSIDE)
     own = os.stat(own_network())
@@ -79,13 +90,13 @@ def own_network() -> str:
 
 
 def tail(log: Path, lines: int = 3) -> str:
-    """The last lines of a log on one line, with its path: the end of an error message."""
+    """The last lines of a log and its path, joined into one line for an error message."""
     try:
-        found = [line.strip() for line in log.read_text(errors="replace").splitlines() if line.strip()]
+        logged = [line.strip() for line in log.read_text(errors="replace").splitlines() if line.strip()]
     except OSError:
         debug.handled()
-        found = []
-    return f"{' | '.join(found[-lines:]) or 'nothing logged'} (log: {log})"
+        logged = []
+    return f"{' | '.join(logged[-lines:]) or 'nothing logged'} (log: {log})"
 
 
 def move_thread(process: Process) -> None:

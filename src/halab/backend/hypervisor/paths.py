@@ -1,4 +1,4 @@
-"""Where a stack's embedded hypervisor keeps what it has."""
+"""The folders and files of a stack's embedded hypervisor."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _STACK = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*")
 
 
 class HypervisorError(HalabError):
-    """The embedded hypervisor could not do it; the message says what was awaited, seen, and where the log is."""
+    """A failure of the embedded hypervisor. The message says what was awaited and seen, and where the log is."""
 
 
 def state_folder() -> Path:
@@ -32,10 +32,10 @@ def state_folder() -> Path:
 
 @dataclass(frozen=True, slots=True)
 class Paths:
-    """The folders of one stack, all but `cache` below `root`, as seen from outside the namespaces.
+    """The folders of one stack, as seen from outside its namespaces. All but `cache` are below `root`.
 
-    Inside, `run` is /run, `lib` /var/lib/libvirt, `etc` /etc/libvirt, `log` /var/log/libvirt, `cache`
-    /var/cache/libvirt and `pool` /var/lib/libvirt/images: a saved domain's paths are the same in every stack.
+    Inside, they are mounted at libvirt's usual places: `run` at /run, `lib` at /var/lib/libvirt, `etc` at /etc/libvirt,
+    and so on. So a saved domain has the same paths in every stack.
     """
 
     stack: str
@@ -75,9 +75,9 @@ class Paths:
 
     @property
     def leaving(self) -> Path:
-        """Exists from the first `down` of a cloud on lab hosts, and names those that are clean.
+        """A file that lists the lab hosts from which an unfinished `down` has already removed the cloud.
 
-        Like the marks in stack/record.py, it is deleted with the record.
+        It is deleted together with the stack's record.
         """
         return self.root / ".halab.json.leaving"
 
@@ -121,12 +121,15 @@ class Paths:
 
     @property
     def lock(self) -> Path:
-        """Held while a stack's hypervisor is started or stopped; outlives `root`."""
+        """Locked while the hypervisor starts or stops.
+
+        It lies outside `root`, which `down` deletes.
+        """
         return self.root.parent / f".{self.stack}.lock"
 
     @property
     def lxc_conf(self) -> Path:
-        """The configuration of libvirt's LXC driver, which only a stack has whose nodes are containers."""
+        """The configuration of libvirt's LXC driver. Only a stack of containers has this file."""
         return self.etc / "lxc.conf"
 
     @property
@@ -154,7 +157,7 @@ class Paths:
         return [path for driver in ("qemu", "lxc") for path in (self.etc / driver).glob("*.xml")]
 
     def serve(self, uri: str) -> bool:
-        """Whether that is a URI of this stack's own libvirtd, by whichever driver."""
+        """Whether `uri` leads to this stack's own libvirtd, with either driver."""
         return uri.endswith(f"+unix:///system?socket={self.socket}")
 
     def backend_name(self, uri: str) -> str:
@@ -163,5 +166,5 @@ class Paths:
 
     @property
     def folders(self) -> tuple[Path, ...]:
-        """Everything the hypervisor keeps below `root`; nothing else there is its own."""
+        """The hypervisor's folders below `root`. The other files there belong to the rest of halab."""
         return (self.run, self.lib, self.etc, self.log, self.pool, self.keys, self.fence)

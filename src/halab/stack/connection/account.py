@@ -1,4 +1,4 @@
-"""The keystone account with which halab's own checks log in. Admin's password is the user's, who may change it."""
+"""The keystone account with which halab's checks log in. They avoid admin, whose password the user may change."""
 
 from __future__ import annotations
 
@@ -16,9 +16,10 @@ from halab.stack.workspace import Workspace
 
 @dataclass(frozen=True, slots=True)
 class Login:
-    """A user with the admin role in a project; both are in the domain `default`.
+    """A user who has the admin role in `project`. Both are in the domain `default`.
 
-    `member`: it is also an ordinary member of halab's own project, which the clouds of older releases lack.
+    `member` says whether the user is also an ordinary member of halab's own project. Clouds of older releases lack that
+    project.
     """
 
     user: str
@@ -35,7 +36,7 @@ class Login:
         return {"auth": {"identity": identity, "scope": {"project": {"name": self.project, "domain": domain}}}}
 
     def member_request(self) -> dict[str, Any]:
-        """The same by the password, with the rights of an ordinary member if the account can have those alone."""
+        """The body of a request for a token with only a member's rights, or with admin's if the user is no member."""
         if not self.member:
             return self.request()
         identity = self.request()["auth"]["identity"]
@@ -65,7 +66,7 @@ def _marker(workspace: Workspace) -> Path:
 
 
 def _bootstrap_scripts(workspace: Workspace) -> str:
-    """The text of the steps that made the accounts; "" if the state is out of reach."""
+    """The scripts of the steps that have created the accounts; "" if halab cannot read the state."""
     return "".join(
         str(properties(resource).get("stdin"))
         for resource in workspace.resources().resources

@@ -1,4 +1,4 @@
-"""A preview's steps in words, property by property; long texts (scripts, the CIB) as unified diffs."""
+"""Describes a preview's operations, property by property. Scripts and the CIB are shown as unified diffs."""
 
 from __future__ import annotations
 
@@ -17,63 +17,73 @@ from halab.provider import UNKNOWN
 Steps = Iterable[tuple[str, str, Mapping[str, Change]]]
 
 _SIGN = {"create": ("+", "green"), "update": ("~", "yellow"), "replace": ("±", "magenta"), "delete": ("-", "red")}
-#: The halves of a replacement, which the line "replace" already tells.
+#: The engine lists these parts of a replacement beside the operation "replace".
 _HALVES = frozenset({"create-replacement", "delete-replaced", "remove-pending-replace"})
-#: In a replacement's diff: why it is one, where its properties are not the reason.
+#: These entries of a diff are no properties. They are the other reasons for which the engine replaces a resource.
 _CAUSES = frozenset({"replace", "replacementTrigger", "replaceWith", "deletedWith"})
 
 
 def counts(steps: Steps) -> Counter[str]:
-    """Operations by name, a replacement counted once; stack and components left out."""
+    """How many operations of each kind there are. A replacement counts once, and components do not count."""
     return Counter(op for op, urn, _ in steps if op not in _HALVES and is_work(urn))
 
 
 def changed(steps: Steps) -> Iterator[Text]:
-    """One line per changed resource, then its changed properties; a creation is one line.
+    """Yields a line for each resource that changes, followed by lines for its changed properties.
 
-    One that is replaced with others, and has no changed property of its own, names them.
+    A resource that is replaced only because others are names those instead.
     """
-    steps = [step for step in steps if step[0] in _SIGN and is_work(step[1])]
-    others = _together({urn: diff for op, urn, diff in steps if op == "replace"})
-    for op, urn, diff in steps:
+    operations = [(op, urn, diff) for op, urn, diff in steps if op in _SIGN and is_work(urn)]
+    causes = _replaced_with({urn: diff for op, urn, diff in operations if op == "replace"})
+    for op, urn, diff in operations:
         sign, style = _SIGN[op]
-        own = _own(diff) if op in ("update", "replace") else {}
-        reason = f", with {_some(others[urn])}" if op == "replace" and not own and others[urn] else ""
+        properties = _properties(diff) if op in ("update", "replace") else {}
+        reason = ""
+        if op == "replace" and not properties and causes[urn]:
+            reason = f", with {_abridged(causes[urn])}"
         yield Text.assemble((f"{sign} {op:<8}", style), label(urn), reason)
-        for path, change in () if stage(urn) == "own" else own.items():  # own_diff.py shows those
-            yield from _property(path, change)
+        if stage(urn) != "own":  # own_diff.py shows those.
+            for path, change in properties.items():
+                yield from _property(path, change)
 
 
-def _own(diff: Mapping[str, Change]) -> Mapping[str, Change]:
+def _properties(diff: Mapping[str, Change]) -> Mapping[str, Change]:
     return {path: change for path, change in diff.items() if path not in _CAUSES}
 
 
-def _together(replaced: Mapping[str, Mapping[str, Change]]) -> dict[str, list[str]]:
-    """For each replaced resource those that it is replaced with, by URN; of several those that have changed themselves.
+def _replaced_with(replaced: Mapping[str, Mapping[str, Change]]) -> dict[str, list[str]]:
+    """Map each replaced resource to the resources that cause its replacement, all by URN.
 
-    A disk names nobody: it has a trigger, which changes with whatever defines its VM, and that one names the disk.
+    If some of the candidates have changed properties, only those are kept. A disk is replaced through a trigger, which
+    names no resource. So its candidates are the domain that depends on it, and what else that domain depends on.
     """
-    named = {urn: _named(diff) for urn, diff in replaced.items()}
-    naming: dict[str, list[str]] = {}
-    for urn, others in named.items():
+    dependencies = {urn: _named_causes(diff) for urn, diff in replaced.items()}
+    dependents: dict[str, list[str]] = {}
+    for urn, others in dependencies.items():
         for other in others:
-            naming.setdefault(other, []).append(urn)
-    found: dict[str, list[str]] = {}
+            dependents.setdefault(other, []).append(urn)
+    causes: dict[str, list[str]] = {}
     for urn, diff in replaced.items():
-        others = named[urn]
+        candidates = dependencies[urn]
         if "replacementTrigger" in diff:
-            users = naming.get(urn, [])
-            others = [*users, *(one for user in users for one in named[user] if one != urn)]
-        found[urn] = [one for one in others if _own(replaced.get(one, {}))] or others
-    return found
+            domains = dependents.get(urn, [])
+            siblings = [other for domain in domains for other in dependencies[domain] if other != urn]
+            candidates = domains + siblings
+        edited = [candidate for candidate in candidates if _properties(replaced.get(candidate, {}))]
+        causes[urn] = edited or candidates
+    return causes
 
 
-def _named(diff: Mapping[str, Change]) -> list[str]:
-    found = [diff[path].new for path in ("replaceWith", "deletedWith") if path in diff]
-    return [urn for urns in found for urn in ([urns] if isinstance(urns, str) else urns)]
+def _named_causes(diff: Mapping[str, Change]) -> list[str]:
+    urns: list[str] = []
+    for path in ("replaceWith", "deletedWith"):
+        if path in diff:
+            value = diff[path].new
+            urns.extend([value] if isinstance(value, str) else value)
+    return urns
 
 
-def _some(urns: list[str]) -> str:
+def _abridged(urns: list[str]) -> str:
     names = list(dict.fromkeys(label(urn) for urn in urns))
     return ", ".join(names[:3]) + (f" and {len(names) - 3} more" if len(names) > 3 else "")
 
@@ -91,7 +101,7 @@ def _property(path: str, change: Change) -> Iterator[Text]:
 
 
 def coloured(line: str) -> Text:
-    """A line of a unified diff."""
+    """Indent a line of a unified diff, and colour it by its first character."""
     return Text(f"      {line}", style={"+": "green", "-": "red", "@": "cyan"}.get(line[:1], "dim"))
 
 

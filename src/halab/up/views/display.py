@@ -1,4 +1,4 @@
-"""Shows a running engine: live on a terminal, otherwise a line per finished step. Every event is logged."""
+"""Shows the progress of an engine's run, and logs its events. A terminal gets a live view, a pipe a line per step."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _NOTE = "note: "
 
 
 class RunDisplay(AbstractContextManager["RunDisplay"]):
-    """`feed` may be called from any thread. `title` is what runs, e.g. "up collapsed"; `log` gets every event."""
+    """The display of one run, with a `title` such as "up collapsed". Any thread may `feed` it an event."""
 
     def __init__(
         self,
@@ -42,9 +42,15 @@ class RunDisplay(AbstractContextManager["RunDisplay"]):
         verbose: bool = False,
         clock: Callable[[], float] = time.time,
     ) -> None:
-        self.title, self.progress, self.reporter, self.verbose = title, progress, reporter, verbose
-        self.interrupts, console = 0, reporter.console
-        self._log_path, self._clock, self._lock = log, clock, threading.RLock()
+        self.title = title
+        self.progress = progress
+        self.reporter = reporter
+        self.verbose = verbose
+        self.interrupts = 0
+        self._log_path = log
+        self._clock = clock
+        self._lock = threading.RLock()
+        console = reporter.console
         self._notes: set[str] = set()
         self._log: TextIO | None = None
         self._live = Live(self, console=console, refresh_per_second=2, transient=True) if console.is_terminal else None
@@ -67,8 +73,8 @@ class RunDisplay(AbstractContextManager["RunDisplay"]):
             self._write(event, now)
             done = self.progress.feed(event)
             if isinstance(event, ResourceFinished) and not event.ok:
-                first = event.error.strip().splitlines() or ["no reason given"]
-                self.reporter.say(f"{label(event.urn)}: {readable(first[0])}", "error", "failed ")
+                error_lines = event.error.strip().splitlines() or ["no reason given"]
+                self.reporter.say(f"{label(event.urn)}: {readable(error_lines[0])}", "error", "failed ")
             elif done is not None and self._live is None:
                 self.reporter.say(self._line(done.label, done.seconds))
             elif isinstance(event, ResourceLog) and event.line.startswith(_NOTE):
@@ -95,7 +101,8 @@ class RunDisplay(AbstractContextManager["RunDisplay"]):
         return children.handling(interrupt, SIGINT)
 
     def _line(self, what: str, seconds: float) -> str:
-        progress, width = self.progress, len(str(self.progress.total))
+        progress = self.progress
+        width = len(str(progress.total))
         return f"[{len(progress.done):>{width}}/{progress.total}] {what}  {duration(seconds)}"
 
     def _write(self, event: Event, now: float) -> None:
@@ -133,25 +140,32 @@ class RunDisplay(AbstractContextManager["RunDisplay"]):
             f"  {duration(now - progress.began)}  ",
             f"{len(progress.done)} of {progress.total} steps",
             f"  about {duration(left)} left" if left else "",
-            *([(f"  {len(progress.failed)} failed", "bold red")] if progress.failed else []),
         )
-        # in a grid, because a bar alone does not end its line
+        if progress.failed:
+            head.append(f"  {len(progress.failed)} failed", "bold red")
+        # A bar alone does not end its line, so it stands in a grid.
         bar = Table.grid()
         bar.add_row(ProgressBar(total=max(progress.total, 1), completed=len(progress.done), width=min(width, 60)))
         stages = Text("  ").join(
-            Text(f"{name} {done}/{of}", style="green" if done == of else "bold" if running else "dim")
-            for name, done, running, of in progress.stages()
+            Text(f"{name} {done}/{total}", style=_stage_style(done, running, total))
+            for name, done, running, total in progress.stages()
         )
         table = Table.grid(padding=(0, 2))
-        begun = sorted(progress.running.values(), key=lambda one: one.since)
-        for one in begun[:_SHOWN]:
-            usual = progress.history.seconds.get(key(one.urn))
+        begun = sorted(progress.running.values(), key=lambda step: step.since)
+        for step in begun[:_SHOWN]:
+            usual = progress.history.seconds.get(key(step.urn))
             table.add_row(
                 Text("●", style="cyan"),
-                label(one.urn),
-                duration(now - one.since),
+                label(step.urn),
+                duration(now - step.since),
                 Text(f"usually {duration(usual)}" if usual else "", style="dim"),
             )
         if len(begun) > _SHOWN:
             table.add_row("", Text(f"and {len(begun) - _SHOWN} more", style="dim"))
         return Group(head, bar, stages, table)
+
+
+def _stage_style(done: int, running: int, total: int) -> str:
+    if done == total:
+        return "green"
+    return "bold" if running else "dim"

@@ -1,6 +1,6 @@
-"""The last up drawn over time: a lane per stage, a bar per step, the critical path, and the parts around the build.
+"""Draws the last `up` as a Gantt chart, in SVG or as text, with a lane for each stage and a bar for each step.
 
-The same document always gives the same bytes.
+Everywhere, `times` is the document of `RunTimes.as_json`. The same document always gives the same bytes.
 """
 
 from __future__ import annotations
@@ -17,8 +17,14 @@ from halab.components.recipes.steps import BOOT
 from halab.screen.model import table
 from halab.screen.text import duration
 
-_LEFT, _WIDTH, _RIGHT = 110.0, 1180.0, 30.0
-_ROW, _BAR, _LANE = 15.0, 12.0, 6.0
+#: Pixels: the left margin, the time axis, and the right margin.
+_LEFT = 110.0
+_WIDTH = 1180.0
+_RIGHT = 30.0
+#: Pixels: the height of a row, that of a bar, and the padding of a lane.
+_ROW = 15.0
+_BAR = 12.0
+_LANE = 6.0
 #: Pixels of a character of the bars' labels: wide enough for any sans-serif of that size.
 _CHARACTER = 5.9
 _TEXT_COLUMNS = 50
@@ -29,7 +35,7 @@ _PARTS = ("#e2e8f0", "#cbd5e1")
 
 @dataclass(frozen=True, slots=True)
 class Bar:
-    """One step; seconds since the first one began. `boot`: it waits until its node has booted."""
+    """A step. `start` counts from the start of the first step. A `boot` step only waits for its node's first login."""
 
     label: str
     stage: str
@@ -41,7 +47,11 @@ class Bar:
 
     @property
     def kind(self) -> str:
-        return "failed" if not self.ok else "critical" if self.critical else "boot" if self.boot else "step"
+        if not self.ok:
+            return "failed"
+        if self.critical:
+            return "critical"
+        return "boot" if self.boot else "step"
 
     @property
     def short(self) -> str:
@@ -49,52 +59,54 @@ class Bar:
 
 
 def bars(times: Mapping[str, Any]) -> tuple[Bar, ...]:
-    """From what RunTimes.as_json gives, by start. Raises KeyError or TypeError where it is something else."""
-    critical = {one["step"] for one in times["critical_path"]}
-    first = min((one["start"] for one in times["steps"]), default=0.0)
-    found = (
+    """A bar for each step, in the order of their starts. Raises KeyError or TypeError if `times` is malformed."""
+    critical = {step["step"] for step in times["critical_path"]}
+    first = min((step["start"] for step in times["steps"]), default=0.0)
+    unsorted = (
         Bar(
-            label=one["step"],
-            stage=one["stage"],
-            start=one["start"] - first,
-            seconds=one["seconds"],
-            critical=one["step"] in critical,
-            boot=one["step"].startswith(BOOT),
-            ok=one["ok"],
+            label=step["step"],
+            stage=step["stage"],
+            start=step["start"] - first,
+            seconds=step["seconds"],
+            critical=step["step"] in critical,
+            boot=step["step"].startswith(BOOT),
+            ok=step["ok"],
         )
-        for one in times["steps"]
+        for step in times["steps"]
     )
-    return tuple(sorted(found, key=lambda bar: (bar.start, bar.label)))
+    return tuple(sorted(unsorted, key=lambda bar: (bar.start, bar.label)))
 
 
-def lanes(found: Iterable[Bar]) -> dict[str, tuple[Bar, ...]]:
-    """By stage, in the order in which the stages began."""
+def lanes(all_bars: Iterable[Bar]) -> dict[str, tuple[Bar, ...]]:
+    """Group the bars by stage, in the order in which the stages began."""
     groups: dict[str, list[Bar]] = {}
-    for bar in found:
+    for bar in all_bars:
         groups.setdefault(bar.stage, []).append(bar)
     return {stage: tuple(group) for stage, group in groups.items()}
 
 
 def headline(times: Mapping[str, Any]) -> str:
-    """One line; `times` is what RunTimes.as_json gives."""
-    busy = times.get("busy")
-    return (
-        f"{len(times['steps'])} steps in {duration(times['makespan'])}, critical path {duration(times['critical'])}, "
-        + (f"{times['cores']} cores busy {busy:.2f}, " if busy is not None else "")
-        + f"efficiency {times['efficiency']:.2f}"
-    )
+    """One line with the number of steps, their duration, the critical path and the efficiency."""
+    facts = [
+        f"{len(times['steps'])} steps in {duration(times['makespan'])}",
+        f"critical path {duration(times['critical'])}",
+    ]
+    if times.get("busy") is not None:
+        facts.append(f"{times['cores']} cores busy {times['busy']:.2f}")
+    facts.append(f"efficiency {times['efficiency']:.2f}")
+    return ", ".join(facts)
 
 
 def around(parts: Mapping[str, float]) -> str:
-    """What an up did one after the other, the steps being its build."""
+    """One line with the seconds of each phase of the whole `up`. The steps all belong to its phase "build"."""
     listed = ", ".join(f"{name} {duration(seconds)}" for name, seconds in parts.items())
     return f"whole up {duration(sum(parts.values()))}: {listed}"
 
 
 def ticks(seconds: float) -> Iterator[float]:
-    """Twelve marks at most, at round distances, from 0."""
+    """The seconds at which the time axis has a mark: from 0, at a round distance, and about twelve at most."""
     steps = (1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1200, 1800, 3600, 7200)
-    step = next((one for one in steps if seconds / one <= 12), 14400)
+    step = next((candidate for candidate in steps if seconds / candidate <= 12), 14400)
     mark = 0
     while mark <= seconds:
         yield float(mark)
@@ -107,7 +119,7 @@ def _pixels(text: str) -> float:
 
 @dataclass(frozen=True, slots=True)
 class _Placed:
-    """A bar on its row of its lane; its label stands inside it, or else to its right (left of it near the edge)."""
+    """A bar with its row in the lane. `left`, `width` and the start of its `text` are pixels."""
 
     bar: Bar
     row: int
@@ -117,17 +129,30 @@ class _Placed:
 
 
 def _place(lane: Iterable[Bar], scale: float) -> list[_Placed]:
-    """Each bar on the first row where neither it nor its label meets another."""
-    rows: list[float] = []
+    """Put each bar into the first row in which neither it nor its label overlaps another.
+
+    A label stands inside its bar if it fits, and otherwise to the right. Near the chart's edge it stands to the left.
+    """
+    row_ends: list[float] = []
     placed = []
     for bar in lane:
-        left, width, words = bar.start * scale, max(bar.seconds * scale, 1.5), _pixels(bar.short)
-        inside = words <= width
-        before = not inside and left + width + words > _WIDTH
-        begin, end = (left - words if before else left), (left + width + (0 if inside or before else words))
-        row = next((number for number, used in enumerate(rows) if used <= begin), len(rows))
-        rows[row : row + 1] = [end]
-        placed.append(_Placed(bar, row, left, width, left + 3 if inside else begin + 3 if before else left + width + 3))
+        left = bar.start * scale
+        width = max(bar.seconds * scale, 1.5)
+        label_width = _pixels(bar.short)
+        if label_width <= width:
+            label_left = left
+        elif left + width + label_width > _WIDTH:
+            label_left = left - label_width
+        else:
+            label_left = left + width
+        begin = min(left, label_left)
+        end = max(left + width, label_left + label_width)
+        row = next((number for number, row_end in enumerate(row_ends) if row_end <= begin), len(row_ends))
+        if row == len(row_ends):
+            row_ends.append(end)
+        else:
+            row_ends[row] = end
+        placed.append(_Placed(bar, row, left, width, label_left + 3))
     return placed
 
 
@@ -136,18 +161,18 @@ def _add(parent: ET.Element, tag: str, content: str = "", **attributes: object) 
         key.rstrip("_").replace("_", "-"): f"{value:.1f}" if isinstance(value, float) else str(value)
         for key, value in attributes.items()
     }
-    made = ET.SubElement(parent, tag, values)
-    made.text = content or None
-    return made
+    element = ET.SubElement(parent, tag, values)
+    element.text = content or None
+    return element
 
 
 def svg(times: Mapping[str, Any], title: str) -> str:
-    """A drawing 1320 pixels wide, as high as its lanes need."""
-    found = bars(times)
-    total = max((bar.start + bar.seconds for bar in found), default=0.0)
+    """The chart as an SVG document. It is 1320 pixels wide, and as high as its lanes need."""
+    all_bars = bars(times)
+    total = max((bar.start + bar.seconds for bar in all_bars), default=0.0)
     scale = _WIDTH / max(total, 0.1)
-    placed = {stage: _place(lane, scale) for stage, lane in lanes(found).items()}
-    heights = {stage: (1 + max(one.row for one in lane)) * _ROW + _LANE for stage, lane in placed.items()}
+    placed = {stage: _place(lane, scale) for stage, lane in lanes(all_bars).items()}
+    heights = {stage: (1 + max(placed_bar.row for placed_bar in lane)) * _ROW + _LANE for stage, lane in placed.items()}
     top = 96.0 if times.get("parts") else 64.0
     height = top + sum(heights.values()) + 30
     root = ET.Element("svg", {"xmlns": "http://www.w3.org/2000/svg", "font-family": "sans-serif", "font-size": "10"})
@@ -158,7 +183,7 @@ def svg(times: Mapping[str, Any], title: str) -> str:
     _add(root, "rect", width="100%", height="100%", fill="white")
     _add(root, "text", title, x=10, y=20, font_size=15, font_weight="bold")
     _add(root, "text", headline(times), x=10, y=36, font_size=11)
-    _legend(root, {bar.kind for bar in found})
+    _legend(root, {bar.kind for bar in all_bars})
     if times.get("parts"):
         _parts(root, times["parts"])
     _axis(root, total, scale, top, height - 24)
@@ -167,56 +192,56 @@ def svg(times: Mapping[str, Any], title: str) -> str:
         if index % 2 == 0:
             _add(root, "rect", x=0, y=y, width=width, height=heights[stage], fill="#64748b", fill_opacity="0.07")
         _add(root, "text", stage, x=10, y=y + _BAR + 1, font_size=11, font_weight="bold")
-        for one in lane:
-            _bar(root, one, y + _LANE / 2 + one.row * _ROW)
+        for placed_bar in lane:
+            _bar(root, placed_bar, y + _LANE / 2 + placed_bar.row * _ROW)
         y += heights[stage]
     ET.indent(root)
     return ET.tostring(root, encoding="unicode") + "\n"
 
 
-def _bar(root: ET.Element, one: _Placed, y: float) -> None:
-    bar = one.bar
+def _bar(root: ET.Element, placed: _Placed, y: float) -> None:
+    bar = placed.bar
     group = _add(root, "g")
     _add(group, "title", f"{bar.label}: {bar.seconds:.1f} s from {duration(bar.start)} ({_WORDS[bar.kind]})")
     _add(
         group,
         "rect",
-        x=_LEFT + one.left,
+        x=_LEFT + placed.left,
         y=y,
-        width=one.width,
+        width=placed.width,
         height=_BAR,
         rx=2,
         fill=_COLOURS[bar.kind],
         **_edge(bar),
     )
-    _add(group, "text", bar.short, x=_LEFT + one.text, y=y + _BAR - 3)
+    _add(group, "text", bar.short, x=_LEFT + placed.text, y=y + _BAR - 3)
 
 
 def _edge(bar: Bar) -> dict[str, str]:
-    """A boot on the critical path shows both."""
+    """The outline of a bar. A boot on the critical path has the path's fill, so its outline shows that it is a boot."""
     return {"stroke": _COLOURS["boot"], "stroke_width": "2"} if bar.boot and bar.critical else {}
 
 
 def _legend(root: ET.Element, kinds: set[str]) -> None:
     x = _LEFT + _WIDTH
-    for kind in reversed([one for one in _COLOURS if one in kinds]):
+    for kind in reversed([known for known in _COLOURS if known in kinds]):
         x -= _pixels(_WORDS[kind]) + 22
         _add(root, "rect", x=x, y=12, width=12.0, height=10.0, rx=2, fill=_COLOURS[kind])
         _add(root, "text", _WORDS[kind], x=x + 16, y=21)
 
 
 def _parts(root: ET.Element, parts: Mapping[str, float]) -> None:
-    """What the command did one after the other, the build one of them, on a scale of its own."""
+    """Draw the phases of the whole `up` as one strip above the lanes, on a scale of its own."""
     scale = _WIDTH / max(sum(parts.values()), 0.1)
     _add(root, "text", around(parts), x=_LEFT + _WIDTH, y=36, font_size=11, text_anchor="end")
     _add(root, "text", "whole up", x=10, y=60, font_size=11, font_weight="bold")
-    x, free = _LEFT, 0.0
+    x = _LEFT
     for index, (name, seconds) in enumerate(parts.items()):
         words = f"{name} {duration(seconds)}"
         group = _add(root, "g")
         _add(group, "title", words)
         _add(group, "rect", x=x, y=48, width=seconds * scale, height=18.0, fill=_PARTS[index % 2])
-        if x >= free and _pixels(words) <= seconds * scale:
+        if _pixels(words) <= seconds * scale:
             _add(group, "text", words, x=x + 4, y=61, font_size=11)
         x += seconds * scale
 
@@ -234,20 +259,27 @@ def _clock(seconds: float) -> str:
 
 
 def screen(times: Mapping[str, Any]) -> RenderableType:
-    """The same as lines of text."""
-    found = bars(times)
-    total = max((bar.start + bar.seconds for bar in found), default=0.0) or 0.1
-    shown = table("step", f"0 to {duration(total)}", "from", "seconds", "", right=("from", "seconds"))
-    for stage, lane in lanes(found).items():
+    """The chart as a table for the terminal."""
+    all_bars = bars(times)
+    total = max((bar.start + bar.seconds for bar in all_bars), default=0.0) or 0.1
+    chart = table("step", f"0 to {duration(total)}", "from", "seconds", "", right=("from", "seconds"))
+    for stage, lane in lanes(all_bars).items():
         for index, bar in enumerate(lane):
-            begin = min(round(bar.start / total * _TEXT_COLUMNS), _TEXT_COLUMNS - 1)
-            length = max(round((bar.start + bar.seconds) / total * _TEXT_COLUMNS) - begin, 1)
-            name = f"{stage:<11} {bar.short}" if index == 0 else f"{'':<11} {bar.short}"
-            line = Text(f"{' ' * begin}{('█' if bar.critical else '▒') * length}".ljust(_TEXT_COLUMNS))
-            line.stylize("red" if not bar.ok else "yellow" if bar.critical else "cyan")
-            words = [
-                word for word, so in (("critical", bar.critical), ("boot", bar.boot), ("failed", not bar.ok)) if so
-            ]
-            shown.add_row(name, line, duration(bar.start), f"{bar.seconds:.1f}", ", ".join(words))
-    parts = times.get("parts")
-    return Group(headline(times), *([around(parts)] if parts else []), "", shown)
+            heading = stage if index == 0 else ""
+            marks = {"critical": bar.critical, "boot": bar.boot, "failed": not bar.ok}
+            remarks = ", ".join(mark for mark, applies in marks.items() if applies)
+            name = f"{heading:<11} {bar.short}"
+            chart.add_row(name, _text_bar(bar, total), duration(bar.start), f"{bar.seconds:.1f}", remarks)
+    headlines = [headline(times)]
+    if times.get("parts"):
+        headlines.append(around(times["parts"]))
+    return Group(*headlines, "", chart)
+
+
+def _text_bar(bar: Bar, total: float) -> Text:
+    begin = min(round(bar.start / total * _TEXT_COLUMNS), _TEXT_COLUMNS - 1)
+    length = max(round((bar.start + bar.seconds) / total * _TEXT_COLUMNS) - begin, 1)
+    block = "█" if bar.critical else "▒"
+    line = Text((" " * begin + block * length).ljust(_TEXT_COLUMNS))
+    line.stylize({"failed": "red", "critical": "yellow"}.get(bar.kind, "cyan"))
+    return line

@@ -1,4 +1,4 @@
-"""Pictures of a stack, and of its last up."""
+"""halab graph: draws a stack's nodes, steps or constraints, or the times of its last `up`."""
 
 from __future__ import annotations
 
@@ -57,10 +57,12 @@ def _dot(workspace: Workspace, kind: Kind) -> str:
 
 
 def _times(workspace: Workspace) -> dict[str, Any]:
-    """Raises RefusedError where no up was timed on this host."""
+    """The stored times of the last `up`. Raises RefusedError if there are none, or if they cannot be drawn."""
     try:
-        found: dict[str, Any] = json.loads(workspace.times.read_text())
-        gantt.bars(found), gantt.headline(found)
+        times: dict[str, Any] = json.loads(workspace.times.read_text())
+        # Both raise if the document is malformed.
+        gantt.bars(times)
+        gantt.headline(times)
     except FileNotFoundError:
         raise RefusedError(
             f"{workspace.stack}: no up has been timed on this host yet ({workspace.times}); "
@@ -68,15 +70,15 @@ def _times(workspace: Workspace) -> dict[str, Any]:
         ) from None
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise RefusedError(f"{workspace.times}: cannot be read ({error}); the next ./halab up rewrites it") from None
-    return found
+    return times
 
 
 def svg(source: str) -> str:
-    """Graphviz's drawing. Raises RefusedError without dot."""
+    """Render a graph in the DOT language as SVG. Raises RefusedError if Graphviz is not installed."""
     dot = shutil.which("dot")
     if dot is None:
         raise RefusedError("dot (Graphviz) is not installed; run ./halab doctor, or use --format dot")
-    done = children.run([dot, "-Tsvg"], input=source, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-    if done.returncode:
-        raise HalabError(f"dot ended with {done.returncode}: {done.stderr.strip().splitlines()[-1:]}")
-    return done.stdout
+    process = children.run([dot, "-Tsvg"], input=source, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    if process.returncode:
+        raise HalabError(f"dot ended with {process.returncode}: {process.stderr.strip().splitlines()[-1:]}")
+    return process.stdout

@@ -1,4 +1,4 @@
-"""The state of a run as its events tell it. Pure: time comes in with the events."""
+"""Follows an engine's events, to tell which steps are waiting, running or done. Pure."""
 
 from __future__ import annotations
 
@@ -34,9 +34,10 @@ class Failed:
 
 @dataclass
 class Progress:
-    """`expected`: the URNs of steps that will run, as far as known; `began`: when, seconds since the epoch.
+    """The state of a run that `began` at that many seconds since the epoch.
 
-    `done`: the URNs of those that ran. What was only deleted to be made anew has not.
+    `expected` has the URNs that the preview has planned work on, and `done` those whose work has ended. A resource that
+    is being replaced is done only when it has been created again.
     """
 
     began: float
@@ -48,7 +49,7 @@ class Progress:
     done: set[str] = field(default_factory=set)
 
     def feed(self, event: Event) -> StepTime | None:
-        """Take one event in; the step that it ended, if it did."""
+        """Update the state with an event. If that ends a step, return the step's times."""
         if isinstance(event, ResourceStarted):
             if is_work(event.urn) and event.op not in IDLE:
                 self.running[event.urn] = Running(event.op, event.urn, event.at)
@@ -76,20 +77,25 @@ class Progress:
         return self.expected - self.done - self.running.keys()
 
     def remaining(self, now: float) -> float | None:
-        """Seconds left by earlier runs' durations; None where they say too little."""
-        running = {key(one.urn): now - one.since for one in self.running.values()}
+        """Estimate the seconds left from the durations in earlier runs. None if too few of those are known."""
+        running = {key(operation.urn): now - operation.since for operation in self.running.values()}
         return self.history.remaining((key(urn) for urn in self.waiting), running)
 
     def stages(self) -> list[tuple[str, int, int, int]]:
-        """(stage, done, running, all), in the order of first appearance; those not begun last."""
-        counts: dict[str, tuple[int, int, int]] = {}
-        done = self.done - {step.urn for step in self.finished if not step.ok}
-        for urn in dict.fromkeys([*(step.urn for step in self.finished), *self.running, *sorted(self.waiting)]):
-            before = counts.get(stage(urn), (0, 0, 0))
-            counts[stage(urn)] = (before[0] + (urn in done), before[1] + (urn in self.running), before[2] + 1)
-        return [(name, *three) for name, three in counts.items()]
+        """For each stage its name, and how many of its steps are done, are running, and exist.
+
+        The stages are in the order in which they began.
+        """
+        succeeded = self.done - {step.urn for step in self.finished if not step.ok}
+        in_order = [*(step.urn for step in self.finished), *self.running, *sorted(self.waiting)]
+        by_stage: dict[str, set[str]] = {}
+        for urn in in_order:
+            by_stage.setdefault(stage(urn), set()).add(urn)
+        return [
+            (name, len(urns & succeeded), len(urns & self.running.keys()), len(urns)) for name, urns in by_stage.items()
+        ]
 
 
 def work(steps: Iterable[tuple[str, str, Mapping[str, object]]]) -> frozenset[str]:
-    """The URNs among a summary's steps on which there is something to do."""
+    """The URNs of the resources that these planned operations change."""
     return frozenset(urn for op, urn, _ in steps if op not in IDLE and is_work(urn))

@@ -1,4 +1,4 @@
-"""The table at the end of `up`."""
+"""The tables that `up --times` prints."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _SLOWEST = 15
 
 
 def times(run: RunTimes, *, every_step: bool = False) -> RenderableType:
-    """Time per stage and step, the critical path, and how close the run came to the best order there is."""
+    """The time of each stage and of the slowest steps, the critical path, and the efficiency of the build."""
     stages = Table(box=None, pad_edge=False, header_style="bold")
     stages.add_column("stage")
     for name in ("steps", "from", "to", "busy"):
@@ -45,8 +45,9 @@ def times(run: RunTimes, *, every_step: bool = False) -> RenderableType:
 
 
 def _efficiency(run: RunTimes) -> Iterator[str]:
-    known = run.cpu is not None and run.busy is not None
+    busy = "?"
     if run.cpu is not None and run.busy is not None:
+        busy = f"{run.busy:.2f}"
         yield (
             f"CPU of the nodes {duration(run.cpu.vms)} and of halab {duration(run.cpu.own)} ÷ "
             f"{counted(run.cores, 'core')} = {duration(run.cpu.total / run.cores)}"
@@ -55,6 +56,6 @@ def _efficiency(run: RunTimes) -> Iterator[str]:
         yield "CPU unknown: the nodes are on another host, or libvirt did not answer; only the critical path counts"
     yield (
         f"{counted(len(run.steps), 'step')} of {duration(run.total)} in all, in {duration(run.makespan)}; "
-        f"efficiency max(critical path {run.chained:.2f}, cores {f'{run.busy:.2f}' if known else '?'}) of the run = "
+        f"efficiency max(critical path {run.chained:.2f}, cores {busy}) of the run = "
         f"{run.efficiency:.2f}"
     )

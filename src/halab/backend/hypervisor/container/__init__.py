@@ -13,17 +13,20 @@ from halab.backend.hypervisor.paths import Paths
 
 _HERE = Path(__file__).parent
 _EMULATORS = ("/usr/lib/libvirt/libvirt_lxc", "/usr/libexec/libvirt_lxc")
-#: What libvirt starts no container without, as /proc/cgroups names it.
+#: The cgroup controllers that libvirt requires for a container.
 _CONTROLLERS = ("memory", "devices", "cpuacct")
 
 
 def emulator() -> str:
-    """libvirt's program that serves a container, "" where the driver is not installed."""
+    """The path of libvirt_lxc, which supervises a container; "" if the LXC driver is not installed."""
     return next(filter(os.path.exists, _EMULATORS), "")
 
 
 def programs(paths: Paths) -> dict[str, bytes]:
-    """What is copied to /etc/libvirt, by name: a fenced node starts again whatever became of the checkout."""
+    """The content of each script that starts a container, by its name.
+
+    They are copied into the stack's folder, so that a fenced node can restart even if the checkout is gone.
+    """
     settings = {"HALAB_ROOT": paths.root, "PYTHON": sys.executable, "EMULATOR": emulator() or _EMULATORS[0]}
     text = "".join(f"{name}={shlex.quote(os.path.realpath(str(path)))}\n" for name, path in settings.items())
     names = ("start.sh", "init.sh", "mount-shared.sh", "cpuset.sh", "idmap.py", "cgroup2.py")
@@ -32,15 +35,20 @@ def programs(paths: Paths) -> dict[str, bytes]:
 
 @cache
 def lacking(images: Path, state: Path) -> str:
-    """Why no container could run with its image and its own files in these existing folders, "" if one could."""
+    """Why this host cannot run containers, or "" if it can.
+
+    It tries their mounts in the folders `images` and `state`, which must exist.
+    """
     if os.geteuid() != 0:
         return "not root"
     if not Path("/dev/fuse").exists():
         return "no /dev/fuse"
     groups = (line.split() for line in Path("/proc/cgroups").read_text().splitlines()[1:])
-    if off := [name for name, *_, enabled in groups if enabled == "0" and name in _CONTROLLERS]:
-        return f"the kernel has no cgroup {off[0]}"
+    if disabled := [name for name, *_, enabled in groups if enabled == "0" and name in _CONTROLLERS]:
+        return f"the kernel has no cgroup {disabled[0]}"
     if not any(os.access(folder, os.W_OK) for folder in ("/sys/fs/cgroup", "/sys/fs/cgroup/memory")):
         return "/sys/fs/cgroup is read-only"
-    done = children.ask(["unshare", "--mount", "sh", _HERE / "trial.sh", sys.executable, images, state])
-    return (done.stderr.strip().splitlines() or ["a container's mounts fail"])[0] if done.returncode else ""
+    trial = children.ask(["unshare", "--mount", "sh", _HERE / "trial.sh", sys.executable, images, state])
+    if not trial.returncode:
+        return ""
+    return trial.stderr.strip().partition("\n")[0] or "a container's mounts fail"

@@ -75,15 +75,20 @@ def cause(option: str, old: Any = None, new: Any = None) -> dict[str, Change]:
     return {option: Change(DiffKind.UPDATE_REPLACE.value, values.for_display(old), values.for_display(new))}
 
 
-def hanging(new: Resource, paths_: Iterable[str], replaced: Container[str]) -> dict[str, list[str]]:
-    """The paths whose new value comes from replaced resources, and these: unknown yet, it may be what it was."""
-    found: dict[str, list[str]] = {}
-    for text in paths_:
+def inputs_awaiting_replacement(
+    resource: Resource, changed_paths: Iterable[str], replaced: Container[str]
+) -> dict[str, list[str]]:
+    """Map each changed input that is still unknown to the URNs of the `replaced` resources that supply it.
+
+    The diff leaves these inputs out, because they may turn out to have their old values.
+    """
+    suppliers: dict[str, list[str]] = {}
+    for text in changed_paths:
         path = _parse(text)
-        urns = [urn for urn in new.property_dependencies.get(str(path[0]), ()) if urn in replaced]
-        if urns and values.has_unknown(paths.get(new.inputs, path)):
-            found[text] = urns
-    return found
+        urns = [urn for urn in resource.property_dependencies.get(str(path[0]), ()) if urn in replaced]
+        if urns and values.has_unknown(paths.get(resource.inputs, path)):
+            suppliers[text] = urns
+    return suppliers
 
 
 def shown(before: Resource, new: Resource, kinds: Mapping[str, DiffKind]) -> dict[str, Change]:

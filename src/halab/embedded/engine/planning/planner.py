@@ -172,9 +172,9 @@ class Planner:
         self, before: Resource, new: Resource, kinds: Mapping[str, DiffKind], cause: Mapping[str, Change]
     ) -> dict[str, Change]:
         """The diff of a replacement for the user: what is another of the resource itself, and what it goes with."""
-        hanging = changes.hanging(new, kinds, self.replaces)
-        own = changes.shown(before, new, {path: kind for path, kind in kinds.items() if path not in hanging})
-        found = sorted({urn for urns in hanging.values() for urn in urns})
+        awaiting = changes.inputs_awaiting_replacement(new, kinds, self.replaces)
+        own = changes.shown(before, new, {path: kind for path, kind in kinds.items() if path not in awaiting})
+        found = sorted({urn for urns in awaiting.values() for urn in urns})
         return own | ({**cause} or (changes.cause("replaceWith", found, found) if found else {}))
 
     def _provider_diff(self, provider: Provider, before: Resource, inputs: Props) -> Diff:
