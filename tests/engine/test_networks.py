@@ -23,6 +23,7 @@ from halab.errors import HalabError, RefusedError
 from halab.host.files import write_json
 from halab.host.packages.install import exists
 from halab.host.waiting import wait_for
+from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
 from tests.backends import backend_of
 from tests.engine import inventory
@@ -180,13 +181,14 @@ def test_fencing_hears_the_nodes_again_on_a_bridge_that_was_made_anew() -> None:
             note(workspace, network.UUIDString())
             workspace.note(hypervisor="embedded", verified="2026-11-21T10:00:00Z")
             backend = backend_of(workspace)
-            assert backend.repair_networks(workspace.resources()) == []
+            assert hypervisors.repair_networks(workspace, backend, workspace.resources()) == []
             record = workspace.record()
             assert record is not None
             assert record.verified
 
             ip(hypervisor, "link", "delete", BRIDGE)
-            assert backend.repair_networks(workspace.resources()) == ["network lab had lost its bridge"]
+            repairs = hypervisors.repair_networks(workspace, backend, workspace.resources())
+            assert repairs == ["network lab had lost its bridge"]
             record = workspace.record()
             assert record is not None
             assert not record.verified, "what was verified was on another bridge"

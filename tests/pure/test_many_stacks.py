@@ -27,7 +27,7 @@ from halab.components.variant import Variant, load, schema
 from halab.components.variant.hosts import SYSTEM
 from halab.embedded.engine.errors import LockedError
 from halab.embedded.engine.storage.lock import Lock
-from halab.errors import RefusedError
+from halab.errors import NoRoomError, RefusedError
 from halab.host import budget, capacity
 from halab.host.files import write_json
 from halab.stack import hypervisors
@@ -477,7 +477,7 @@ def test_of_two_that_come_up_at_once_the_second_sees_what_the_first_will_take(
     monkeypatch.setattr(capacity, "memory", lambda: 2 * need + budget.RESERVE - 1)
     admission.refuse(second, backend_of(second), overcommit=False)
     with admission.admitted(first, backend_of(first), "embedded", overcommit=False):
-        with pytest.raises(RefusedError, match=rf"mine: memory: 1 MiB short: .*stack collapsed {need} MiB"):
+        with pytest.raises(NoRoomError, match=rf"mine: memory: 1 MiB short: .*stack collapsed {need} MiB"):
             admission.refuse(second, backend_of(second), overcommit=False)
         with (
             pytest.raises(LockedError, match=f"pid {os.getpid()}"),

@@ -1,4 +1,4 @@
-"""What the table at the end of `up` says, and the estimate of the next run."""
+"""What the tables of `up --times` say, and the estimate of the next run."""
 
 from __future__ import annotations
 
@@ -8,7 +8,11 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
+from halab import Cloud
+from halab.cli.app import run as run_command
+from halab.embedded.engine.events import Summary
 from halab.stack.timing import CpuTime, History, RunTimes, StepTime, dependencies, spent
+from halab.up.report import Accepted, Built, UpResult
 from halab.up.views.times import times
 
 PREFIX = "urn:pulumi:s::halab::halab:lab:Lab$command:remote:Command::"
@@ -127,3 +131,17 @@ def test_a_small_run_teaches_its_own_steps_but_not_how_many_run_at_once(tmp_path
 def test_a_history_that_cannot_be_read_is_an_empty_one(tmp_path: Path) -> None:
     (tmp_path / "h.json").write_text("{half")
     assert History.read(tmp_path / "h.json") == History()
+
+
+@pytest.mark.parametrize(("options", "has_tables"), [((), False), (("--times",), True), (("--all-times",), True)])
+def test_up_ends_in_a_few_lines_unless_its_times_are_asked_for(
+    options: tuple[str, ...], has_tables: bool, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    built = Built(Summary({}, (), (), 5.0), RunTimes((step("a", 0, 5),), 2), None)
+    result = UpResult("collapsed", True, "is up", 5.0, {"build": 5.0}, "embedded", built, Accepted(True))
+    monkeypatch.setattr(Cloud, "update", lambda self, **options: result)
+    assert run_command(["up", *options]) == 0
+    output = capsys.readouterr().out
+    assert "collapsed is up after 5.0 s" in output
+    assert ("critical path" in output) is has_tables
+    assert (len(output.splitlines()) > 5) is has_tables

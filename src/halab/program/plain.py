@@ -23,7 +23,7 @@ from halab.engines import config
 from halab.errors import HalabError, RefusedError
 from halab.overlay import ineffective, packages
 from halab.program import building, caller, placement, unconfigured
-from halab.stack import consistency, intent, pinned
+from halab.stack import consistency, hypervisors, intent, pinned
 from halab.stack.connection import Connection, account, undo
 from halab.stack.keys import Keys
 from halab.stack.record import STOPPED, now, refuse_newer
@@ -170,7 +170,7 @@ class Update:
         self.backend.start()
         workspace.note(nodes=self.choice.why_nodes, domain_type=self.backend.kind.value)
         if stopped:
-            self.backend.repair_networks(self.deployed)
+            hypervisors.repair_networks(workspace, self.backend, self.deployed)
             resume.run(stopped, self.backend.uri, invocation.info)
         started = self._start_stopped()
         if undo.pending(workspace.paths):
@@ -198,7 +198,7 @@ class Update:
         """Pulumi compares the program with the state, so by itself it would leave a stopped cloud as it is."""
         stack, stopped = self.workspace.stack, self._stopped()
         if any(state != "absent" for state in stopped.values()):
-            for line in self.backend.repair_networks(self.deployed):
+            for line in hypervisors.repair_networks(self.workspace, self.backend, self.deployed):
                 invocation.warn(f"{line}; it was restored")
         power, started = self.backend.power, []
         for node, state in stopped.items():

@@ -83,7 +83,7 @@ PARTS = (
             Selection("crash_snapshots", minutes=5, tier="engine"),
             Selection("engine_cli", minutes=5, tier="engine", long_only=True),
             Selection("hypervisor", minutes=3, tier="engine"),
-            Selection("preview_cost", minutes=3, tier="engine", long_only=True),
+            Selection("preview_cost", minutes=7, tier="engine", long_only=True),
             Selection("providers_cli", minutes=2, tier="engine"),
             Selection("pulumi_by_hand", minutes=3, tier="engine"),
             Selection("snapshots", minutes=4, tier="engine"),

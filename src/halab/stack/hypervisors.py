@@ -120,3 +120,14 @@ def system_libvirtd_answers() -> bool:
 def _domain_type_in(state_file: Path, _modified: int) -> str:
     """Cached, because every poll of a cloud's health asks for it, and a state has megabytes."""
     return Deployed(resources_in(state_file) or ()).domain_type
+
+
+def repair_networks(workspace: Workspace, backend: Backend, deployed: Deployed) -> list[str]:
+    """Have the backend restore the cloud's networks, and return a line for each repair.
+
+    After a repair the cloud no longer counts as verified, because that was on other bridges.
+    """
+    repairs = backend.repair_networks(deployed)
+    if repairs:
+        workspace.note(verified="")
+    return repairs

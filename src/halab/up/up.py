@@ -13,7 +13,7 @@ from halab.errors import HalabError, RefusedError
 from halab.screen.progress import Reporter
 from halab.snapshot import golden
 from halab.snapshot.store import Snapshot
-from halab.stack import image
+from halab.stack import hypervisors, image
 from halab.stack.connection import Connection, undo
 from halab.stack.record import STOPPED, now, outputs_in
 from halab.stack.workspace import DERIVED, Workspace
@@ -142,8 +142,7 @@ class _Deployment:
         with self._parts.timed("hypervisor"):
             backend.start()
         restored = golden.settle(workspace, backend, self._reporter)
-        for line in backend.repair_networks(workspace.resources()):
-            workspace.note(verified="")
+        for line in hypervisors.repair_networks(workspace, backend, workspace.resources()):
             self._reporter.warn(f"{line}: repaired")
         if (workspace.paths.root / STOPPED).exists():
             with self._parts.timed("start"):
