@@ -12,7 +12,7 @@ plugins:
 config:
   stack:
     type: object
-    description: The cloud, its roles and what runs on them (docs/reference/stack-file.md)
+    description: The cloud, its roles and their services (docs/reference/stack-file.md)
     # Without a description, a stack is a collapsed cloud on free addresses.
     default: {}
 template:

@@ -1,4 +1,5 @@
-# Endpoint nodes balance self-sufficient computes; two controllers hold queue and database (docs/reference/architectures.md).
+# Endpoint nodes balance self-sufficient computes; two controllers hold queue and database
+# (docs/reference/architectures.md).
 config:
   halab:stack:
     variant: endpoint

@@ -46,12 +46,12 @@ def timing(stack: Stack) -> Timing:
 
 
 def token(stack: Stack, members: int) -> InForce:
-    """The token timeout of a ring of so many members, with the share of `token_coefficient`."""
+    """The token timeout of a ring with this many members, including what `token_coefficient` adds."""
     key = f"{_TOTEM}.token" if "token" in _totem(stack) else "timers.token"
     return InForce(timing(stack).token_timeout(members), key)
 
 
 def consensus(stack: Stack, members: int) -> InForce:
-    """Without a setting of its own it follows the token."""
+    """The consensus timeout. Unless it is set, it follows from the token timeout."""
     key = f"{_TOTEM}.consensus" if "consensus" in _totem(stack) else token(stack, members).key
     return InForce(timing(stack).consensus_timeout(members), key)

@@ -38,9 +38,9 @@ class Bmc:
 
 @dataclass(frozen=True, slots=True)
 class LabHost:
-    """`address` is its end of the tunnels, and `memory` the MiB that the stack's nodes may have there.
+    """A lab host. Its tunnels end at `address`, and the stack's nodes may use `memory` MiB on it.
 
-    The host of a remote `hypervisor.uri` has neither.
+    A remote `hypervisor.uri` is treated as a lab host that has neither value.
     """
 
     name: str
@@ -56,7 +56,7 @@ class LabHost:
 
 @dataclass(frozen=True, slots=True)
 class Fields:
-    """A mapping with these keys."""
+    """The rule for a mapping: which keys it must and may have, and the rule for the value of each."""
 
     required: Mapping[str, Rule | Fields]
     optional: Mapping[str, Rule | Fields]

@@ -71,7 +71,7 @@ def load(project: Path, name: str) -> Stack:
 
 
 def described(name: str, data: bytes, source: str) -> Stack:
-    """The stack of a file's content. Raises StackError with every mistake in it."""
+    """Read a stack from the bytes of its file. Raises StackError with every mistake in it."""
     found = document.read(data)
     root = found.root if isinstance(found.root, Mapping) else {}
     config = root.get("config")

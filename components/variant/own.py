@@ -110,7 +110,10 @@ class Bundle:
 
 @dataclass(frozen=True, slots=True)
 class Contents:
-    """`roles`: those that have had changes in this cloud. They keep their steps, which also undo a removed key."""
+    """The digests of the user's files. `roles` names the roles that have ever had changes in this cloud.
+
+    Those roles keep their steps, so that the removal of a key is also undone on their nodes.
+    """
 
     bundles: tuple[Bundle, ...] = ()
     roles: tuple[str, ...] = ()
@@ -118,7 +121,7 @@ class Contents:
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The rule of `settings`."""
+    """The rule that reads and checks the key `settings`."""
 
     def __str__(self) -> str:
         return "a mapping like {keystone: {DEFAULT: {debug: true}}}"
@@ -155,7 +158,7 @@ class Settings:
 
 
 def _position(setting: Setting) -> tuple[str, str, str]:
-    """HAProxy's rules are evaluated in their order, so its options stay as they were typed. Additions come last."""
+    """The sort key of a setting. HAProxy's options keep the order in which they were typed, with additions last."""
     if setting.service == "haproxy":
         return setting.service, setting.section, ""
     return setting.service, setting.section, setting.option.replace("+", "~")

@@ -64,9 +64,9 @@ def place(stack: Stack) -> dict[str, str]:
 
 
 def slots(stack: Stack) -> dict[str, int]:
-    """The number from which each host's address on the bridge, fence port and relay port follow.
+    """A number for each host, which decides its address on the bridge, its fence port and its relay port.
 
-    A host keeps it. Otherwise a cluster that has not yet heard of a new host would reach another host's BMC.
+    A host keeps its number. Otherwise a cluster that has not yet heard of a new host would reach another host's BMC.
     """
     names = [host.name for host in stack.hosts]
     kept = {name: slot for name, slot in stack.slots if name in names}

@@ -42,7 +42,7 @@ class Problem:
 
     @property
     def key(self) -> str:
-        """The path with dots, as a line begins."""
+        """The key's path as the message shows it, such as "roles.compute.count"."""
         return ".".join(key if _PLAIN.fullmatch(key) else shown(key) for key in self.path)
 
     def __str__(self) -> str:

@@ -39,7 +39,9 @@ class _Reading:
         return next((self._lines[above[:n]] for n in range(len(above), 0, -1) if above[:n] in self._lines), 0)
 
     def mapping(self, path: Path, raw: object, known: Iterable[str]) -> dict[str, object]:
-        """The known keys of a mapping; what else is there is a problem, and so is what is no mapping."""
+        """Return the entries of `raw` whose keys are `known`. Any other key is a problem, as is a value that is no
+        mapping.
+        """
         if raw is None:
             return {}
         if not isinstance(raw, Mapping):
@@ -54,7 +56,7 @@ class _Reading:
         return {str(key): value for key, value in raw.items() if key in allowed}
 
     def values(self, path: Path, raw: Mapping[str, object], keys: Iterable[Key]) -> dict[str, Any]:
-        """Every key's value, read by its rule, or its default."""
+        """Read each of the `keys` by its rule. One that is missing or wrong gets its default."""
         found: dict[str, Any] = {}
         for key in keys:
             here = (*path, key.name)
@@ -180,7 +182,7 @@ def recall(name: str, raw: object) -> model.Stack:
 
 
 def _below(path: Path) -> Path:
-    """A path of the file as the keys' problems have it."""
+    """The path without its leading `config` and `halab:stack`."""
     return path[len(_HERE) :] if path[: len(_HERE)] == _HERE else path
 
 

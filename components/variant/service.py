@@ -1,4 +1,4 @@
-"""The table of services: what stack files, images and addresses know of each."""
+"""The table of all services, with each one's image, packages, memory and needs."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _CORE, _FULL = "controller", "controller-full"
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """One row. Other services are named as stack files name them."""
+    """One service's row of the table. It refers to other services by their names in stack files."""
 
     name: str
     #: The smallest image that has it, and the Debian packages that it adds there, separated by spaces.

@@ -19,9 +19,9 @@ _T = TypeVar("_T")
 
 
 class Wrong(Exception):
-    """The value breaks the rule. `faults`: each part of it that does, with the rule and what would be right.
+    """A value breaks its rule. `faults` pairs each wrong part of the value with the message about it.
 
-    `below`: for each fault in a mapping, the keys that lead to it.
+    If the value is a mapping, `below` has the path of keys to each of those parts.
     """
 
     def __init__(self, *faults: tuple[object, str], below: Iterable[Path] = ()) -> None:
@@ -35,7 +35,7 @@ class Rule(Protocol):
 
     def __str__(self) -> str: ...
     def read(self, value: object) -> Any:
-        """The value as the model has it. Raises Wrong."""
+        """Check the value, and convert it to the type that `Stack` stores. Raises Wrong."""
         ...
 
     def recall(self, value: object) -> Any:
@@ -102,7 +102,7 @@ class Flag:
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    """One word of several; `kind` makes the model's value of it."""
+    """One of several words. `kind` converts it, for example into a member of an enum."""
 
     words: tuple[str, ...]
     kind: Callable[[str], Any] = str
@@ -125,7 +125,7 @@ class Choice:
 
 @dataclass(frozen=True, slots=True)
 class Choices:
-    """A list of different words. Their order means nothing: they are read in that of `words`."""
+    """A list of different words, in any order. They are returned in the order of `words`."""
 
     words: tuple[str, ...]
     kind: Callable[[str], Any]

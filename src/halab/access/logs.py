@@ -115,7 +115,10 @@ def _files(workspace: Workspace, answers: Answers) -> Iterator[tuple[str, bytes]
 
 
 def _consoles_on(topology: Topology, host: LabHost) -> list[tuple[str, bytes]]:
-    """The console logs on another lab host. The first failure ends it, since an absent host takes long to time out."""
+    """The console logs on another lab host.
+
+    It stops at the first failure, since an absent host takes long to time out.
+    """
     files = []
     for node in topology.on(host):
         name = f"nodes/{node.name}.console.log"

@@ -23,7 +23,7 @@ _VOLUME = re.compile(r"(.+)-([0-9a-f]{12})\.(?:qcow2|raw)")
 
 
 class ImageFormat(Protocol):
-    """In these methods, `pool` is the folder of the cloud's libvirt pool."""
+    """How images of one format are built and found. `pool` is the folder of the cloud's libvirt pool."""
 
     @property
     def build_option(self) -> str:

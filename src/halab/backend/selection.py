@@ -98,7 +98,7 @@ def for_snapshot(situation: Situation, kind: NodeKind, *, is_imported: bool) -> 
 
 
 def named(name: str, topology: Topology, paths: Paths, kind: NodeKind) -> Backend:
-    """`name` is "embedded" or the URI of a libvirt."""
+    """The backend with this `name`, which is "embedded" or the URI of a libvirt."""
     if name == EMBEDDED:
         return Embedded(topology, paths, kind, name)
     if topology.stack.hosts:

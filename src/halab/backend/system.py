@@ -58,7 +58,7 @@ class SystemLibvirt(Backend):
         return neighbourhood.clashes(self.topology, self.uri, neighbours, owner, is_built=is_built)
 
     def require_reachable(self) -> None:
-        """Its bridges are in the host's own network."""
+        """Does nothing: the cloud's bridges are in the host's own network."""
 
     def open_network(self) -> HostNamespace:
         return HostNamespace()
@@ -67,7 +67,7 @@ class SystemLibvirt(Backend):
         return ()
 
     def start_libvirt(self, *, shares_uuids: bool = False) -> None:
-        """The system starts it."""
+        """Does nothing: the system starts its libvirtd."""
 
     def start(self) -> None:
         for uri in self.uris:
@@ -80,7 +80,7 @@ class SystemLibvirt(Backend):
         egress.resume(self.topology, self.paths, self.uri)
 
     def connect_outside(self) -> None:
-        """It needs no host link, because the host has an address on the cloud's bridge."""
+        """Converge the egress router. No host link is needed, because the host has an address on the cloud's bridge."""
         egress.converge(self.topology, self.paths, self.uri)
 
     def repair_networks(self, deployed: Deployed) -> list[str]:
@@ -124,9 +124,10 @@ class SystemLibvirt(Backend):
 
 
 def provide_mac_folder(uri: str) -> None:
-    """Have libvirtd make the folder by building a transient pool on it, which needs no root.
+    """Make sure that the folder exists in which libvirt lists the MAC addresses of a network's VMs.
 
-    A failure is left to the start of the first VM to report: another user's halab may be doing the same just now.
+    libvirtd creates it as the folder of a transient pool, which needs no root. A failure is ignored, since another
+    user's halab may be doing the same. The start of the first VM then reports it.
     """
     with ignoring(OSError, ProviderError):
         if on_this_host(uri) and _MAC_FOLDER.exists():

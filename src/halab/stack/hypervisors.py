@@ -108,7 +108,7 @@ def owner_of(workspace: Workspace, deployed: Deployed | None = None) -> Owner:
 
 
 def has_system_libvirtd() -> bool:
-    """Whether one of its sockets exists."""
+    """Whether a socket of the system's libvirtd exists."""
     return any(Path(socket).exists() for socket in SOCKETS)
 
 
@@ -118,7 +118,7 @@ def system_libvirtd_answers() -> bool:
 
 @lru_cache(maxsize=64)
 def _domain_type_in(state_file: Path, _modified: int) -> str:
-    """Cached, because every poll of a cloud's health asks for it, and a state has megabytes."""
+    """The nodes' domain type in a state file. It is cached, because every poll asks, and a state has megabytes."""
     return Deployed(resources_in(state_file) or ()).domain_type
 
 

@@ -70,7 +70,10 @@ def forget(paths: Paths) -> None:
 
 
 def begin_restore(paths: Paths, intent: Intent) -> None:
-    """Note the restore in place of any earlier intent. An interrupted save loses its files; a fork keeps `made`."""
+    """Record that a restore has begun, in place of any earlier intent.
+
+    The files of an interrupted save are deleted. The stack file that an interrupted fork has made stays on record.
+    """
     earlier = _read_if_intact(paths)
     note(paths, replace(intent, made=earlier.made if earlier else ""))
     _delete_partial_snapshot(earlier)

@@ -76,10 +76,10 @@ class Workspace:
         return Workspace.deployed(self.project, self.stack, self.state)
 
     def timed(self, kind: NodeKind | None = None) -> Workspace:
-        """The same stack, with what its file leaves open decided as it was for the cloud that exists.
+        """The same stack, with the timer profile, the lab hosts and the vCPUs that its existing cloud has.
 
-        That is the timer profile `auto`, and the nodes' lab hosts and vCPUs. A new cloud gets the profile that suits
-        its kind of node. Commands that plan a change give the `kind`, and also get `with_contents`.
+        That applies where the file leaves them open. A new cloud gets the timer profile that suits `kind`. Giving a
+        `kind` also reads the user's files, as `with_contents` does.
         """
         stack = (self.with_contents() if kind else self).topology.stack
         if self._is_new():
@@ -98,7 +98,7 @@ class Workspace:
         return replace(self, topology=kind.sized(self.topology)) if self._is_new() else self
 
     def _is_new(self) -> bool:
-        """Whether nothing is decided yet. If an up has started this process, that up has recorded its decisions."""
+        """Whether no cloud of this stack exists, and no `up` has recorded its choices for one."""
         return self.record() is None or (emptied(self.checkpoint) and not held_above(self.up_lock))
 
     def with_contents(self, project: Path | None = None) -> Workspace:
@@ -150,12 +150,12 @@ class Workspace:
 
     @property
     def up_lock(self) -> Path:
-        """Held by the up that builds the stack."""
+        """The file that an `up` locks while it builds the stack."""
         return self.paths.root.parent / f".{self.stack}.up.lock"
 
     @property
     def fault_lock(self) -> Path:
-        """Held during a fault: only that process and its children may change the stack."""
+        """The file that is locked during a fault. Only that process and its children may then change the stack."""
         return self.paths.root.parent / f".{self.stack}.fault.lock"
 
     @property
@@ -244,11 +244,11 @@ class Workspace:
         return (self.paths.root / UNTOUCHED).exists() and not (self.record() or Record()).used
 
     def mark_untouched(self) -> None:
-        """Call this only for a cloud of which nothing exists yet."""
+        """Record that the cloud is untouched. Call this only before anything of it exists."""
         write_text(self.paths.root / UNTOUCHED, "")
 
     def mark_touched(self) -> None:
-        """Call this before anything but `up` may change the cloud."""
+        """Record that the cloud is no longer untouched. Call this before anything but `up` may change it."""
         (self.paths.root / UNTOUCHED).unlink(missing_ok=True)
 
     def hand_over(self) -> None:

@@ -64,7 +64,10 @@ class Acceptance:
         return tuple(node for node in fence_proof.targets(self._workspace.topology) if node not in proven)
 
     def _verify(self, built: Built, *, may_be_starting: bool) -> None:
-        """A cloud that is unchanged since its last verification only has to serve; any other must pass every check."""
+        """Run all checks, unless the cloud is unchanged since its last verification. Then it only has to serve.
+
+        With `may_be_starting`, its services get time to start first.
+        """
         workspace = self._workspace
         has_changed = built.times is not None
         powered_on = any(op == "update" and type_of(urn) == DOMAIN for op, urn, _ in built.summary.steps)

@@ -48,7 +48,7 @@ class Build:
         self.repaired = repair.Repaired()
 
     def run(self) -> Built:
-        """Raises RefusedError if the change would lose a quorum or data, or during maintenance mode."""
+        """Run the program. Raises RefusedError if it would lose a quorum or data, or during maintenance mode."""
         workspace = self._workspace
         backend = self._backend
         runner = engines.runner(workspace, self._engine, backend, self._options.parallel)
@@ -69,7 +69,7 @@ class Build:
         return self._apply(runner, planned)
 
     def _resume_paused_nodes(self) -> None:
-        """Pulumi's libvirt plugin would try to start them, and fail."""
+        """Resume the nodes that are paused. Otherwise Pulumi's libvirt plugin would try to start them, and fail."""
         power = self._backend.power
         for node, state in power.states().items():
             if state == "paused":

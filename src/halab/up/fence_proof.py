@@ -140,9 +140,10 @@ async def prove(
 
 
 def lost(before: crm.ClusterState, after: crm.ClusterState, node: str) -> tuple[str, ...]:
-    """What is not yet as it was before the node's fencing; nothing if the node is in no cluster.
+    """List what has not recovered between the cluster's states `before` and `after` the node's fencing.
 
-    That is its membership, its instances of clones with their roles, and the other resources that run nowhere now.
+    That can be the node's membership, its instances of clones, and other resources that now run nowhere. The list is
+    empty for a node that is in no cluster.
     """
     if all(member.name != node for member in before.nodes):
         return ()
@@ -286,7 +287,7 @@ class _Prover:
         return f"{boot.starting_units} units still starting" if boot.starting_units else ""
 
     async def _patiently(self, ask: Callable[[str], Awaitable[_T]], node: str) -> _T:
-        """Ask the node until it answers. A busy node may miss a question."""
+        """Repeat a request until the node answers it. A busy node may miss one."""
         wait = Wait(f"an answer of {node}", min(_PATIENCE, self._timeout), _PAUSE)
         while True:
             try:

@@ -29,7 +29,9 @@ from halab.up.options import UpOptions
 def run(
     workspace: Workspace, reporter: Reporter, *, overcommit: bool, first: Callable[[], None] = lambda: None
 ) -> SnapshotResult:
-    """The present cloud is removed only after all checks of `up` have passed. `first` is called before that."""
+    """Replace the cloud by a new one. The old one is removed only after the checks of `up`, and after a call of
+    `first`.
+    """
     stack = workspace.stack
     site = Site(workspace, hypervisors.expected(workspace), reporter)
     if store.quota() == 0:
@@ -57,7 +59,7 @@ def run(
 
 
 def _remove_cloud(site: Site) -> None:
-    """The state goes last: after an interruption it still identifies the objects that are left."""
+    """Delete the cloud's objects, and then its state. After an interruption, that still identifies what is left."""
     workspace = site.workspace.as_deployed()
     backend = site.backend
     with locked(workspace.checkpoint, site.warn):

@@ -30,7 +30,7 @@ from halab.up.report import Accepted, Built, Parts, UpResult, note_times, tell
 def run(
     workspace: Workspace, options: UpOptions, reporter: Reporter, admitted: Callable[[], None] = lambda: None
 ) -> UpResult:
-    """`admitted` is called when the stack is locked, before anything of it is created."""
+    """Bring the stack up. `admitted` is called when the stack is locked, before anything of it is created."""
     parts = Parts()
     workspace = _with_contents(workspace, options, reporter)
     targets = options.only or _targets(workspace, options.until)

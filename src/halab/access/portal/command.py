@@ -52,7 +52,7 @@ def run(workspace: Workspace, port: int) -> int:
 def _send(
     workspace: Workspace, site: Site, method: str, path: str, headers: Mapping[str, str], body: Iterable[bytes] | None
 ) -> streaming.Stream:
-    """The namespace and the CA are looked up for each request: the cloud may have been restored or built again."""
+    """Forward a request into the cloud. Its namespace and CA are looked up each time, since a restore changes them."""
     with running(workspace).inside():
         workspace.mark_touched()
         tls = ssl.create_default_context(cafile=Keys.of(workspace).ca)
@@ -90,6 +90,6 @@ def ssh_command(port: int, environ: Mapping[str, str]) -> str:
 
 
 class _Silent(WSGIRequestHandler):
-    """A console's URL holds its token, which must not be logged."""
+    """A request handler that logs nothing, because a console's URL holds its token."""
 
     def log_request(self, code: int | str = "-", size: int | str = "-") -> None: ...

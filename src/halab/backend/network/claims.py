@@ -17,7 +17,7 @@ _PRIVATE_RANGES = tuple(map(IPv4Network, ("10.0.0.0/8", "172.16.0.0/12", "192.16
 
 @dataclass(frozen=True, slots=True)
 class Claim:
-    """What one stack takes, or would take."""
+    """The names and networks that one stack uses, or would use."""
 
     stack: str
     #: The name of its backend: "embedded" or a libvirt URI.
@@ -73,7 +73,7 @@ class Clash:
 
 
 def meet(backend: str, other: str) -> bool:
-    """Whether two backends share a libvirt and a network. An embedded hypervisor shares neither."""
+    """Whether clouds on these two backends can clash, because they share a libvirt and a network namespace."""
     if EMBEDDED in (backend, other):
         return False
     both_here = not urlsplit(backend).hostname and not urlsplit(other).hostname

@@ -44,7 +44,7 @@ class HostNamespace:
 
 
 class CloudNamespace:
-    """The namespace of an embedded hypervisor, whose `holder` process keeps it alive. So does this, until closed."""
+    """The namespace of an embedded hypervisor. While this object is open, it outlives the hypervisor's `holder`."""
 
     def __init__(self, holder: Process) -> None:
         self._holder = holder

@@ -32,7 +32,7 @@ def clashes(topology: Topology, uri: str, neighbours: Sequence[Claim], owner: Ow
 
 
 def addresses_in_use(uri: str) -> list[Taken]:
-    """Those of libvirt's networks at the URI and, if that is on this host, those of the host's routes."""
+    """The addresses of libvirt's networks at the URI. If that is on this host, also those of the host's routes."""
     with opened(uri) as host:
         networks = [addresses for network in host.connection().listAllNetworks() for addresses in _addresses(network)]
     if not on_this_host(uri):
@@ -47,7 +47,7 @@ def free_networks(topology: Topology, uri: str) -> Mapping[str, IPv4Network]:
 
 
 def _addresses(network: Any) -> Iterator[Taken]:
-    """Those of a libvirt network, whether or not it is active."""
+    """The addresses of a libvirt network, whether or not it is active."""
     definition = etree.fromstring(network.XMLDesc(0))
     for ip in definition.findall("ip"):
         address = ip.get("address")

@@ -55,7 +55,7 @@ def restore(state: Sequence[Resource], uri: str, prefix: Sequence[str] | None) -
 
 
 def restart_fence(fence: Fence, repaired_bridges: Collection[str], prefix: Sequence[str]) -> None:
-    """A fence daemon that listened on a deleted bridge does not hear a new bridge of the same name."""
+    """Restart the fence daemon if its bridge was repaired: it does not hear a new bridge of the same name."""
     if fence.setting("interface") in repaired_bridges and not fence.held:
         fence.start(prefix)
 
@@ -77,7 +77,7 @@ def _restore_here(host: Host, network: Resource, domains: Collection[str], prefi
 
 
 def _restore_elsewhere(host: Host, network: Resource, domains: Collection[str]) -> Sequence[str]:
-    """Raises HalabError if running nodes have lost their bridge, which only a command on that host could mend."""
+    """Restore a network on another host. Raises HalabError if running nodes there have lost their bridge."""
     defects = _start(host, network, None)
     if Defect.STOPPED in defects and any(_ports(host, str(network["outputs"]["name"]), domains)):
         raise HalabError(

@@ -64,7 +64,7 @@ class Stamps(NamedTuple):
 
 
 def stamps(workspace: Workspace) -> Stamps:
-    """A restore changes the keys, and every `up` the description."""
+    """When the keys and the description were last written. A restore changes the first, and every `up` the second."""
     return Stamps(_modified(workspace.paths.keys / "seed.json"), _modified(workspace.description))
 
 
@@ -73,7 +73,7 @@ def _modified(file: Path) -> int:
 
 
 class Connection(AbstractContextManager["Connection"]):
-    """It has an event loop in a thread of its own, which runs in the cloud's network namespace."""
+    """A connection to one cloud. Its event loop runs in a thread of its own, in the cloud's network namespace."""
 
     def __init__(self, workspace: Workspace) -> None:
         """Raises RefusedError for a stack that is not up."""

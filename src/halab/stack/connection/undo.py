@@ -104,7 +104,7 @@ class Journal:
         return change
 
     def close(self) -> None:
-        """Hand any steps that are left to the guard. A line on its pipe tells it that there are none."""
+        """Close the journal. The guard process takes the steps that are left, or is told that there are none."""
         self._file.with_suffix(".lock").unlink(missing_ok=True)
         os.close(self._lock)
         assert self._guard.stdin is not None
