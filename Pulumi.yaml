@@ -3,8 +3,8 @@ description: Highly available OpenStack test clouds on libvirt, one stack per ar
 runtime: {name: python, options: {toolchain: pip, virtualenv: .venv}}
 stackConfigDir: stacks
 requiredPulumiVersion: ">=3.260.0"
-# Clouds on the embedded hypervisor ask for these versions (components/runtime/plugins.py). On a system libvirtd they use
-# pulumi-libvirt and pulumi-command.
+# Clouds on the embedded hypervisor ask for these versions (components/runtime/plugins.py). On a system libvirtd they
+# use pulumi-libvirt and pulumi-command.
 plugins:
   providers:
     - {name: libvirt, version: 0.5.4-halab, path: plugins}

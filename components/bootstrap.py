@@ -42,9 +42,9 @@ class HasDomain(Protocol):
 
 
 def connections(topology: Topology, secrets: Secrets) -> Connect:
-    """Returns `connect(node, booting)`. A booting node is dialled until the command's timeout.
+    """Return a function that gives the SSH settings for a node. A booting node is dialled until the command times out.
 
-    A changed connection reruns every step of its node, so a connection must be the same in every run.
+    The settings must be the same in every run, because a change reruns all steps of the node.
     """
     private_key = secrets.ssh_private("client")
     host_keys = {node.name: secrets.ssh_public(node.name) for node in topology.nodes}
@@ -69,7 +69,7 @@ def hands_over_secrets(step: Step) -> bool:
 
 
 def secret_values(topology: Topology, secrets: Secrets) -> Callable[[str], str]:
-    """Returns `value(name)`, which signs each certificate only once for all nodes."""
+    """Return a function that gives a secret's value by its name. It caches them, since signing certificates is slow."""
     # A wildcard, so that a new VIP name changes nothing: MariaDB keeps the certificate that it started with.
     hosts = [f"*.{topology.domain}"]
     named: dict[str, Callable[[], str]] = {

@@ -37,7 +37,7 @@ def install(home: Path, project: Path, halab: str) -> None:
 
 
 def _write_script(file: Path, text: str) -> None:
-    """Atomically, because another Pulumi may be starting the file."""
+    """Write an executable file atomically, because another Pulumi may be starting it."""
     new = file.with_name(f".{file.name}.{os.getpid()}")
     new.write_text(text)
     new.chmod(0o755)

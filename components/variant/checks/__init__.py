@@ -1,6 +1,6 @@
-"""What the keys of a stack must be to each other. Each check names the keys it looked at.
+"""Checks the rules that involve several keys of a stack file.
 
-A finding that rests on a key that is itself wrong is left out; all others are told with the keys' own mistakes.
+Each finding names the keys that it is based on. It is dropped if one of those has a mistake of its own.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Clusters: their members, their fencing and timers, and who holds the floating addresses."""
+"""Checks a stack's clusters: their members, their fencing and timers, and which nodes hold the VIPs."""
 
 from __future__ import annotations
 

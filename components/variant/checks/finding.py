@@ -1,4 +1,4 @@
-"""What a check says, and what the checks share."""
+"""The result of a check of a stack file, and the helpers that the checks share."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ SERVICES = "roles.*.services"
 
 @dataclass(frozen=True, slots=True)
 class Finding:
-    """`key`: the dotted path it is told of; `needs`: those it also rests on, `*` being any role."""
+    """A broken rule, which is reported at the dotted `key`.
+
+    `needs` has the other keys that it is based on. In those, `*` stands for any role.
+    """
 
     key: str
     value: object
@@ -37,6 +40,6 @@ def first(roles: Set[Role]) -> Role:
 
 
 def named(roles: Set[Role]) -> str:
-    """The roles in words; the tiers of one service, which are many and alike, together."""
+    """List the roles for a message. The many tiers of single services are summed up in one phrase."""
     tiers = ", or a tier of one service" if roles & set(TIERS) else ""
     return ", ".join(sorted(set(roles) - set(TIERS))) + tiers

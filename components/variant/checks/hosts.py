@@ -1,4 +1,4 @@
-"""Lab hosts: what they exclude, and whether the nodes fit on them."""
+"""Checks a stack on lab hosts: it must use no feature that needs a single host, and its nodes must fit."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Settings need their service."""
+"""Checks that each of the user's settings belongs to a service that the stack runs."""
 
 from __future__ import annotations
 

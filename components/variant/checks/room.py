@@ -1,4 +1,4 @@
-"""Room: addresses, memory, and a fork beside its original."""
+"""Checks that the nodes have enough addresses and memory, and that a fork can run beside its original."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Services: which role can run them, how many nodes they need, and what they need of each other."""
+"""Checks which roles run each service, on how many nodes, and that the services which it needs are there."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def services(stack: Stack) -> Iterator[Finding]:
 
 
 def numbers(stack: Stack) -> Iterator[Finding]:
-    """How many nodes each service needs."""
+    """Yields a finding for each service that runs on a number of nodes which it cannot work with."""
     for service, breaker in ((Service.GALERA, Service.GARBD), (Service.RABBITMQ, Service.TIEBREAKER)):
         ties = len(running(stack, breaker))
         for spec in running(stack, service):
@@ -116,7 +116,7 @@ def opened(stack: Stack) -> Iterator[Finding]:
 
 
 def evacuator(stack: Stack) -> Iterator[Finding]:
-    """Instances may leave a compute only when a cluster is sure that it is off."""
+    """Checks that an evacuator's computes can be fenced. Instances may leave a compute only when it is surely off."""
     for spec in running(stack, Service.EVACUATOR):
         for compute in running(stack, Service.COMPUTE):
             if compute.membership is not Membership.REMOTE or compute.cluster != spec.cluster:

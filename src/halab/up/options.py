@@ -8,7 +8,10 @@ from halab.errors import RefusedError
 
 @dataclass(frozen=True, slots=True)
 class UpOptions:
-    """Those of `halab up`. `replace`: resources to replace in any case; `only`: those to which the run is limited."""
+    """The options of `halab up`, and two that `halab replace` sets.
+
+    `replace` names resources that are replaced even if unchanged. `only` limits the run to the resources that it names.
+    """
 
     engine: engines.Asked = "auto"
     until: tuple[str, ...] = ()

@@ -1,6 +1,7 @@
-"""On a lab host, as root, with only the standard library: answers each line of probe.py with one, until stdin ends.
+"""The program that probe.py runs on a lab host. It answers each line on stdin with one line, until stdin ends.
 
-Arguments: the host's end of the tunnels, their UDP port, and a token that tells this run's datagrams from all others.
+It runs as root, with only the standard library. Its arguments are the host's address for the tunnels, their UDP port,
+and a token that tells this run's datagrams from all others.
 """
 
 from __future__ import annotations

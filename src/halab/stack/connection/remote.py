@@ -47,7 +47,7 @@ class Outcome:
 
 
 class Remote(AbstractAsyncContextManager["Remote"]):
-    """Every request raises RemoteError if its node does not answer within its timeout."""
+    """The SSH connections to a cloud's nodes. A request raises RemoteError if its node does not answer in time."""
 
     def __init__(self, addresses: Mapping[str, str], key: Path, known_hosts: Path) -> None:
         """`addresses` has the IP address of each node."""
@@ -87,7 +87,8 @@ class Remote(AbstractAsyncContextManager["Remote"]):
     ) -> Outcome:
         """Run `bash -s` as root with the script on stdin. With `check`, a failing script raises RemoteError.
 
-        Only `as_operator` do the script's clients follow the node's proxy variables, ~/.my.cnf and their like.
+        Normally the clients in the script ignore the node's proxy variables and files like ~/.my.cnf. With
+        `as_operator` they use them.
         """
         prelude = "" if as_operator else PLAIN_CLIENTS
         outcome = await self._within(node, self._execute(node, prelude + script), timeout)

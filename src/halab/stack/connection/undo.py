@@ -115,7 +115,10 @@ class Journal:
 
 
 class Held:
-    """The journal of a fault that outlasts its process. It is false while it has no steps."""
+    """The undo steps of a fault that `halab node` has made, which lasts after that command has ended.
+
+    As a boolean, it tells whether any steps are stored.
+    """
 
     def __init__(self, connection: Connection, name: tuple[str, ...]) -> None:
         """`name` is the verb and its nodes, such as ("off", "controller-1")."""
@@ -137,7 +140,7 @@ class Held:
             self.replace([*self.steps, undo])
 
     def take(self, undo: Undo) -> str:
-        """Like `Journal.take`."""
+        """Carry out the step, and drop it unless it fails. Returns what it changed on the hypervisor, or ""."""
         change = _take(self._connection, undo)
         self.replace([step for step in self.steps if step != undo])
         return change

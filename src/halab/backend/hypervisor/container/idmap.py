@@ -1,6 +1,7 @@
-"""`idmap.py FOLDER WHERE FIRST` mounts FOLDER read-only with its ids 0 to 65535 as FIRST and up (mount_setattr(2)).
+"""`idmap.py FOLDER WHERE FIRST` mounts FOLDER read-only at WHERE, with its user and group ids shifted by FIRST.
 
-Debian 12's mount(8) cannot. It runs before each start of a container, without halab's modules.
+Debian 12's mount(8) cannot do that, so this calls mount_setattr(2). It runs before each start of a container, without
+halab's modules.
 """
 
 import ctypes
@@ -22,7 +23,7 @@ def _call(*arguments: int | bytes) -> int:
 
 
 def _namespace(first: int) -> int:
-    """A descriptor of a user namespace with that map, which a child makes and then waits for this process to end."""
+    """Return a descriptor of a new user namespace that maps the id 0 to `first`. A child process creates it."""
     (made, tell), (wait, alive) = os.pipe(), os.pipe()
     if (child := os.fork()) == 0:
         os.close(alive)
