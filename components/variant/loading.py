@@ -134,7 +134,7 @@ def noting_defaults(text: str, stack: Stack) -> str:
 
 
 def _noted_profile(text: str) -> Profile:
-    """Releases without profiles wrote no such line, and their timers are those of `patient`."""
+    """The timer profile that a deployed stack file records. It is `patient` for releases that recorded none."""
     found = _NOTE.search(text)
     return Profile(found[1]) if found else Profile.PATIENT
 

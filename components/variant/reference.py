@@ -30,7 +30,7 @@ def _default(key: Key) -> str:
 
 
 def _rule(key: Key) -> str:
-    """The values, more briefly than in error messages."""
+    """Describe the values that the key allows, more briefly than an error message does."""
     rule = str(key.rule).rstrip(",").removeprefix("a whole number from ").removeprefix("one of ")
     if isinstance(key.rule, Choices):
         return "a list of [services](services.md)"
@@ -42,7 +42,7 @@ def _line(*cells: str) -> str:
 
 
 def _table(path: str, rows: Iterable[tuple[Key, str, str]]) -> Iterator[str]:
-    """`rows` has each key with its rule and default."""
+    """A Markdown table of the keys below `path`. `rows` has each key with the words for its rule and its default."""
     return (_line(f"`{path}{key.name}`", key.meaning, rule, default) for key, rule, default in rows)
 
 
@@ -51,7 +51,7 @@ def _plain(keys: Iterable[Key]) -> Iterator[tuple[Key, str, str]]:
 
 
 def _of_profiles(keys: Iterable[Key]) -> Iterator[tuple[Key, str, str]]:
-    """A timer's default is its value in each profile."""
+    """The rows of the timers' keys. As the default, each shows its value in every profile."""
     for key in keys:
         values = "/".join(str(getattr(timing, key.name)) for timing in PROFILES.values())
         yield key, _rule(key), _default(key) if key.default else values

@@ -85,7 +85,7 @@ class ProofError(HalabError):
 
 @dataclass(frozen=True)
 class _Milestones:
-    """How far one node's fencing has come. Both are also set when it has failed."""
+    """The events that tell how far one node's fencing has come. A failure sets them too, so that nobody waits forever."""
 
     #: The cluster has turned it off and on.
     fenced: asyncio.Event = field(default_factory=asyncio.Event)
@@ -185,7 +185,9 @@ class _Prover:
         self._devices = {node: "+".join(levels[1]) for node, levels in fencing.levels(topology, cluster).items()}
 
     async def prove(self, chosen: frozenset[str]) -> list[Proof]:
-        """A round begins when the nodes of the last round have rejoined, and those of all earlier ones are back."""
+        """Fence the `chosen` nodes in rounds. Each begins when the last round has rejoined, and all earlier ones are
+        back.
+        """
         members = self._cluster.members
         before = await self._patiently(self._state, members[0].name)
         planned_rounds = rounds(self._topology, self._cluster, before.dc, chosen)
@@ -297,7 +299,9 @@ class _Prover:
                     raise
 
     async def _boot(self, node: str) -> _Boot:
-        """The node's present boot. In a disposable cloud, units that are starting do not count."""
+        """Ask the node for its boot id, and for the state of its units. In a disposable cloud, starting units are
+        ignored.
+        """
         script = _BOOT_ID if self._disposable else _BOOT_ID + _STARTING_UNITS
         boot_id, *counts = (await asyncio.wait_for(self._run(node, script), _ANSWER_TIMEOUT)).split()
         return _Boot(boot_id, *map(int, counts))

@@ -1,4 +1,4 @@
-"""The embedded hypervisor: a libvirtd, a virtlogd and a fence_virtd for process stack, in namespaces of their own.
+"""The embedded hypervisor: a libvirtd, a virtlogd and a fence_virtd for one stack, in namespaces of their own.
 
 A sleeping process, the *holder*, keeps those namespaces alive while the daemons restart.
 """
@@ -114,7 +114,7 @@ class Hypervisor:
             self.fence.remove()
 
     def unlink_host(self) -> None:
-        """Delete the host link, if there is process."""
+        """Delete the host link, if there is one."""
         if holder := _first_with_role(self.processes(), "holder"):
             host_link.disconnect(holder)
 
