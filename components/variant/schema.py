@@ -48,7 +48,9 @@ def schema() -> Schema:
 
 
 def _mapping(properties: Mapping[str, Schema], required: list[str] | None = None) -> Schema:
-    """YAML reads a key with nothing below it as null."""
+    """The schema of a mapping with these keys. YAML reads a key with nothing below it as null, so that may be allowed
+    too.
+    """
     kind: Schema = {"type": "object", "required": required} if required else {"type": ["object", "null"]}
     return {**kind, "properties": properties, "additionalProperties": False}
 

@@ -85,7 +85,7 @@ class ProofError(HalabError):
 
 @dataclass(frozen=True)
 class _Milestones:
-    """The events that tell how far one node's fencing has come. A failure sets them too, so that nobody waits forever."""
+    """Events that tell how far one node's fencing has come. A failure sets them too, so that no task waits forever."""
 
     #: The cluster has turned it off and on.
     fenced: asyncio.Event = field(default_factory=asyncio.Event)
