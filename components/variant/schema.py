@@ -48,9 +48,7 @@ def schema() -> Schema:
 
 
 def _mapping(properties: Mapping[str, Schema], required: list[str] | None = None) -> Schema:
-    """The schema of a mapping with these keys. YAML reads a key with nothing below it as null, so that may be allowed
-    too.
-    """
+    """The schema of a mapping. Unless it has required keys it may be null, as which YAML reads an empty one."""
     kind: Schema = {"type": "object", "required": required} if required else {"type": ["object", "null"]}
     return {**kind, "properties": properties, "additionalProperties": False}
 

@@ -23,10 +23,11 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
 PROMISED = {
     "./halab up": r"collapsed is up after",
     "./halab status": r"collapsed is healthy",
+    "./halab env -- openstack service list": r"keystone +\| identity",
     "./halab fault run node-lost": r"timers\.token = 800 ms(?s:.*)node-lost: survived",
     "./halab fault run node-lost --stack slow": r"timers\.token = 5000 ms(?s:.*)node-lost: survived",
     "./halab compare collapsed slow": r"timers\.token .* 5000(?s:.*)^database .* \+\d+\.\d s",
-    "./halab list": r"slow +down",
+    "./halab down --stack slow": r"none left: ",
 }
 
 
