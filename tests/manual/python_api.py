@@ -62,7 +62,7 @@ def _class_line(path: str, cls: type, objects: dict[str, Any]) -> str:
     is_halabs = inspect.isfunction(constructor) and constructor.__module__.startswith("halab")
     if is_halabs and path not in _MADE_BY_HALAB:
         return _call(name, constructor).removesuffix(" -> None")
-    bases = [base.__name__ for base in cls.__bases__ if base in objects.values()]
+    bases = [base.__name__ for base in cls.__bases__ if base in objects.values() or issubclass(base, Exception)]
     return f"class {name}({', '.join(bases)})" if bases else f"class {name}"
 
 
@@ -101,18 +101,22 @@ def _member(cls: type, name: str, member: Any) -> tuple[str, str]:
     for base in cls.__mro__:
         annotations = inspect.get_annotations(base)
         if name in annotations:
-            return _typed(name, annotations[name]), _comment_above(base, name)
-    return name, ""
+            return _typed(name, annotations[name]), _field_comment(base, name)
+    # The constructor assigns it, often from a parameter of the same name.
+    return _typed(name, getattr(cls.__init__, "__annotations__", {}).get(name)), ""
 
 
 def _typed(name: str, annotation: Any) -> str:
     return name if annotation is None else f"{name}: {_annotation(annotation)}"
 
 
-def _comment_above(cls: type, field: str) -> str:
-    """The `#:` lines before a field in the source of its class."""
-    comment = re.search(rf"((?:^ +#: .*\n)+) +{field}:", inspect.getsource(cls), re.MULTILINE)
-    return comment[1].replace("#: ", "") if comment else ""
+def _field_comment(cls: type, field: str) -> str:
+    """The `#:` lines before a field in the source of its class, or the string after it."""
+    source = inspect.getsource(cls)
+    if comment := re.search(rf"((?:^ +#: .*\n)+) +{field}:", source, re.MULTILINE):
+        return comment[1].replace("#: ", "")
+    docstring = re.search(rf'^ +{field}: .*\n +"""(.*)"""', source, re.MULTILINE)
+    return docstring[1] if docstring else ""
 
 
 def _call(name: str, function: Any) -> str:
@@ -136,5 +140,7 @@ def _annotation(annotation: Any) -> Any:
 
 def _default(default: Any) -> Any:
     """A default whose `repr` has an address in memory, or is no Python, is shown as `...`."""
+    if isinstance(default, Enum):
+        return _Source(f"{type(default).__name__}.{default.name}")
     is_unreadable = default is not inspect.Parameter.empty and "<" in repr(default)
     return _Source("...") if is_unreadable else default
