@@ -118,7 +118,7 @@ PARTS = (
             Selection("other_host", minutes=6),
         ),
     ),
-    Part("tutorial", "the tutorial's commands, taken from its page", (Selection("tutorial", minutes=13),), quiet=True),
+    Part("tutorial", "the tutorial's commands, taken from its page", (Selection("tutorial", minutes=18),), quiet=True),
     Part(
         "incidents",
         "the default cloud's life, incidents, outages",
