@@ -38,7 +38,6 @@ def define(
     stack = topology.stack
     owner = {"uuid": object_uuid(cloud_id, node.domain) if cloud_id else node.uuid, "stack": stack.cloud}
     if isinstance(image, Image):
-        content = [file.digest for file in (image.disk, image.kernel, image.initrd)]
         cmdline = canonical(GUEST if domain_type == "kvm" else (*GUEST, *EMULATED))
         nics = {}
         sheet = stylesheet(
@@ -50,7 +49,6 @@ def define(
             translations=str(node.translations),
         )
     else:
-        content = [str(image.folder)]
         cmdline = []
         nics = {key: f"52:{digest(node.uuid, key)[:5].hex(':')}" for key in extra_nics(topology, node)}
         names = [*(f"eth{index}" for index in range(len(node.nics))), *nics]
@@ -63,7 +61,7 @@ def define(
             taps="yes" if "tunnel" in nics else "no",
         )
     # Running clouds have this hash in their state: any change of its parts or their order rebuilds all their nodes.
-    parts = [*content, first_boot.user_data, first_boot.meta_data, first_boot.network_config, sheet, domain_type]
+    parts = [*image.identity, first_boot.user_data, first_boot.meta_data, first_boot.network_config, sheet, domain_type]
     epoch = digest(*parts, *map(str, (node.vcpus, node.memory, node.disk, cmdline or ""))).hex()
     return Definition(sheet, cmdline, nics, epoch)
 

@@ -63,6 +63,11 @@ class NodeKind(StrEnum):
     def needs_kvm(self) -> bool:
         return self is NodeKind.KVM
 
+    @property
+    def boots_in_turns(self) -> bool:
+        """Whether a boot needs so much processor time that only a few nodes may boot at once."""
+        return self is NodeKind.EMULATED
+
     def paced(self, usual: _T, *, emulated: _T) -> _T:
         """Picks a timeout, a rate or a limit. Emulated VMs are about ten times slower than the other kinds."""
         return emulated if self is NodeKind.EMULATED else usual

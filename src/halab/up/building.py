@@ -121,7 +121,7 @@ class Build:
         log = workspace.new_log("up")
         progress = Progress(time.time(), work(planned.steps), history)
         display = RunDisplay(f"up {workspace.stack}", progress, self._reporter, log, verbose=self._options.verbose)
-        queued_boots = self._backend.kind.paced([], emulated=boot_order(workspace.plan, planned.steps))
+        queued_boots = boot_order(workspace.plan, planned.steps) if self._backend.kind.boots_in_turns else []
         boots = Boots(self._backend.power, queued_boots, cores + 1)
 
         def feed(event: Event) -> None:
