@@ -108,7 +108,8 @@ def linters(project: Path) -> Iterator[tuple[str, list[str]]]:
     shell = [name for name in files if name.endswith(".sh") or name in ("halab", ".ci/run")]
     shell += [name for name in files if name.startswith("plugins/")]
     yaml = [name for name in files if name.endswith((".yaml", ".yml"))]
-    yield "ruff check", [str(tools / "ruff"), "check", "."]
+    # Ruff's cache keeps a file's verdict even when the modules that it imports have moved.
+    yield "ruff check", [str(tools / "ruff"), "check", "--no-cache", "."]
     yield "ruff format", [str(tools / "ruff"), "format", "--check", "."]
     yield "mypy", [str(tools / "mypy"), "src/halab", "__main__.py", "examples"]
     yield "import contracts", [str(tools / "lint-imports")]
