@@ -19,8 +19,6 @@ from tests.lab.cli import LIMIT, require_host
 from tests.lab.trial import hand_on
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
-#: As often as `compare --run` tries a starved run.
-ATTEMPTS = 3
 #: What the page says that its reader will see, by command. Seconds vary, so only the settings have figures here.
 PROMISED = {
     "./halab up": r"collapsed is up after",
@@ -68,19 +66,10 @@ def shell(folder: Path) -> Iterator[Callable[[str], str]]:
         run(f"./halab down --stack {stack.name}")
 
 
-def follow(shell: Callable[[str], str], command: str) -> str:
-    """The page tells its reader to repeat a run during which the host was starved."""
-    for _ in range(ATTEMPTS):
-        output = shell(command)
-        if "the host was starved" not in output:
-            break
-    return output
-
-
 def test_the_tutorial_leads_from_a_checkout_to_a_comparison_and_leaves_no_cloud(
     shell: Callable[[str], str], folder: Path
 ) -> None:
-    outputs = {command: follow(shell, command) for command in snippets.typed("docs/tutorial.md")}
+    outputs = {command: shell(command) for command in snippets.typed("docs/tutorial.md")}
 
     for command, promise in PROMISED.items():
         assert re.search(promise, outputs[command], re.MULTILINE), command

@@ -165,3 +165,19 @@ def test_a_useless_baseline_is_refused_before_any_run(
         opened.truncate(size)
     assert halab(["compare", "--run", "--baseline", str(file)]) == 2
     assert rule in capsys.readouterr().err
+
+
+def test_a_stack_with_only_starved_runs_shows_their_seconds_without_a_verdict(
+    rivals: Path,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    store(rivals, "collapsed", FAST)
+    store(rivals, "mine", SLOW, starved="saturated")
+    assert halab(["compare", "collapsed", "mine", "--json"]) == 0
+    compared = json.loads(capsys.readouterr().out)
+    (outages,) = compared["outages"]
+    ping = next(row for row in outages["measures"] if row["measure"] == "ping")
+    assert ping["spreads"][1]["seconds"] == list(SLOW)
+    assert {row["verdict"] for row in outages["measures"]} == {"not_comparable"}
+    assert outages["notes"] == ["the host was starved in every run of mine, so its seconds may be too long"]
+    assert (compared["left_out"], compared["starved"]) == ([0, 0], [0, 0])

@@ -129,7 +129,7 @@ def compare(first: Side, second: Side, faults: Sequence[str] = ()) -> Pair:
 
 
 def samples(first: Side, second: Side, faults: Sequence[str] = ()) -> Iterator[Sample]:
-    """The runs that count, in the order of a pair's `outages`."""
+    """The runs to show, in the order of a pair's `outages`."""
     before, after = _series(first, faults), _series(second, faults)
     for fault in sorted({*before, *after}):
         sides = before.get(fault, []), after.get(fault, [])
@@ -153,12 +153,17 @@ def _chosen(side: Side, faults: Sequence[str]) -> list[Result]:
 
 
 def _series(side: Side, faults: Sequence[str]) -> dict[str, list[Result]]:
-    """The runs that count. Watches without a name may have run any command."""
+    """The runs to show, by their series. Watches without a name may have run any command, and are never shown."""
     series: dict[str, list[Result]] = {}
     for run in _chosen(side, faults):
-        if run.stack_digest == side.digest and counts(run) and run.fault != UNNAMED:
+        if run.stack_digest == side.digest and not run.limitation and run.fault != UNNAMED:
             series.setdefault(series_name(run, side.profile), []).append(run)
-    return {name: comparable(runs) for name, runs in series.items()}
+    return {name: comparable(_counting_or_starved(runs)) for name, runs in series.items()}
+
+
+def _counting_or_starved(runs: Sequence[Result]) -> Sequence[Result]:
+    """The runs that count. If all were starved they are shown all the same, without a verdict."""
+    return [run for run in runs if counts(run)] or runs
 
 
 def _left_out(side: Side, faults: Sequence[str]) -> int:
@@ -166,13 +171,16 @@ def _left_out(side: Side, faults: Sequence[str]) -> int:
 
 
 def _starved(side: Side, faults: Sequence[str]) -> int:
-    return sum(bool(run.starved) and not counts(run) for run in _chosen(side, faults))
+    """How many starved runs are left out."""
+    shown = [run for runs in _series(side, faults).values() for run in runs]
+    return sum(bool(run.starved) and not counts(run) and run not in shown for run in _chosen(side, faults))
 
 
 def _outages(sample: Sample) -> Outages:
     first, second = sample.runs
     runs = [*first, *second]
     obstacles = list(_obstacles(first, second)) if first and second else []
+    obstacles += [*_starvation(first), *_starvation(second)]
     failures = [f"the run of {run.began} on {run.stack} failed: {run.problem}" for run in runs if not run.ok]
     barred = Verdict.RUNS_FAILED if failures else Verdict.NOT_COMPARABLE if obstacles else None
     probes = list(dict.fromkeys(probe for run in runs for probe in run.probes))
@@ -205,6 +213,13 @@ def _obstacles(first: Sequence[Result], second: Sequence[Result]) -> Iterator[st
     for difference in _differences(_conditions(first), _conditions(second)):
         if None not in difference.values:
             yield f"the runs differ in {difference.key}: {' against '.join(map(str, difference.values))}"
+
+
+def _starvation(runs: Sequence[Result]) -> list[str]:
+    """A note if the host was starved in all of a stack's runs."""
+    if not runs or any(map(counts, runs)):
+        return []
+    return [f"the host was starved in every run of {runs[0].stack}, so its seconds may be too long"]
 
 
 def _conditions(runs: Sequence[Result]) -> dict[str, str]:

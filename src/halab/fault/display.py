@@ -138,7 +138,7 @@ def conditions(retries: Mapping[str, int], pressure: Mapping[str, float] | None,
         saturation = f"saturated for at most {pressure['longest']:.0f} s at a time"
         lines.append(f"this host's CPU pressure: {pressure['mean']:.0%} on average, {saturation}")
     if starved:
-        lines.append(f"starved: {starved}; the run enters no comparison")
+        lines.append(f"starved: {starved}; no comparison bases a verdict on this run")
     return lines
 
 
