@@ -104,6 +104,7 @@ PARTS = (
             Selection("pulumi_component", minutes=4),
         ),
         builds=(_PULUMI_CLI,),
+        quiet=True,
     ),
     Part(
         "api",
