@@ -119,12 +119,14 @@ class Pair:
 
 def compare(first: Side, second: Side, faults: Sequence[str] = ()) -> Pair:
     """An empty `faults` means all that have run."""
+    first_left_out = _left_out(first, faults)
+    second_left_out = _left_out(second, faults)
     return Pair(
         stacks=(first.stack, second.stack),
         differences=_differences(first.values, second.values),
         outages=tuple(map(_outages, samples(first, second, faults))),
-        left_out=(_left_out(first, faults), _left_out(second, faults)),
-        starved=(_starved(first, faults), _starved(second, faults)),
+        left_out=(len(first_left_out), len(second_left_out)),
+        starved=(_count_starved(first_left_out), _count_starved(second_left_out)),
     )
 
 
@@ -166,14 +168,13 @@ def _counting_or_starved(runs: Sequence[Result]) -> Sequence[Result]:
     return [run for run in runs if counts(run)] or runs
 
 
-def _left_out(side: Side, faults: Sequence[str]) -> int:
-    return len(_chosen(side, faults)) - sum(map(len, _series(side, faults).values()))
-
-
-def _starved(side: Side, faults: Sequence[str]) -> int:
-    """How many starved runs are left out."""
+def _left_out(side: Side, faults: Sequence[str]) -> list[Result]:
     shown = [run for runs in _series(side, faults).values() for run in runs]
-    return sum(bool(run.starved) and not counts(run) and run not in shown for run in _chosen(side, faults))
+    return [run for run in _chosen(side, faults) if run not in shown]
+
+
+def _count_starved(runs: Sequence[Result]) -> int:
+    return sum(bool(run.starved) and not counts(run) for run in runs)
 
 
 def _outages(sample: Sample) -> Outages:
