@@ -155,6 +155,32 @@ def test_fails(cloud, path): write(cloud, "own"); cloud.report = None; assert Fa
     }
 
 
+def test_a_failed_test_s_report_says_what_is_wrong_with_the_cloud_and_how_long_its_nodes_have_run(
+    project: Project,
+) -> None:
+    tests = """
+from dataclasses import replace
+from halab.status.model import NodeLine, Reason, Trouble
+def test_fails(cloud):
+    cloud.report = replace(
+        cloud.report,
+        nodes=(NodeLine("controller-1", "running", "online", 9, (), ""),),
+        problems=(Trouble("X-Auth-Token: hunter2", Reason.REQUEST_FAILED),),
+        history=("controller-1 was fenced",),
+    )
+    assert False
+"""
+    project.run(tests).stdout.fnmatch_lines(
+        [
+            "it is degraded",
+            "X-Auth-Token: [[]secret]",
+            "controller-1 was fenced",
+            "its nodes have been up for: controller-1 9 s",
+        ],
+        consecutive=True,
+    )
+
+
 def test_the_logs_of_a_failed_test_go_to_the_folder_that_halab_logs_names(project: Project) -> None:
     project.run("def test_fails(cloud): assert False", "--halab-logs=reports/clouds").assert_outcomes(failed=1)
     (folder,) = (project.pytester.path / "reports/clouds").iterdir()

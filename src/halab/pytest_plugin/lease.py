@@ -27,6 +27,7 @@ from halab.host.waiting import Wait
 from halab.pytest_plugin.marker import Wanted, digest, leases_folder
 from halab.stack.workspace import Workspace
 from halab.status.document import document
+from halab.status.model import Report
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,14 +110,16 @@ class Lease:
                 for history in self._histories() - self._earlier:
                     (folder / history.name).write_bytes(mask(history.read_bytes()))
                 try:
-                    status = document(self.cloud.status())
+                    report = self.cloud.status()
+                    status, findings = document(report), _findings(report)
                 except HalabError as error:
-                    status = {"error": str(error)}
+                    status, findings = {"error": str(error)}, [f"its health is unknown: {error}"]
                 (folder / "status.json").write_bytes(mask(json.dumps(status, indent=1).encode()))
                 self.cloud.logs(folder)
         except HalabError as error:
             return f"the logs of {self.record.name} in {folder} are incomplete: {error}"
-        return f"the status, logs and histories of {self.record.name} are in {folder}"
+        lines = [f"the status, logs and histories of {self.record.name} are in {folder}", *findings]
+        return mask("\n".join(lines).encode()).decode()
 
     def export(self, file: Path, passphrase: str) -> str:
         """Export the cloud as it is. Returns the text for the test's report."""
@@ -148,6 +151,13 @@ class Lease:
         if self.record.exists:
             with inputs.translated():
                 Cloud(self.record.workspace).down()
+
+
+def _findings(report: Report) -> list[str]:
+    """What the output of a CI job should say itself, since the job may not keep the folder of logs."""
+    uptimes = ", ".join(f"{node.name} {node.up} s" for node in report.nodes if node.up is not None)
+    lines = [f"it is {report.health}", *report.troubles, *report.history]
+    return [*lines, f"its nodes have been up for: {uptimes}"] if uptimes else lines
 
 
 @inputs.translated()
