@@ -38,6 +38,10 @@ def writer(cloud: Cloud) -> str:
     return sh(cloud, holder(cloud, Service.GALERA), table).partition("server_key=")[2].split()[0]
 
 
+def galera_state(cloud: Cloud, member: str) -> str:
+    return sh(cloud, member, "mysql -N -e \"SHOW STATUS LIKE 'wsrep_local_state_comment'\"").partition("\t")[2]
+
+
 class TestProxy:
     @pytest.mark.thorough
     def test_pacemaker_runs_debian_s_agent_for_vips_and_nothing_watches_over_it(self, cloud: Cloud) -> None:
@@ -55,11 +59,10 @@ class TestProxy:
         locked = writer(cloud)
         sh(cloud, locked, "systemd-run --collect -u backup mysql -e 'FLUSH TABLES WITH READ LOCK; SELECT SLEEP(120)'")
         try:
-            state = "mysql -N -e \"SHOW STATUS LIKE 'wsrep_local_state_comment'\" | cut -f2"
-            assert wait_for(lambda: sh(cloud, locked, state) == "Donor/Desynced", 30)
+            assert wait_for(lambda: galera_state(cloud, locked) == "Donor/Desynced", 30)
             client(cloud, "project")
             assert writer(cloud) != locked
-            assert sh(cloud, locked, state) == "Donor/Desynced", "the project was created while the lock was held"
+            assert galera_state(cloud, locked) == "Donor/Desynced", "the lock ended before the project was created"
         finally:
             sleeper = "SELECT id FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'"
             sh(cloud, locked, f'mysql -N -e "{sleeper}" | xargs -r mysqladmin kill')
