@@ -49,6 +49,17 @@ def test_units_take_none_of_the_kernel_s_keys_which_all_containers_share(cloud: 
 
 
 @pytest.mark.thorough
+def test_corosync_goes_before_all_other_services_of_its_node(cloud: Cloud) -> None:
+    listing = sh(cloud, "controller-1", "ps --no-headers -o unit:40,nice -C corosync,pacemakerd,haproxy,sshd")
+    assert dict(line.split() for line in listing.splitlines()) == {
+        "corosync.service": "-20",
+        "pacemaker.service": "0",
+        "haproxy.service": "0",
+        "ssh.service": "0",
+    }
+
+
+@pytest.mark.thorough
 def test_systemd_goes_on_when_nobody_reads_the_console(cloud: Cloud) -> None:
     assert sh(cloud, "gateway-1", "systemctl show --value -p ShowStatus") == "no"
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import subprocess
 import time
 from contextlib import ExitStack
@@ -32,6 +33,12 @@ ALARMS = """grep -hs 'A new membership' /var/log/corosync/corosync.log
 
 def alarms(cloud: Cloud) -> dict[str, list[str]]:
     return {node: sh(cloud, node, ALARMS).splitlines() for node in core(cloud.topology)}
+
+
+def lost_members(cloud: Cloud) -> list[str]:
+    """Corosync's lines about the rings that a member has left."""
+    every_alarm = (line for lines in alarms(cloud).values() for line in lines)
+    return [line for line in every_alarm if "A new membership" in line and "left:" in line]
 
 
 def boots(cloud: Cloud) -> dict[str, str]:
@@ -86,3 +93,19 @@ class TestFast:
                 loop = busy.enter_context(subprocess.Popen(["sh", "-c", "while :; do :; done"]))
                 busy.callback(loop.kill)
             assert_no_alarm(cloud, Together([], "all cores are busy"), 1800)
+
+
+@pytest.mark.parametrize("stack", STACKS[:1])
+def test_corosync_loses_no_member_while_the_nodes_and_their_host_are_overloaded(cloud: Cloud, stack: str) -> None:
+    """On two cores it loses some within the minute unless it has priority. The other services may fail their checks."""
+    cloud.wait_healthy(300)
+    before, running = lost_members(cloud), boots(cloud)
+    loop = ["timeout", "60", "sh", "-c", "while :; do :; done"]
+    for node in cloud.nodes:
+        node.run(f"for _ in $(seq 10); do systemd-run --quiet --collect {shlex.join(loop)}; done")
+    # With autogroups, the scheduler gives each session as much time as all containers together.
+    on_host = [subprocess.Popen(loop, start_new_session=True) for _ in range(2 * len(os.sched_getaffinity(0)))]
+    for process in on_host:
+        process.wait()
+    cloud.wait_healthy(300)
+    assert (lost_members(cloud), boots(cloud)) == (before, running)

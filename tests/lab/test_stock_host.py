@@ -68,6 +68,10 @@ def test_a_container_s_share_of_the_host_is_lowered_once_and_restored(embedded: 
     assert embedded["container"]["weights"] == ["25", "25", "100", "100"]
 
 
+def test_a_container_starts_with_the_priority_that_its_corosync_needs(embedded: dict[str, Seen]) -> None:
+    assert embedded["container"]["priority"] == -20
+
+
 def test_a_container_gets_no_swap(embedded: dict[str, Seen]) -> None:
     assert embedded["container"]["swap"] == "0"
 

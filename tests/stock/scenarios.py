@@ -7,6 +7,7 @@ own hypervisor, provider and stylesheets.
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import sys
 import threading
@@ -156,6 +157,7 @@ def container() -> dict[str, Any]:
         return wait_for(lambda: size() > before, 1.0)
 
     seen["label"] = label(*pids("-f", f"^{PROFILED}"))
+    seen["priority"] = os.getpriority(os.PRIO_PROCESS, int(*pids("-f", f"^{PROFILED}")))
     seen["swap"] = next(Path("/sys/fs/cgroup/machine").glob("lxc-*/memory.swap.max")).read_text().strip()
     weight, seen["weights"] = next(Path("/sys/fs/cgroup/machine").glob("lxc-*")) / "cpu.weight", []
     for whole in (False, False, True, True):

@@ -41,6 +41,12 @@ fi
 # On top of the image: what a VM's initrd would bring.
 install -D "$here/init.sh" own/usr/local/lib/halab/container-init
 install -D "$here/mount-shared.sh" own/usr/sbin/mount.nfs
+# In a VM corosync is real-time. Without priority it would miss the ring's token on a busy node, which is then fenced.
+# Nothing in a container can gain priority. So the container starts with the highest, and all other services give it up.
+units=own/usr/local/lib/systemd/system
+mkdir -p $units/service.d $units/corosync.service.d
+printf '[Service]\nNice=0\n' >$units/service.d/0-ordinary-priority.conf
+printf '[Service]\nNice=-20\n' >$units/corosync.service.d/1-highest-priority.conf
 seed=own/var/lib/cloud/seed/nocloud
 install -d -m 0700 $seed
 iso=$(attribute halab:root seed)
@@ -58,4 +64,5 @@ mount -t overlay "halab:$HALAB_ROOT:$name" -o "lowerdir=own:image,upperdir=$node
 cd /
 umask "$mask"
 if [ -e /sys/fs/cgroup/cgroup.controllers ]; then "$PYTHON" -IS "$here/cgroup2.py" $$; fi
-exec "$EMULATOR" "$@"
+# The priority counts only within the container's control group. -39 reaches the highest from any other.
+exec nice -n -39 "$EMULATOR" "$@"
