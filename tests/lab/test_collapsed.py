@@ -50,13 +50,9 @@ def test_units_take_none_of_the_kernel_s_keys_which_all_containers_share(cloud: 
 
 @pytest.mark.thorough
 def test_corosync_goes_before_all_other_services_of_its_node(cloud: Cloud) -> None:
-    listing = sh(cloud, "controller-1", "ps --no-headers -o unit:40,nice -C corosync,pacemakerd,haproxy,sshd")
-    assert dict(line.split() for line in listing.splitlines()) == {
-        "corosync.service": "-20",
-        "pacemaker.service": "0",
-        "haproxy.service": "0",
-        "ssh.service": "0",
-    }
+    listing = sh(cloud, "controller-1", "ps --no-headers -o comm,nice -C corosync,pacemakerd,haproxy,sshd")
+    niceness = dict(line.split() for line in listing.splitlines())
+    assert niceness == {"corosync": "-20", "pacemakerd": "0", "haproxy": "0", "sshd": "0"}
 
 
 @pytest.mark.thorough
