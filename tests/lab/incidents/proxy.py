@@ -39,7 +39,8 @@ def writer(cloud: Cloud) -> str:
 
 
 def galera_state(cloud: Cloud, member: str) -> str:
-    return sh(cloud, member, "mysql -N -e \"SHOW STATUS LIKE 'wsrep_local_state_comment'\"").partition("\t")[2]
+    ((_, state),) = cloud.sql("SHOW STATUS LIKE 'wsrep_local_state_comment'", member)
+    return str(state)
 
 
 class TestProxy:
