@@ -205,6 +205,8 @@ class CloudArgs(TypedDict, total=False):
     variant: Required[Literal["collapsed", "segregated", "keepalived", "cloned", "endpoint"]]
     name: str
     suite: Literal["trixie"]
+    release: Literal["2025.1", "2026.1", "2026.2"]
+    release_lock: str
     cache: Literal["shared", "local"]
     trial: bool
     settings: Mapping[str, Mapping[str, Any]]

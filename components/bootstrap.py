@@ -7,6 +7,7 @@ replaced with its domain. Steps on other nodes that list it in `members` are und
 from __future__ import annotations
 
 import base64
+import shlex
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from functools import cache, partial
@@ -97,6 +98,11 @@ def _bmc_password(given: Bmc) -> str:
         return ""
 
 
+def _invocation(step: Step) -> str:
+    """The command on the node that reads the step's script."""
+    return f"timeout -k 10 {step.timeout} bash -s {step.action}"
+
+
 class Stage(pulumi.ComponentResource):
     """Groups the steps whose names begin alike, such as `galera.configure@controller-1` and `galera.ready`."""
 
@@ -139,6 +145,9 @@ class Bootstrap(pulumi.ComponentResource):
             if step.uploads:
                 self.commands[step.name] = self._upload(step, stage, before)
                 continue
+            if step.patient:
+                self.commands[step.name] = self._patient(step, stage, before)
+                continue
             self.commands[step.name] = self._command(
                 step,
                 stage,
@@ -156,10 +165,22 @@ class Bootstrap(pulumi.ComponentResource):
         return pulumi.Output.secret(replace(step, files=(*step.files, file)).script())
 
     def _upload(self, step: Step, stage: Stage, after: Iterable[pulumi.Resource]) -> local.Command:
-        words = " ".join((self._topology.stack.name, step.node, *step.uploads))
+        return self._through_halab(step, stage, after, ("upload", self._topology.stack.name, step.node, *step.uploads))
+
+    def _patient(self, step: Step, stage: Stage, after: Iterable[pulumi.Resource]) -> local.Command:
+        words = ("step", "--stack", self._topology.stack.name, step.name)
+        if step.build:
+            return self._through_halab(step, stage, after, (*words, "--build", step.build))
+        return self._through_halab(step, stage, after, (*words, _invocation(step)), step.script())
+
+    def _through_halab(
+        self, step: Step, stage: Stage, after: Iterable[pulumi.Resource], words: Iterable[str], stdin: str | None = None
+    ) -> local.Command:
+        """A step that a command of halab carries out."""
         return local.Command(
             f"{self._prefix}{step.name}",
-            create=f"{invocation.project_halab()} upload {words}",
+            create=f"{invocation.project_halab()} {shlex.join(words)}",
+            stdin=stdin,
             add_previous_output_in_env=False,
             logging=local.Logging.STDERR,
             opts=pulumi.ResourceOptions(
@@ -184,7 +205,7 @@ class Bootstrap(pulumi.ComponentResource):
             f"{self._prefix}{step.name}",
             connection=self._connect(step.node, booting),
             stdin=stdin,
-            create=f"timeout -k 10 {step.timeout} bash -s {step.action}",
+            create=_invocation(step),
             delete=f"timeout -k 10 {_UNDO_TIMEOUT} bash -s {down}" if undone else None,
             add_previous_output_in_env=False,
             logging=pulumi.Output.all(*members).apply(lambda _: logging) if members else logging,

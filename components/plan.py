@@ -1,4 +1,4 @@
-"""Joins the steps of the nodes, the clusters, the services and the user's changes into one graph."""
+"""Joins the steps of the nodes, the clusters, the services, the release and the user's changes into one graph."""
 
 from __future__ import annotations
 
@@ -8,6 +8,8 @@ from halab.components.own import steps as own
 from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.steps import StepGraph, merge
 from halab.components.services import PARTS
+from halab.components.upgrade import install
+from halab.components.upgrade import steps as upgrade
 
 
 def parts(topology: Topology) -> tuple[ServicePart, ...]:
@@ -37,4 +39,4 @@ def plan(topology: Topology) -> StepGraph:
             *(part.steps(topology) for part in parts(topology)),
         )
     )
-    return own.extend(topology, services)
+    return own.extend(topology, upgrade.extend(topology, install.extend(topology, services)))

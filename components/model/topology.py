@@ -14,6 +14,7 @@ from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 
 from halab.components.variant import PROXIED, TIERS, Membership, Role, Service, Stack, VipLayout, VipManager, image
 from halab.components.variant.hosts import LabHost
+from halab.components.variant.model import CORE_IMAGES
 from halab.components.variant.model import TIE_BREAKERS as TIE_BREAKERS
 from halab.components.variant.placement import place
 from halab.components.variant.timers import Timing
@@ -283,6 +284,7 @@ def _networks(stack: Stack) -> tuple[Network, Network]:
 def _nodes(stack: Stack, cloud: Network, outer: Network) -> Iterable[Node]:
     ceph = any(spec.count and Service.CEPH in spec.services for spec in stack.roles)
     for spec in stack.roles:
+        plain_image = image(spec.role, spec.services, ceph=ceph)
         for ordinal in range(1, spec.count + 1):
             name = f"{spec.role}-{ordinal}"
             networks = (cloud, outer) if Service.GATEWAY in spec.services else (cloud,)
@@ -295,7 +297,7 @@ def _nodes(stack: Stack, cloud: Network, outer: Network) -> Iterable[Node]:
                 memory=spec.memory,
                 vcpus=spec.vcpus or dict(stack.default_vcpus).get(spec.role, 1),
                 disk=spec.disk,
-                image=image(spec.role, spec.services, ceph=ceph),
+                image=stack.history[0].of_image(plain_image) if plain_image in CORE_IMAGES else plain_image,
                 services=tuple(s for s in spec.services if s not in TIE_BREAKERS or ordinal == 1),
                 cluster=spec.cluster,
                 membership=spec.membership,

@@ -19,6 +19,7 @@ from halab.components.variant.own import FLAT, SECTIONED
 #: By stage: patterns of the files that its recipe writes itself on every kind of node.
 BY_RECIPES: Mapping[str, tuple[str, ...]] = {
     "machine": ("/etc/halab/*", "/var/lib/halab/*", "/usr/local/lib/halab/*", "/etc/sysctl.d/60-halab-keepalive.conf"),
+    "release": ("/etc/systemd/system/*.d/halab-release.conf",),
     "corosync": ("/etc/corosync/authkey", "/etc/pacemaker/authkey", "/etc/cluster/fence_xvm*.key"),
     "hosts": ("/etc/cluster/bmc.*.password",),
     "remote": ("/etc/pacemaker/authkey",),

@@ -170,11 +170,16 @@ _restart_ceph() {
 # Pacemaker would take the restart of its unit for a failure. It does not monitor a node that is in maintenance.
 # After a failure the maintenance lasts until the rollback, so that Pacemaker does not move the service meanwhile.
 _restart_unmonitored() {
+    begin_maintenance
+    _restart_units
+    end_maintenance
+}
+
+begin_maintenance() {
+    [ -d "$OWN" ] || install -d -m 0700 "$OWN"
     : >"$OWN/maintenance"
     crm_attribute --node "$HOSTNAME" --name maintenance --lifetime reboot --update true
     crm_resource --wait --timeout 30s || :
-    _restart_units
-    end_maintenance
 }
 
 end_maintenance() {

@@ -21,6 +21,7 @@ from halab.components.recipes.steps import Step, StepGraph, contents, on
 from halab.components.services import haproxy, keystone, openstack, virtualization
 from halab.components.variant import SINGLETONS, Membership, Service
 from halab.components.variant.own import Contents, Setting
+from halab.components.variant.releases import CORE
 
 _HERE = Path(__file__).parent
 RECIPE = Recipe(_HERE / "own.sh", (*openstack.SHARED, _HERE / "restart.sh"))
@@ -56,7 +57,14 @@ def wanted(topology: Topology, node: Node, running: Iterable[Program]) -> dict[s
         kind, name, *_ = key.split(".")
         return name == node.role if kind == "roles" else name in projects if name in PROJECTS else bool(projects)
 
+    release = {
+        "folder": str(stack.build.folder),
+        "name": stack.release,
+        "core": list(CORE),
+        "services": sorted(PROJECTS),
+    }
     return {
+        **({"release": release} if stack.build.lock and projects & CORE.keys() else {}),
         "settings": settings,
         "bundles": {bundle.key: bundle.digest for bundle in _contents(topology).bundles if needed(bundle.key)},
         "services": [{"reads": program.reads, "line": program.line} for program in running if program.units],
@@ -97,6 +105,8 @@ def _prepared(topology: Topology, step: Step) -> Step:
     for bundle in _contents(topology).bundles:
         if bundle.key == f"code.{step.stage}" and step.action in ("schema", "bootstrap"):
             step = replace(step, env={**step.env, "MIGRATIONS": bundle.migrations})
+            if topology.stack.build.lock and step.stage in CORE:
+                step = replace(step, env={**step.env, "CODE_FOR": str(topology.stack.build.folder)})
     return step
 
 

@@ -9,6 +9,8 @@ SECRETS=/etc/halab/secrets.env
 PLACED=$HALAB_DIR/placed-1
 # The user's own changes (own/node/disk.py).
 OWN=$HALAB_DIR/own-1
+# A folder for each build of OpenStack from wheels, and by project a link to the one that it runs (upgrade/release.sh).
+export RELEASES=/usr/local/lib/halab/releases CURRENT=/usr/local/lib/halab/current
 IMAGE_PACKAGES=/usr/local/share/halab/packages
 # There while systemd has not read a unit's file that was placed.
 UNITS_CHANGED=/run/halab/units-changed

@@ -38,6 +38,10 @@ class Step:
     timeout: int = 600
     #: A step with these runs no script. Instead, the host copies the bundles of these names to the node.
     uploads: tuple[str, ...] = ()
+    #: Whether it waits for a node that goes away meanwhile, and then runs again.
+    patient: bool = False
+    #: A patient step with this runs no script. Instead, the host copies this build of OpenStack to the node.
+    build: str = ""
 
     @property
     def stage(self) -> str:

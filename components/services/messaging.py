@@ -47,13 +47,14 @@ class Account:
 
 
 NOVA = Account(Service.NOVA, "nova")
-#: A compute answers for itself: it reads its own queues and the replies to its own calls.
+#: A compute answers for itself: it reads its own queues and the replies to its own calls. From nova 33 on it
+#: has a second topic, compute-alt.
 COMPUTE = Account(
     Service.COMPUTE,
     "nova",
-    configure="^(nova|compute|compute[._].*|reply_compute-.*)$",
-    write="^(nova|compute|compute[._].*|reply_compute-.*|amq\\.default)$",
-    read="^(nova|compute|compute[._].*|reply_compute-.*)$",
+    configure="^(nova|compute(-alt)?([._].*)?|reply_compute-.*)$",
+    write="^(nova|compute(-alt)?([._].*)?|reply_compute-.*|amq\\.default)$",
+    read="^(nova|compute(-alt)?([._].*)?|reply_compute-.*)$",
 )
 NEUTRON = Account(Service.NEUTRON, "neutron")
 CINDER = Account(Service.CINDER, "cinder")

@@ -29,8 +29,9 @@ from halab.components.variant.model import (
     Vips,
 )
 from halab.components.variant.own import Settings
+from halab.components.variant.releases import DEBIAN, RELEASES
 from halab.components.variant.timers import Profile
-from halab.components.variant.values import Choice, Choices, Cidr, Flag, Rule, Text, Texts, Whole
+from halab.components.variant.values import Choice, Choices, Cidr, Flag, Rule, Text, Texts, Version, Whole
 
 STACK_NAME = re.compile(r"[a-z]([a-z0-9-]{0,28}[a-z0-9])?")
 STACK_NAME_RULE = "a name of a-z, 0-9 and -, at most 30, starting with a letter and not ending with -, is needed"
@@ -81,6 +82,8 @@ def _defaults(values: object, keys: Mapping[str, tuple[Rule, str]]) -> tuple[Key
 TOP: tuple[Key, ...] = (
     Key("variant", Choice.of(Variant), "a label for the architecture; the other keys define it", required=True),
     Key("suite", Choice(SUITES), "the nodes' Debian release", SUITES[0]),
+    Key("release", Version(tuple(RELEASES)), "the [release of OpenStack](../guides/releases.md)", DEBIAN.name),
+    Key("release_lock", _PATH, "your own lock of that release's wheels"),
     Key(
         "cache",
         Choice.of(CacheScope),
@@ -99,7 +102,7 @@ TOP: tuple[Key, ...] = (
         "set by `fork`, to use its names and addresses",
     ),
     Key("settings", Settings(), "[your options](../guides/own-change.md), by service", ()),
-    Key("code", Texts(_PATH, "a list of paths"), "checkouts or wheels that replace Debian's Python packages", ()),
+    Key("code", Texts(_PATH, "a list of paths"), "checkouts or wheels that replace the release's Python packages", ()),
 )
 
 #: Per role: default count, memory in MiB, disk in GiB, most nodes (the size of its address block).

@@ -7,7 +7,7 @@ import os
 import re
 import stat
 from collections.abc import Iterator, Mapping
-from dataclasses import replace
+from dataclasses import astuple, replace
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +19,7 @@ from halab.components.variant.places import meant, places, told
 from halab.components.variant.problems import Path as Keys
 from halab.components.variant.problems import Problem, StackError, did_you_mean, meets, nearest, shown
 from halab.components.variant.reading import CONFIG_KEY, read, recall, refusal
+from halab.components.variant.releases import RELEASES, Build
 from halab.components.variant.timers import PROFILES, Profile
 
 #: The top level of Pulumi's own stack files, and what its environment may have below it.
@@ -32,6 +33,8 @@ _ALIKE = 0.8
 _NOTE = re.compile(rf"^# The timer profile in effect: ({'|'.join(PROFILES)})\n", re.MULTILINE)
 _PLACED, _SLOTS = "# The nodes' hosts, format 1: ", "# The hosts' slots, format 1: "
 _VCPUS = "# The roles' default vCPUs, format 1: "
+_LOCK = re.compile(r"([0-9a-f]{8})?")
+_BUILDS = "# The releases and their locks, format 1: "
 #: A stack file's name, given for the stack's.
 _FILE = re.compile(rf"(?:.*/)?(?:Pulumi\.)?({STACK_NAME.pattern})\.ya?ml")
 #: In the project of an installed halab, `stacks` links to the user's folder and `shipped` to the package's.
@@ -109,7 +112,18 @@ def load_deployed(name: str, file: Path) -> Stack | None:
         return None
     text = data.decode(errors="replace")
     stack = replace(stack, placed=_noted(text, _PLACED), slots=_noted(text, _SLOTS), default_vcpus=_noted(text, _VCPUS))
+    stack = stack.with_history(_noted_builds(text))
     return stack.with_auto(_noted_profile(text)) if stack.roles else None
+
+
+def _noted_builds(text: str) -> tuple[Build, ...]:
+    """A cloud without that comment runs Debian's packages, even if its key `release` has been edited since."""
+    with debug.ignoring(ValueError, TypeError):
+        if comment := re.search(rf"(?m)^{_BUILDS}(.*)\n", text):
+            builds = tuple(Build(*entry) for entry in json.loads(comment[1]))
+            if builds and all(build.release in RELEASES and _LOCK.fullmatch(build.lock) for build in builds):
+                return builds
+    return (Build(),)
 
 
 def noting_placement(text: str, placement: Mapping[str, str], slots: Mapping[str, int]) -> str:
@@ -127,7 +141,9 @@ def _noted(text: str, heading: str) -> tuple[tuple[str, Any], ...]:
 
 def noting_defaults(text: str, stack: Stack) -> str:
     """Append comments to a stack file's text that record the defaults which the host has chosen for the cloud."""
-    plain = re.sub(rf"(?m)^{_VCPUS}.*\n", "", _NOTE.sub("", text)).removesuffix("\n")
+    plain = re.sub(rf"(?m)^({_VCPUS}|{_BUILDS}).*\n", "", _NOTE.sub("", text)).removesuffix("\n")
+    if stack.history != (Build(),):
+        plain += f"\n{_BUILDS}{json.dumps([astuple(build) for build in stack.history])}"
     if stack.default_vcpus:
         plain += f"\n{_VCPUS}{json.dumps(dict(stack.default_vcpus))}"
     return f"{plain}\n# The timer profile in effect: {stack.timers.timing.profile}\n"

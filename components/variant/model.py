@@ -9,6 +9,7 @@ from ipaddress import IPv4Network
 
 from halab.components.variant.hosts import LabHost, is_remote
 from halab.components.variant.own import Contents, Setting
+from halab.components.variant.releases import CORE, DEBIAN, Build, shipped
 from halab.components.variant.service import Service as Service
 from halab.components.variant.timers import Profile
 from halab.components.variant.timers import Timers as Timers
@@ -116,6 +117,10 @@ IMAGES: Mapping[Role, tuple[str, ...]] = {
     Role.STORAGE: ("storage", "ceph"),
     Role.GATEWAY: ("gateway",),
 }
+#: Those with services that a release covers.
+CORE_IMAGES = frozenset(
+    name for name, services in CARRIES.items() if any(service.partition("-")[0] in CORE for service in services)
+)
 #: Those with pacemaker_remote.
 REMOTE_IMAGES = frozenset({"compute", "compute-full"})
 
@@ -234,6 +239,7 @@ class Stack:
     `contents` is None until the user's files are read. Only commands that plan a change read them.
     `placed`: the nodes that exist, each with its lab host. `slots`: the hosts that are attached, each with its slot.
     `default_vcpus`: what the roles without `vcpus` got when the cloud was created, if more than one.
+    `builds`: see `history`; empty for a new cloud with a lock of halab's. `lock_digest`: of `release_lock`, once read.
     """
 
     name: str
@@ -255,6 +261,22 @@ class Stack:
     placed: tuple[tuple[str, str], ...] = ()
     slots: tuple[tuple[str, int], ...] = ()
     default_vcpus: tuple[tuple[str, int], ...] = ()
+    release: str = DEBIAN.name
+    release_lock: str | None = None
+    lock_digest: str = field(default="", compare=False)
+    builds: tuple[Build, ...] = ()
+
+    @property
+    def history(self) -> tuple[Build, ...]:
+        """The builds of OpenStack that the cloud has had. Its images have the first, and it is to run the last."""
+        return self.builds or (shipped(self.release),)
+
+    @property
+    def build(self) -> Build:
+        return self.history[-1]
+
+    def with_history(self, builds: tuple[Build, ...]) -> Stack:
+        return replace(self, builds=() if builds == (shipped(self.release),) else builds)
 
     @property
     def hosts(self) -> tuple[LabHost, ...]:

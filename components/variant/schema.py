@@ -16,7 +16,7 @@ from halab.components.variant.keys import SECTIONS, TOP, Key, role_keys
 from halab.components.variant.loading import PULUMI_KEYS
 from halab.components.variant.model import Role
 from halab.components.variant.reading import CONFIG_KEY
-from halab.components.variant.values import Choice, Choices, Cidr, Flag, Rule, Text, Texts, Whole
+from halab.components.variant.values import Choice, Choices, Cidr, Flag, Rule, Text, Texts, Version, Whole
 
 Schema = dict[str, Any]
 #: The schema's file among the stack files, and the comment by which an editor finds it.
@@ -57,7 +57,7 @@ def _keys(keys: Iterable[Key]) -> dict[str, Schema]:
     found = {}
     for key in keys:
         meaning = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", key.meaning)
-        form = "" if isinstance(key.rule, Choice | Choices | Flag) else f" ({str(key.rule).rstrip(',')})"
+        form = "" if isinstance(key.rule, Choice | Choices | Flag | Version) else f" ({str(key.rule).rstrip(',')})"
         default = {"default": key.default} if isinstance(key.default, str | int) else {}
         found[key.name] = {"description": meaning + form, **_rule(key.rule), **default}
     return found
@@ -71,6 +71,8 @@ def _rule(rule: Rule | hosts.Fields) -> Schema:
             return {"type": "boolean"}
         case Choice():
             return {"enum": list(rule.words)}
+        case Version():
+            return {"enum": [*rule.words, *map(float, rule.words)]}
         case Choices():
             return {"type": "array", "items": {"enum": list(rule.words)}, "uniqueItems": True}
         case Text():

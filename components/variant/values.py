@@ -124,6 +124,26 @@ class Choice:
 
 
 @dataclass(frozen=True, slots=True)
+class Version:
+    """One of several versions such as 2026.1, which YAML reads as a number unless it has quotes."""
+
+    words: tuple[str, ...]
+
+    def __str__(self) -> str:
+        return f"one of {', '.join(self.words)}"
+
+    def read(self, value: object) -> str:
+        if not isinstance(value, str | float) or str(value) not in self.words:
+            raise Wrong((value, f"{self} is needed; a running cloud goes through them in this order"))
+        return str(value)
+
+    def recall(self, value: object) -> str:
+        if str(value) not in self.words:
+            raise ValueError(value)
+        return str(value)
+
+
+@dataclass(frozen=True, slots=True)
 class Choices:
     """A list of different words, in any order. They are returned in the order of `words`."""
 

@@ -7,7 +7,7 @@ import shutil
 import sys
 from collections.abc import Callable
 
-from . import debs, disk, settings, tree, wheels
+from . import debs, disk, pythons, settings, tree, wheels
 from .disk import OWN, ChangeError, load
 
 #: The paths that have changed since the services last started, a line each. It outlasts an interrupted step.
@@ -27,7 +27,8 @@ def unpack() -> None:
     tree.check(wanted)
     for warning in wheels.stage(load("placed"), wanted):
         print(warning)
-    disk.write(OWN / "pythonpath", ":".join(map(str, wheels.folders(wanted).values())).encode())
+    for python in pythons.of(wanted):
+        disk.write(python.path_file, ":".join(map(str, wheels.folders(wanted, python).values())).encode())
 
 
 def check() -> None:

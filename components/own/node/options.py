@@ -6,7 +6,6 @@ import json
 import os
 import re
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterable, Iterator
 from difflib import get_close_matches
@@ -15,11 +14,13 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from . import pythons
 from .disk import DEBIAN, ROOT, ChangeError, Changes
 from .ini import SERVER_GROUPS, ceph_name, ceph_texts
 from .list_options import OSLO_BRACKETED, OSLO_JOINED
 from .memcached import flag
 from .merge import merge
+from .pythons import Python
 from .wheels import folders
 
 #: Members that differ in these cannot talk to each other, and would be fenced.
@@ -41,7 +42,7 @@ def differing(old: Changes, new: Changes) -> list[str]:
 
 def check(old: Changes, new: Changes, *, running: bool) -> Iterator[str]:
     """Yields a warning for each changed option that no package knows. Raises ChangeError for a fatal option."""
-    changed, code = differing(old, new), tuple(folders(new).values())
+    changed = differing(old, new)
     for key in filter(_RING.fullmatch, changed if running else ()):
         raise ChangeError(f"{key}: a running ring cannot change this node by node; take the stack down, then up")
     # A package that is not installed yet may bring the option.
@@ -49,6 +50,8 @@ def check(old: Changes, new: Changes, *, running: bool) -> Iterator[str]:
     doubts: dict[str, list[str]] = {}
     for entry in new["settings"].values():
         options = [option for option in entry["options"] if option[0] in changed]
+        python = pythons.running(new, entry["project"])
+        code = tuple(folders(new, python).values())
         if entry["syntax"] == "mariadb" and options and certain:
             _check_mariadb(entry["options"])
         for key, section, option, value in options:
@@ -56,10 +59,10 @@ def check(old: Changes, new: Changes, *, running: bool) -> Iterator[str]:
                 continue
             name = _name(entry["syntax"], section, option)
             if entry["syntax"] == "oslo":
-                _check_list(key, name, value, _oslo_kinds(entry["project"], code))
+                _check_list(key, name, value, _oslo_kinds(entry["project"], code, python))
             if entry["syntax"] == "ceph":
                 _check_ceph(key, name, value)
-            if known := _known(entry["syntax"], entry["project"], code):
+            if known := _known(entry["syntax"], entry["project"], code, python):
                 found = any(fnmatchcase(name, other) if "*" in other else name == other for other in known)
                 doubts.setdefault(key, []).append("" if found else _unknown(key, entry["project"], name, known))
                 if (program := _STRICT.get(entry["syntax"])) and certain and not found:
@@ -111,17 +114,17 @@ def _sources(code: Iterable[Path], *packages: str) -> Iterator[Path]:
 
 
 @cache
-def _oslo_kinds(project: str, code: tuple[Path, ...]) -> dict[str, str]:
+def _oslo_kinds(project: str, code: tuple[Path, ...], python: Python) -> dict[str, str]:
     program = Path(__file__).with_name("oslo.py")
-    done = _run(sys.executable, "-P", program, project, PYTHONPATH=":".join(map(str, code)))
+    done = _run(python.program, "-P", program, project, PYTHONPATH=":".join(map(str, code)))
     return {} if done.returncode else dict(json.loads(done.stdout.splitlines()[-1]))
 
 
 @cache
-def _known(syntax: str, project: str, code: tuple[Path, ...]) -> list[str]:
+def _known(syntax: str, project: str, code: tuple[Path, ...], python: Python) -> list[str]:
     """Empty if the package cannot tell. Swift, Horizon and corosync have no list, so the words in their code count."""
     if syntax == "oslo":
-        return list(_oslo_kinds(project, code))
+        return list(_oslo_kinds(project, code, python))
     if syntax == "ceph":
         return re.findall(r"^(\w+) =", _run("ceph-conf", "-c", "/dev/null", "--dump-all").stdout, re.MULTILINE)
     if syntax == "memcached":
@@ -162,6 +165,6 @@ def _check_mariadb(options: list[list[Any]]) -> None:
     for key, _, option, _ in options:
         name = _mariadb_name(option)
         for error in (error for error in errors if re.search(rf"['_]{re.escape(name)}['=]", error.replace("-", "_"))):
-            known = _known("mariadb", "galera", ())
+            known = _known("mariadb", "galera", (), Python())
             seen = f"{key}: {error}." if name in known else _unknown(key, "galera", name, known)
             raise ChangeError(f"{seen} MariaDB would not start, so nothing was changed")

@@ -1,4 +1,4 @@
-"""The user's Python code. A .pth file puts it before Debian's, which stays as it is.
+"""The user's Python code. A .pth file puts it before the release's, which stays as it is.
 
 Each version has its own folder, so a running process never imports a mix of two versions.
 """
@@ -8,19 +8,21 @@ from __future__ import annotations
 import os
 import py_compile
 import shutil
-import sys
 from collections.abc import Iterator
 from importlib.util import cache_from_source
 from pathlib import Path
 
-from .disk import DEBIAN, ROOT, ChangeError, Changes, unpack, write
+from . import pythons
+from .disk import DEBIAN, ROOT, ChangeError, Changes, unpack
+from .pythons import Python
 
 CODE = ROOT / "usr/local/lib/halab/code"
-_PTH = ROOT / f"usr/local/lib/python3.{sys.version_info.minor}/dist-packages/halab-code.pth"
 
 
-def folders(changes: Changes) -> dict[str, Path]:
-    return {key: CODE / digest for key, digest in changes["bundles"].items() if key.startswith("code.")}
+def folders(changes: Changes, python: Python | None = None) -> dict[str, Path]:
+    """The folders of all code, or of that for one Python, by their keys."""
+    code = {key: CODE / digest for key, digest in changes["bundles"].items() if key.startswith("code.")}
+    return {key: folder for key, folder in code.items() if python in (None, pythons.running(changes, key[5:]))}
 
 
 def stage(placed: Changes, wanted: Changes) -> Iterator[str]:
@@ -31,19 +33,21 @@ def stage(placed: Changes, wanted: Changes) -> Iterator[str]:
             _compile(new, folders(placed).get(key))
             _link_configuration(new)
             new.rename(folder)
-    for key, folder in folders(wanted).items():
-        if folder != folders(placed).get(key):
-            yield from _check(key, folder, [*folders(wanted).values(), DEBIAN])
+    for python in pythons.of(wanted):
+        for key, folder in folders(wanted, python).items():
+            if folder != folders(placed, python).get(key):
+                yield from _check(key, folder, python, [*folders(wanted, python).values(), python.library])
+        # The upgrade comes before `place`, and starts the services with the user's code.
+        if python.is_unused():
+            python.put_first(list(folders(wanted, python).values()))
 
 
 def place(old: Changes, new: Changes) -> Iterator[str]:
     """Yields the path of each Debian package whose replacement changes."""
     for folder in set(folders(old).values()) ^ set(folders(new).values()):
         yield from (f"{DEBIAN / entry.name}/" for entry in folder.iterdir() if entry.suffix in ("", ".py", ".so"))
-    if folders(new):
-        write(_PTH, "".join(f"{folder}\n" for folder in folders(new).values()).encode(), 0o644)
-    else:
-        _PTH.unlink(missing_ok=True)
+    for python in pythons.of(new):
+        python.put_first(list(folders(new, python).values()))
 
 
 def _compile(folder: Path, previous: Path | None) -> None:
@@ -71,7 +75,7 @@ def _link_configuration(folder: Path) -> None:
                 own.symlink_to(link.resolve())
 
 
-def _check(key: str, folder: Path, path: list[Path]) -> Iterator[str]:
+def _check(key: str, folder: Path, python: Python, path: list[Path]) -> Iterator[str]:
     """A missing library is only a warning, because Debian's packages run without some of their requirements."""
     from importlib.metadata import distributions
 
@@ -87,9 +91,10 @@ def _check(key: str, folder: Path, path: list[Path]) -> Iterator[str]:
         if needed.marker and not needed.marker.evaluate({"extra": ""}):
             continue
         found = next(iter(distributions(name=needed.name, path=list(map(str, path)))), None)
-        if found is None:
+        if found is None and python.lacks(needed.name):
             yield f"{key} requires {needed.name}, which the nodes lack; if it is used, add it to packages or code"
-        elif not needed.specifier.contains(found.version, prereleases=True):
+        elif found and not needed.specifier.contains(found.version, prereleases=True):
             unmet.append(f"{needed.name}{needed.specifier} (the nodes have {found.version})")
     if unmet:
-        raise ChangeError(f"{key} requires {', '.join(unmet)}; add wheels to code, or use the branch stable/2025.1")
+        advice = f"add wheels to code, or use the branch stable/{python.release}, or set a newer release"
+        raise ChangeError(f"{key} requires {', '.join(unmet)}; {advice}")

@@ -63,15 +63,29 @@ start() {
 }
 
 # as_user COMMAND...: as the service's own user, with its home, and with the user's code before that is in use.
-as_user() { runuser -u "$OWNER" -- env --chdir="/var/lib/$OWNER" "HOME=/var/lib/$OWNER" "PYTHONPATH=$(own_code)" "$@"; }
+as_user() {
+    local release
+    release=$(release_folder)
+    runuser -u "$OWNER" -- env --chdir="/var/lib/$OWNER" "HOME=/var/lib/$OWNER" "PYTHONPATH=$(own_code)" \
+        "PATH=${release:+$release/bin:}$PATH" "$@"
+}
 
-own_code() { [ ! -e "$OWN/pythonpath" ] || cat "$OWN/pythonpath"; }
+# release_folder: that of the build which the service runs here, or else IN_RELEASE. Nothing for Debian's packages.
+release_folder() { printf '%s' "${IN_RELEASE:-$(readlink "$CURRENT/$OWNER")}"; }
+
+own_code() {
+    local file=$OWN/pythonpath
+    [ -z "$(release_folder)" ] || file+=-release
+    [ ! -e "$file" ] || cat "$file"
+}
 
 # is_ahead NAME REVISIONS: other code has migrated the database. Alembic refuses a revision that it does not have.
 is_ahead() {
-    local folders folder revision
+    local folders folder revision release library=/usr/lib/python3/dist-packages
+    release=$(release_folder)
+    [ -z "$release" ] || library=$(compgen -G "$release/lib/python3.*/site-packages")
     IFS=: read -ra folders <<<"$(own_code)"
-    for folder in "${folders[@]}" /usr/lib/python3/dist-packages; do
+    for folder in "${folders[@]}" "$library"; do
         [ -d "$folder/$OWNER" ] || continue
         for revision in $2; do
             if ! grep -rqF --include='*.py' -e "$revision" "$folder/$OWNER"; then
@@ -86,13 +100,22 @@ is_ahead() {
 }
 
 # at_head NAME SECRET: the database NAME is at the versions that this image's packages make it (noted there when the
-# image was built). With the user's code, MIGRATIONS is set and the image's versions do not count.
+# image was built). With the user's code, MIGRATIONS is set and the image's versions do not count. Nor do they for
+# another release than the image's. CODE_FOR is the folder of the build for which the user's code is meant: until the
+# service runs that build, the migrations are left to the upgrade.
 at_head() {
-    local seen
+    local seen noted=/usr/share/halab/schema
+    [[ -z ${CODE_FOR:-} || $CODE_FOR == "$(release_folder)" ]] || return 0
     retry_until 300 "the database $1 through its VIP" database "$1" "$2" -e 'SELECT 1'
     seen=$(database "$1" "$2" -e 'SELECT version_num FROM alembic_version ORDER BY 1') || return 1
-    [[ -z ${MIGRATIONS:-} && -s /usr/share/halab/schema/$1 && $seen == "$(<"/usr/share/halab/schema/$1")" ]] ||
-        is_ahead "$1" "$seen"
+    if [[ -z ${MIGRATIONS:-} && -s $noted/$1 && $seen == "$(<"$noted/$1")" ]] && runs_release_of_image; then return; fi
+    is_ahead "$1" "$seen"
+}
+
+runs_release_of_image() {
+    local release
+    release=$(release_folder)
+    [ -z "$release" ] || grep -qsxF "$release" /usr/share/halab/schema/release
 }
 
 # write_database COMMAND...: up to three tries, since a member that joins Galera may cost one its connection.

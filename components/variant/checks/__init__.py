@@ -27,4 +27,5 @@ CHECKS: tuple[Check, ...] = (
     hosts.hosts,
     hosts.placement,
     own.settings,
+    own.lock,
 )

@@ -1,4 +1,4 @@
-"""Checks that each of the user's settings belongs to a service that the stack runs."""
+"""Checks that each of the user's settings belongs to a service that the stack runs, and that a lock has a release."""
 
 from __future__ import annotations
 
@@ -7,6 +7,13 @@ from collections.abc import Iterator
 from halab.components.variant.checks.finding import SERVICES, Finding, running
 from halab.components.variant.model import Service, Stack
 from halab.components.variant.own import OPENSTACK
+from halab.components.variant.releases import DEBIAN
+
+
+def lock(stack: Stack) -> Iterator[Finding]:
+    if stack.release_lock and stack.release == DEBIAN.name:
+        rule = f"{DEBIAN.name} comes from Debian's packages; set release to the one that this lock is of"
+        yield Finding("release_lock", stack.release_lock, rule, ("release",))
 
 
 def settings(stack: Stack) -> Iterator[Finding]:

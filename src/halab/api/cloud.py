@@ -220,6 +220,16 @@ class Cloud(AbstractContextManager["Cloud"]):
         return self._deployed()
 
     @property
+    def reporter(self) -> Reporter:
+        """For halab's own packages: where this handle's progress goes."""
+        return self._reporter
+
+    def follow_file(self) -> None:
+        """For halab's own packages, after they have edited the file of a stack that came from Python."""
+        if self._workspace.text.startswith(DERIVED):
+            self._workspace = Workspace.load(self._workspace.project, self.name, self._workspace.state)
+
+    @property
     def topology(self) -> Topology:
         """The cloud's nodes, networks, VIPs and clusters."""
         return self._connect().topology

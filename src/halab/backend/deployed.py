@@ -17,6 +17,7 @@ POOL = "libvirt:index/pool:Pool"
 VOLUME = "libvirt:index/volume:Volume"
 _PROVIDER = "pulumi:providers:libvirt"
 _STEP = "command:remote:Command"
+_LOCAL = "command:local:Command"
 
 #: An entry of `resources` in a Pulumi checkpoint.
 Resource = Mapping[str, Any]
@@ -77,6 +78,12 @@ class Deployed:
     def steps(self) -> frozenset[str]:
         """The names of the steps that have run on the nodes."""
         return frozenset(self._by_name(_STEP))
+
+    @property
+    def upgrade_steps(self) -> dict[str, str]:
+        """The script of each step of an upgrade that has ended, by the step's name."""
+        commands = {name: properties(resource) for name, resource in self._by_name(_LOCAL).items()}
+        return {name: str(command.get("stdin")) for name, command in commands.items() if name.startswith("upgrade-")}
 
     @property
     def volumes(self) -> frozenset[str]:

@@ -13,11 +13,12 @@ from typing import Protocol
 
 from halab.backend.deployed import Deployed, properties
 from halab.components.model.images import Image, ImageFile, Tree
+from halab.components.variant.releases import split_image
 from halab.debug import ignoring
 from halab.image import cache, spec
 
 #: Finds the path of a container's tree, and the image's name, in the stylesheet of its domain.
-_TREE = re.compile(r'name="image">([^<]*/([a-z-]+)-root-[0-9a-f]{12}-[^/]+/root)<')
+_TREE = re.compile(r'name="image">([^<]*/([a-z0-9.-]+)-root-[0-9a-f]{12}-[^/]+/root)<')
 #: The name of an uploaded file's volume ends in the first digits of its digest.
 _VOLUME = re.compile(r"(.+)-([0-9a-f]{12})\.(?:qcow2|raw)")
 
@@ -92,7 +93,8 @@ class Disks:
     build_option = " --disks"
 
     def cached_name(self, name: str) -> str:
-        return spec.EMULATED.get(name, name) if self.emulated else name
+        plain, build = split_image(name)
+        return build.of_image(spec.EMULATED.get(plain, plain)) if self.emulated else name
 
     def layer(self, name: str) -> spec.Layer:
         return spec.disk(self.cached_name(name))

@@ -12,7 +12,7 @@ import typer
 
 from halab import debug
 from halab.backend.hypervisor.paths import state_folder
-from halab.cli import fault, fence_daemon, image, snapshot
+from halab.cli import fault, fence_daemon, image, release, snapshot
 from halab.components.variant import StackError
 from halab.errors import DONE, FAILED, REFUSED, HalabError, of_host
 from halab.project import VERSION
@@ -21,15 +21,15 @@ from halab.stack import settings
 #: The commands that users see, in the groups and the order of the help.
 GROUPS = {
     "Build a cloud, and take it down": ("up", "preview", "new", "stop", "down"),
-    "Break it, and measure": ("fault", "node", "compare", "dashboard"),
+    "Break it, and measure": ("fault", "upgrade", "node", "compare", "dashboard"),
     "Look at it, and use it": ("status", "verify", "env", "open", "ssh", "console", "logs", "graph"),
     "Repair, save and copy it": ("recover", "replace", "snapshot", "fork"),
-    "Look after this host": ("doctor", "list", "prune", "image"),
+    "Look after this host": ("doctor", "list", "prune", "image", "release"),
     "Work on halab and its stack files": ("schema", "bench", "test"),
 }
 #: The modules of the commands that only halab's own Pulumi program runs.
-_HIDDEN_MODULES = ("plugin", "upload", "egress", "host", "host_link", "layers")
-_COMMAND_GROUPS = {"fault": fault.app, "snapshot": snapshot.app, "image": image.app}
+_HIDDEN_MODULES = ("plugin", "upload", "step", "egress", "host", "host_link", "layers")
+_COMMAND_GROUPS = {"fault": fault.app, "snapshot": snapshot.app, "image": image.app, "release": release.app}
 _HELP_OPTIONS = ["-h", "--help"]
 #: What typer makes of a KeyboardInterrupt.
 _INTERRUPTED = 130

@@ -113,6 +113,7 @@ class Runner:
         #: The start of each request that has neither ended nor timed out.
         self._pending: dict[int, float] = {}
         self._threads, self._ending, self._interval = 0, False, pace.interval
+        self._is_due = False
         self._hurry_until = self._last_failure = -math.inf
         #: The start of the latest successful request, the latest error, and why the workload stopped by itself.
         self.last_success, self.error, self.stopped = -math.inf, "", ""
@@ -129,6 +130,12 @@ class Runner:
             return
         with self._changed:
             self._hurry_until = self._clock() + QUIET
+            self._changed.notify()
+
+    def request_now(self) -> None:
+        """Send the next request at once, or as soon as the workload's concurrency allows."""
+        with self._changed:
+            self._is_due = True
             self._changed.notify()
 
     def stop(self, *, abandon: bool = False) -> None:
@@ -160,11 +167,12 @@ class Runner:
                 now = self._clock()
                 for n in [n for n, start in self._pending.items() if now - start >= timeout]:
                     self._finish(n, Outcome.UNKNOWN, None, f"no answer within {timeout:g} s")
-                due = last + self._current_interval(now)
+                due = now if self._is_due else last + self._current_interval(now)
                 if self._ending or self._threads >= self._workload.concurrency:
                     due = now + (timeout if self._pending or not self._ending else 0)
                 elif now >= due:
                     n, last = next(numbers), now
+                    self._is_due = False
                     self._pending[n], self._threads = now, self._threads + 1
                     threading.Thread(target=self._invoke, args=(n,), daemon=True).start()
                     continue

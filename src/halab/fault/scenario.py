@@ -173,6 +173,10 @@ class Scenario:
     def sleep(self, seconds: float) -> None:
         self.wait(lambda: False, seconds)
 
+    def request_now(self, workload: str) -> None:
+        """Have that workload send a request without waiting for its interval."""
+        self._runners[workload].request_now()
+
     def restarted(self, node: Node | str) -> bool:
         """Whether the node has restarted since the latest injection."""
         return any(event.node == str(node) for event in self._restarts())

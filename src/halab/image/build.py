@@ -20,7 +20,7 @@ from typing import TextIO
 from halab import children, debug
 from halab.errors import HalabError, RefusedError
 from halab.host import rootless
-from halab.image import archives, cache, spec
+from halab.image import archives, cache, locks, spec
 from halab.image.kernel import vmlinux
 
 TOOLS = ("mmdebstrap", "unshare")
@@ -50,7 +50,7 @@ def build(
     """
     wanted, root = list(layers), cache.cache_root()
     if missing := cache.to_build(wanted, root, fresh=fresh):
-        tools = (*TOOLS, *(_DISK_TOOLS if any(layer.name in spec.DISKS for layer in missing) else ()))
+        tools = (*TOOLS, *(_DISK_TOOLS if any(layer.is_disk for layer in missing) else ()))
         if absent := [tool for tool in tools if shutil.which(tool) is None]:
             raise ImageBuildError(f"image build: {', '.join(absent)} not found on PATH; run ./halab doctor")
         if lacking := rootless.lacking():
@@ -125,13 +125,14 @@ class _Builder:
                 **layer.settings,
                 **{name: str(_folder(below, self.root) / "root") for name, below in layer.below.items()},
                 **self.way_out,
+                **(locks.for_install(layer.build) if layer.build else {}),
                 "DEBS": str(self.root / "debs"),
                 "OUT": str(out),
             }
             self._run(layer.name, layer.script, work, environment, lambda line: self._tell(layer.name, line))
             if layer.key() != key:
                 raise ImageBuildError(f"image {layer.name}: {spec.SOURCES} was edited while it was built; build again")
-            if layer.name in spec.DISKS:
+            if layer.is_disk:
                 _describe_disk(out, layer.name, key)
                 target = cache.image_directory(layer.name, self.root)
                 shutil.rmtree(target, ignore_errors=True)

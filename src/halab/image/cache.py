@@ -95,7 +95,7 @@ def damage(directory: Path) -> str | None:
 
 def built(layer: spec.Layer, root: Path | None = None) -> Path | None:
     """The folder of a layer's last build from today's sources, None without one that is whole."""
-    if layer.name in spec.DISKS:
+    if layer.is_disk:
         folder = image_directory(layer.name, root)
         return folder if damage(folder) is None else None
     stem = layer_directory(layer, root)

@@ -3,6 +3,8 @@
 An image is built in layers, each a folder that is cached by its own key: Debian, the common packages, the image's own
 packages, the root that a container runs on, and from that root and the kernel the disk that a VM boots. A change of a
 script that only assembles does not install packages again.
+
+The name of an image may end in that of a build of OpenStack, which is then one more layer on its root.
 """
 
 from __future__ import annotations
@@ -15,6 +17,7 @@ from pathlib import Path
 
 from halab import project
 from halab.components.variant import Service
+from halab.components.variant.releases import Build, split_image
 
 SOURCES = project.ROOT / "images"
 NAMES = ("controller", "compute", "storage", "gateway", "controller-full", "compute-full", "compute-apis", "ceph")
@@ -58,6 +61,7 @@ class Layer:
     """A folder that `script` makes. Its environment has `settings`, and the folder of each layer in `below`.
 
     `reads`: what the script takes from `images/`, but for apt.sh: the way to a package does not change the package.
+    `build`: the build of OpenStack whose wheels the script installs.
     """
 
     name: str
@@ -65,6 +69,11 @@ class Layer:
     reads: tuple[str, ...] = ()
     settings: Mapping[str, str] = field(default_factory=dict)
     below: Mapping[str, Layer] = field(default_factory=dict)
+    build: Build | None = None
+
+    @property
+    def is_disk(self) -> bool:
+        return split_image(self.name)[0] in DISKS
 
     def key(self, sources: Path = SOURCES) -> str:
         """A hash over everything it is built from: 64 hex digits. Raises FileNotFoundError."""
@@ -125,8 +134,25 @@ def guest_kernel(sources: Path = SOURCES) -> Layer:
     return Layer("guest-kernel", "layer-guest-kernel.sh", ("tree.sh", "guest-kernel"), below=below)
 
 
+def release(build: Build, sources: Path = SOURCES) -> Layer:
+    """A build of OpenStack as a virtual environment. Its folder's name has the digest of its lock."""
+    settings = {"FOLDER": str(build.folder)}
+    below = {"BELOW": installed("base", sources)}
+    return Layer(f"release-{build.name}", "layer-release.sh", ("tree.sh", "release"), settings, below, build)
+
+
 def root(name: str, sources: Path = SOURCES) -> Layer:
-    """The root file system of an image of NAMES."""
+    """The root file system of an image."""
+    plain, build = split_image(name)
+    if not build.lock:
+        return _plain_root(name, sources)
+    reads = ("tree.sh", "release-schemas.sh", "controller")
+    below = {"BELOW": _plain_root(plain, sources), "RELEASE": release(build, sources)}
+    return Layer(f"{name}-root", "add-release.sh", reads, {"FOLDER": str(build.folder)}, below)
+
+
+def _plain_root(name: str, sources: Path) -> Layer:
+    """That of an image of NAMES."""
     own = [own for own in (f"{name}.sh", name, *_CALLED.get(name, ())) if (sources / own).exists()]
     settings = {"NAME": name}
     if "controller" in layers(name):
@@ -141,9 +167,10 @@ def root(name: str, sources: Path = SOURCES) -> Layer:
 
 
 def disk(name: str, sources: Path = SOURCES) -> Layer:
-    """What a VM boots. `name` is one of DISKS."""
-    below = {"BELOW": root(name.removesuffix("-emulated"), sources), "KERNEL": _kernel(sources)}
-    if name in EMULATED.values():
+    """What a VM boots. `name` is one of DISKS, with or without a build."""
+    plain, build = split_image(name)
+    below = {"BELOW": root(build.of_image(plain.removesuffix("-emulated")), sources), "KERNEL": _kernel(sources)}
+    if plain in EMULATED.values():
         below["GUEST_KERNEL"] = guest_kernel(sources)
     return Layer(name, "disk.sh", (), {"SIZE": str(ROOT_SIZE)}, below)
 

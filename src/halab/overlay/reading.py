@@ -19,6 +19,7 @@ from halab.components.variant import RoleSpec
 from halab.components.variant.own import Bundle, Contents
 from halab.components.variant.problems import shown
 from halab.errors import RefusedError
+from halab.image import locks
 from halab.overlay import bundles, wheels
 from halab.overlay.bundles import Entry, InputError
 
@@ -35,13 +36,26 @@ def read(topology: Topology, project: Path, roles: tuple[str, ...]) -> Contents:
     """
     if refusals := review.refusals(topology):
         raise RefusedError("\n".join(refusals))
-    # An installed halab generates its project, with a link to the user's stacks/.
-    base = (project / "stacks").readlink().parent if (project / "shipped").is_symlink() else project
+    base = _base(project)
     role_bundles = [bundle for spec in topology.stack.roles for bundle in _of_role(topology, spec, base)]
     contents = Contents(tuple(sorted([*role_bundles, *_code(topology, base)])), roles)
     steps = plan(replace(topology, stack=replace(topology.stack, contents=contents))).steps
     changed = {str(topology.node(step.node).role) for step in steps if step.recipe is RECIPE}
     return replace(contents, roles=tuple(sorted(changed)))
+
+
+def lock_digest(value: str, project: Path) -> str:
+    """That of the lock which the key `release_lock` names. Raises RefusedError."""
+    with _named("release_lock", value, _base(project)) as path:
+        try:
+            return locks.take(path)
+        except ValueError as error:
+            raise InputError(str(error)) from None
+
+
+def _base(project: Path) -> Path:
+    """Where relative paths start. An installed halab generates its project, with a link to the user's stacks/."""
+    return (project / "stacks").readlink().parent if (project / "shipped").is_symlink() else project
 
 
 @contextmanager

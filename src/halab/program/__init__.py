@@ -47,8 +47,9 @@ def prepare(topology: Topology, description: object, preview: bool, *, component
         if invocation.prefix(workspace.stack):
             raise RefusedError(f"{workspace.stack}: halab up builds only the cloud named like its stack; use pulumi up")
         uri, kind = _hypervisor(topology, preview)
+        workspace = workspace.timed(kind)
         selected = _images(workspace, kind.images, preview)
-        return Host(uri, kind.value, selected, keys(topology, preview), stored, workspace.timed(kind).topology)
+        return Host(uri, kind.value, selected, keys(topology, preview), stored, workspace.topology)
     from halab.program import plain
 
     with _as_refusal(topology):

@@ -18,6 +18,7 @@ def missing(backend: Backend, deployed: Deployed) -> dict[str, spec.Layer]:
     """The layers that have to be built for the cloud, by the names of their images."""
     kept = pinned.kept(backend.topology, backend.paths, deployed, backend.kind.images)
     layers = pinned.unpinned_layers(backend.topology, kept, backend.kind.images)
+    layers |= pinned.release_layers(backend.topology)
     return {name: layer for name, layer in layers.items() if cache.built(layer) is None}
 
 

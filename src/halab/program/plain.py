@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 
-from halab.admission import admission, hosts, impact, sharing
+from halab.admission import admission, hosts, impact, releases, sharing
 from halab.backend import libvirt
 from halab.backend.deployed import Deployed
 from halab.backend.interface import Backend
@@ -28,7 +28,7 @@ from halab.stack.connection import Connection, account, undo
 from halab.stack.keys import Keys
 from halab.stack.record import STOPPED, now, refuse_newer
 from halab.stack.workspace import Workspace
-from halab.status import resume
+from halab.status import resume, upgrading
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +60,8 @@ class Update:
         if deployed.uri not in ("", uri):
             advice = "nothing was changed; run it as the user, and with the HALAB_STATE, of the first up"
             raise RefusedError(f"{stack}: the cloud is on {deployed.uri}, but this would use {uri}; {advice}")
-        workspace = workspace.timed(kind)
+        workspace = workspace.timed(kind, deployed)
+        releases.require(workspace, deployed)
         for line in ineffective.warnings(workspace.topology):
             invocation.warn(line)
         if not deployed.disks:
@@ -110,6 +111,7 @@ class Update:
             invocation.warn(line)
         if keys is not None:
             self._refuse_losses(keys)
+            upgrading.require_healthy(workspace, workspace.as_deployed(), self.deployed)
 
     def _refuse_losses(self, keys: Keys) -> None:
         topology, before = self.workspace.topology, self.workspace.as_deployed().topology

@@ -11,12 +11,14 @@ from rich.table import Table
 from rich.text import Text
 
 from halab.admission import ages
+from halab.components.variant import load_deployed
 from halab.screen import text
 from halab.snapshot import store
 from halab.snapshot.command import SnapshotResult
 from halab.snapshot.manifest import DamagedError
 from halab.snapshot.methods import method_of
 from halab.snapshot.store import Snapshot
+from halab.stack.workspace import DESCRIPTION
 
 
 def result(done: SnapshotResult, verb: str, as_json: bool, **keys: str) -> None:
@@ -42,7 +44,7 @@ def listing(state: Path, *, as_json: bool) -> None:
         console.print("no snapshots; the first ./halab up saves a golden one, ./halab snapshot save NAME a named one")
         return
     table = Table(box=None, pad_edge=False)
-    for column in ("name", "cloud", "of stack", "saved", "last used", "nodes"):
+    for column in ("name", "cloud", "of stack", "release", "saved", "last used", "nodes"):
         table.add_column(column)
     for column in ("size", "exclusive"):
         table.add_column(column, justify="right")
@@ -51,7 +53,7 @@ def listing(state: Path, *, as_json: bool) -> None:
             table.add_row(str(row["name"]), "", str(row["stack"]), Text(str(row["damaged"]), style="bold red"))
             continue
         table.add_row(
-            *(str(row[key]) for key in ("name", "cloud", "stack", "created", "used", "vms")),
+            *(str(row[key]) for key in ("name", "cloud", "stack", "release", "created", "used", "vms")),
             text.size(int(row["bytes"])),
             text.size(int(row["frees"])),
         )
@@ -65,11 +67,18 @@ def _row(snapshot: Snapshot) -> dict[str, str | int]:
     used = datetime.fromtimestamp(snapshot.used, UTC)
     row: dict[str, str | int] = {"name": snapshot.name, "stack": snapshot.stack, "used": f"{used:%Y-%m-%dT%H:%M:%SZ}"}
     row |= {"bytes": snapshot.size, "frees": store.exclusive_size(snapshot), "damaged": ""}
+    row["release"] = _release(snapshot)
     try:
         found = store.read(snapshot)
     except DamagedError as error:
         return {**row, "cloud": "", "created": "", "vms": 0, "damaged": str(error)}
     return {**row, "cloud": found.cloud, "stack": found.stack, "created": found.created, "vms": len(found.guests)}
+
+
+def _release(snapshot: Snapshot) -> str:
+    """The build that its cloud runs, or is being upgraded to."""
+    stack = load_deployed(snapshot.stack or "golden", snapshot.folder / DESCRIPTION)
+    return stack.build.name if stack else ""
 
 
 def show(snapshot: Snapshot, *, as_json: bool) -> bool:
@@ -98,6 +107,7 @@ def show(snapshot: Snapshot, *, as_json: bool) -> bool:
         f"{'' if found.well else ', saved without a health check'}"
     )
     console.print(f"  {snapshot.folder}")
+    console.print(f"  OpenStack {_release(snapshot)}")
     for line in method_of(found.kind).describe(found):
         console.print(f"  {line}")
     for path, one in found.files.items():

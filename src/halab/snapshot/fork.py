@@ -60,6 +60,7 @@ def plan(origin: Workspace, name: str, source: str, *, file: bool) -> tuple[Work
     stack = parse(name, yaml.safe_load(text)["config"][CONFIG_KEY], str(path.relative_to(origin.project)))
     if original := load_deployed(origin.stack, snapshot.folder / DESCRIPTION):
         stack = replace(stack.with_auto(original.timers.timing.profile), default_vcpus=original.default_vcpus)
+        stack = stack.with_history(original.history)
     workspace = Workspace(origin.project, derive(stack), origin.state, text)
     _refuse_taken(workspace, path, snapshot)
     if file:

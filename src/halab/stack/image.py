@@ -15,6 +15,7 @@ from halab.backend import selection
 from halab.backend.images import ImageFormat, is_newest
 from halab.backend.interface import Backend
 from halab.components.model.topology import Topology
+from halab.components.variant.releases import split_image
 from halab.embedded.engine.storage.lock import Lock
 from halab.errors import DONE, RefusedError
 from halab.host.capacity import occupied
@@ -51,10 +52,11 @@ def ensure(workspace: Workspace, backend: Backend, reporter: Reporter) -> None:
     for line in pinned.outdated(workspace.stack, kept):
         reporter.warn(line, "note: ")
     layers = pinned.unpinned_layers(topology, kept, image_format)
-    missing = [name for name, layer in layers.items() if cache.built(layer) is None]
-    for name in missing:
-        if damage := image_format.damage(name):
+    for name, layer in layers.items():
+        if cache.built(layer) is None and (damage := image_format.damage(name)):
             reporter.say(f"image {name} is damaged: {damage}")
+    layers |= pinned.release_layers(topology)
+    missing = [name for name, layer in layers.items() if cache.built(layer) is None]
     if missing:
         reporter.say(f"building {text.counted(len(missing), 'image')}, once for this host: {', '.join(missing)}")
     _build(list(layers.values()), reporter.console)
@@ -67,10 +69,16 @@ def ensure_current(topology: Topology, image_format: ImageFormat, console: Conso
     _build([image_format.layer(name) for name in pinned.names(topology)], console)
 
 
+def ensure_release(topology: Topology, console: Console) -> None:
+    """Build the release that the nodes of an upgraded cloud get beside their images."""
+    _build(list(pinned.release_layers(topology).values()), console)
+
+
 def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
     """Have the cloud take today's images at its next `up`. No node is touched."""
     stack = workspace.stack
     used = pinned.names(workspace.topology)
+    names = _with_release(workspace, names)
     for name in names:
         if name not in used:
             raise RefusedError(f"NAME: {name!r}: stack {stack} uses {', '.join(used)}")
@@ -96,9 +104,12 @@ def update(workspace: Workspace, names: tuple[str, ...], *, undo: bool) -> int:
 
 def build(workspace: Workspace, names: tuple[str, ...], *, rebuild: bool, disks: bool = False) -> int:
     """Build these images, by default the stack's. With `disks` they are for VMs, whatever its nodes would be."""
+    if workspace.topology.stack.release_lock:
+        workspace = workspace.with_contents()
     for name in names:
-        if name not in builder.NAMES:
+        if name not in (*builder.NAMES, *pinned.names(workspace.topology)):
             raise RefusedError(f"NAME: {name!r}: there are {', '.join(builder.NAMES)}")
+    names = _with_release(workspace, names)
     # Stacks on a system libvirtd have VMs. A disk is built from the tree that containers run on, so it serves both.
     image_format: ImageFormat
     if disks or hypervisors.has_system_libvirtd():
@@ -111,6 +122,12 @@ def build(workspace: Workspace, names: tuple[str, ...], *, rebuild: bool, disks:
     for name, folder in zip(names, folders, strict=True):
         print(f"{name}: {folder}")
     return DONE
+
+
+def _with_release(workspace: Workspace, names: tuple[str, ...]) -> tuple[str, ...]:
+    """A name such as `controller` stands for the stack's image of that name, whichever release that has."""
+    full_names = {split_image(name)[0]: name for name in pinned.names(workspace.topology)}
+    return tuple(full_names.get(name, name) for name in names)
 
 
 def tree(name: str, console: Console) -> Path:

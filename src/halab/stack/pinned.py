@@ -34,6 +34,15 @@ def unpinned_layers(topology: Topology, pinned: Images, image_format: ImageForma
     return {name: image_format.layer(name) for name in names(topology) if name not in pinned}
 
 
+def release_layers(topology: Topology) -> dict[str, spec.Layer]:
+    """The layer with the build of OpenStack that the nodes need beside their images, by its name; most need none."""
+    stack = topology.stack
+    if stack.build == stack.history[0]:
+        return {}
+    layer = spec.release(stack.build)
+    return {layer.name: layer}
+
+
 def select(
     topology: Topology, paths: Paths, deployed: Deployed, image_format: ImageFormat, *, preview: bool = False
 ) -> Images:

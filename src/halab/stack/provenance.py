@@ -33,10 +33,11 @@ def commit(project: Path) -> str:
 
 
 def versions(workspace: Workspace) -> dict[str, str]:
-    """halab's commit, the suite, and the key of each image."""
+    """halab's commit, the suite, the build of OpenStack, and the key of each image."""
     kept = pinned.recorded(workspace.paths)
     return {
         "halab": commit(workspace.project),
         "suite": workspace.topology.stack.suite,
+        "release": workspace.as_deployed().topology.stack.build.name,
         **{f"image {name}": pinned.label(name, kept.get(name)) for name in pinned.names(workspace.topology)},
     }

@@ -22,7 +22,7 @@ from halab.embedded.engine.storage.lock import held_above
 from halab.errors import RefusedError
 from halab.host.files import write_json, write_text
 from halab.overlay import note
-from halab.stack import passphrase, pulumi_backend
+from halab.stack import passphrase, pulumi_backend, upgrades
 from halab.stack.record import FILE, UNTOUCHED, Record, checkpoint, emptied, known_record, now, resources_in
 
 #: The name of a stack's description: the copy of its stack file as of the last up.
@@ -75,13 +75,14 @@ class Workspace:
         """The same stack as it is deployed now."""
         return Workspace.deployed(self.project, self.stack, self.state)
 
-    def timed(self, kind: NodeKind | None = None) -> Workspace:
-        """The same stack, with the timer profile, the lab hosts and the vCPUs that its existing cloud has.
+    def timed(self, kind: NodeKind | None = None, state: Deployed | None = None) -> Workspace:
+        """The same stack, with the timer profile, the lab hosts, the vCPUs and the earlier releases of its cloud.
 
         That applies where the file leaves them open. A new cloud gets the timer profile that suits `kind`. Giving a
-        `kind` also reads the user's files, as `with_contents` does.
+        `kind` also reads the user's files, as `with_contents` does. `state` is that of a plain `pulumi up`.
         """
         stack = (self.with_contents() if kind else self).topology.stack
+        deployed = None
         if self._is_new():
             kind = kind or NodeKind.named_by(stack)
             profile = kind.timer_profile if kind else Profile.FAST
@@ -91,6 +92,7 @@ class Workspace:
             stack = replace(stack, placed=deployed.placed, slots=host_slots, default_vcpus=deployed.default_vcpus)
         else:
             profile = Profile.PATIENT
+        stack = upgrades.continued(stack, deployed, lambda: self.resources() if state is None else state)
         return replace(self, topology=derive(stack.with_auto(profile)))
 
     def sized(self, kind: NodeKind) -> Workspace:
@@ -102,8 +104,13 @@ class Workspace:
         return self.record() is None or (emptied(self.checkpoint) and not held_above(self.up_lock))
 
     def with_contents(self, project: Path | None = None) -> Workspace:
-        """The same stack, with the user's code, packages, files and scripts read. Raises RefusedError."""
+        """The same stack, with the user's code, packages, files, scripts and lock read. Raises RefusedError."""
         stack = self.topology.stack
+        if stack.release_lock and not stack.lock_digest:
+            from halab.overlay.reading import lock_digest
+
+            stack = replace(stack, lock_digest=lock_digest(stack.release_lock, project or self.project))
+            return replace(self, topology=derive(stack)).timed().with_contents(project)
         deployed_contents = note.noted(self.description)
         names_files = any(spec.packages or spec.files or spec.script for spec in stack.roles)
         if stack.contents or not (deployed_contents or names_files or stack.code or stack.settings):

@@ -8,7 +8,7 @@ from rich.text import Text
 from halab.screen.model import table
 from halab.screen.text import duration
 from halab.status.assessment import stuck
-from halab.status.model import Health, Member, Report
+from halab.status.model import Health, Member, Report, ServiceLine
 
 _STYLES = {Health.HEALTHY: "green", Health.DEGRADED: "yellow", Health.FAILED: "bold red", Health.UNKNOWN: "magenta"}
 #: How many troubles are listed under the verdict; the tables have the others.
@@ -27,6 +27,12 @@ def _members(members: tuple[Member, ...]) -> Text:
     return Text("\n").join(Text.assemble(f"{', '.join(nodes)}: ", _word(*key)) for key, nodes in groups.items())
 
 
+def _releases(line: ServiceLine) -> str:
+    if len(line.releases) < 2:
+        return "".join(line.releases)
+    return "\n".join(f"{release} on {', '.join(nodes)}" for release, nodes in line.releases.items())
+
+
 def screen(report: Report) -> RenderableType:
     placed = any(node.host for node in report.nodes)
     host_column = ["host"] if placed else []
@@ -38,9 +44,10 @@ def screen(report: Report) -> RenderableType:
     vips = table("VIP", "health", "address", "held by")
     for vip in report.vips:
         vips.add_row(vip.name, _word(vip.health, vip.health), vip.address, vip.owner)
-    services = table("service", "health", "run by", "members", "")
+    services = table("service", "health", "run by", "release", "members", "")
     for line in report.services:
-        services.add_row(line.service, _word(line.health, line.health), line.how, _members(line.members), line.note)
+        health = _word(line.health, line.health)
+        services.add_row(line.service, health, line.how, _releases(line), _members(line.members), line.note)
     parts: list[RenderableType] = [nodes, "", vips, "", services]
     if report.fencing:
         fencing = table("fence target", "devices", "state", "last fence test")

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
 from enum import StrEnum, auto
 
 from halab.status.limits import Limit
@@ -137,7 +137,10 @@ class Member:
 
 @dataclass(frozen=True, slots=True)
 class ServiceLine:
-    """`how`: who supervises it; `note`: what concerns all members; `queued`: requests that wait in HAProxy."""
+    """`how`: who supervises it; `note`: what concerns all members; `queued`: requests that wait in HAProxy.
+
+    `releases`: for a service of OpenStack, the releases that were seen running, each with its nodes.
+    """
 
     service: str
     how: str
@@ -146,6 +149,7 @@ class ServiceLine:
     health: Health = Health.HEALTHY
     reason: Reason | None = None
     queued: int = 0
+    releases: Mapping[str, tuple[str, ...]] = field(default_factory=dict, hash=False)
 
 
 @dataclass(frozen=True, slots=True)

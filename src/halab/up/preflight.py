@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from halab import engines
-from halab.admission import admission, doctor, hosts, moves, sharing
+from halab.admission import admission, doctor, hosts, moves, releases, sharing
 from halab.backend.interface import Backend
 from halab.backend.kinds import NodeKind
 from halab.backend.selection import Choice
@@ -32,6 +32,7 @@ class Setting:
 
 def run(workspace: Workspace, options: UpOptions, reporter: Reporter) -> Setting:
     """Raises RefusedError if the stack cannot come up. It changes nothing but the host's packages."""
+    releases.require(workspace)
     choice = _choose_backend(workspace, options, reporter)
     kind = choice.backend.kind
     engine = engines.choose(options.engine, kind)

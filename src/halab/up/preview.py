@@ -11,7 +11,8 @@ from rich.console import Console
 from rich.text import Text
 
 from halab import engines
-from halab.admission import admission, impact, moves
+from halab.admission import admission, impact, moves, releases
+from halab.components.upgrade.steps import PHASES, by_phase
 from halab.embedded.engine.events import Diagnostic, Event, Summary
 from halab.engines import config
 from halab.engines.embedded import Embedded
@@ -21,7 +22,7 @@ from halab.overlay import ineffective
 from halab.provider import ProviderError
 from halab.screen import model, text
 from halab.screen.progress import Reporter
-from halab.stack import hypervisors
+from halab.stack import hypervisors, upgrades
 from halab.stack.timing import History
 from halab.stack.workspace import Workspace
 from halab.up import own_diff, resets
@@ -36,6 +37,7 @@ def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> bool:
     if not model_only:
         kind = hypervisors.expected_kind(workspace)
         workspace = workspace.timed(kind).sized(kind)
+        releases.require(workspace)
     if not as_json:
         _show_model(workspace, console)
     summary = None if model_only else changes(workspace, reporter)
@@ -111,6 +113,7 @@ def show_changes(workspace: Workspace, summary: Summary, console: Console) -> No
         console.print(Text.assemble((f"failed: {head}", "bold red"), f": {failure.error.strip()}"))
     totals = ", ".join(f"{counts.get(op, 0)} to {op}" for op in ("create", "update", "replace", "delete"))
     console.print(f"{totals}, {counts.get('same', 0)} unchanged")
+    _show_upgrade(workspace, console)
     change = impact.change(summary.steps)
     if touched := impact.words(workspace.topology, change):
         console.print("this affects:")
@@ -122,6 +125,17 @@ def show_changes(workspace: Workspace, summary: Summary, console: Console) -> No
         way = f"{alternative} instead, or --at-once" if alternative else "--at-once accepts the loss"
         console.print(Text.assemble(("up refuses to do that at once: ", "yellow"), way))
         console.print("\n".join(f"  {line}" for line in problems))
+
+
+def _show_upgrade(workspace: Workspace, console: Console) -> None:
+    pending = upgrades.pending(workspace.topology, workspace.resources())
+    if not pending:
+        return
+    previous, build = workspace.topology.stack.history[-2:]
+    console.print(f"the upgrade from {previous.name} to {build.name} has these phases left:")
+    steps = by_phase(workspace.plan)
+    for phase in pending:
+        console.print(f"  {phase:<12}{text.counted(len(steps[phase]), 'step'):>8}  {PHASES[phase]}")
 
 
 def _losses(workspace: Workspace, change: impact.Change) -> list[str]:
@@ -170,6 +184,7 @@ def document(workspace: Workspace, summary: Summary | None) -> dict[str, Any]:
         ]
         change = impact.change(summary.steps)
         document["own_changes"] = [asdict(difference) for difference in own_diff.differences(plan, summary.steps)]
+        document["upgrade"] = upgrades.pending(topology, workspace.resources())
         document["touches"] = impact.words(topology, change)
         document["too_many_at_once"] = _losses(workspace, change)
         document["failures"] = [{"urn": failure.urn, "error": failure.error} for failure in summary.failures]

@@ -18,7 +18,7 @@ from halab.embedded.engine.events import Summary
 from halab.errors import HalabError, RefusedError
 from halab.labels import label
 from halab.screen.progress import Reporter
-from halab.stack import pinned
+from halab.stack import pinned, upgrades
 from halab.stack.connection import Connection, connected
 from halab.stack.connection.remote import RemoteError
 from halab.stack.record import Record
@@ -72,7 +72,12 @@ def run(
 def _require_changes_applied(workspace: Workspace) -> None:
     if not workspace.description.exists():
         return
-    if keys := overlay.differing_keys(workspace.topology.stack, workspace.as_deployed().topology.stack):
+    wanted = workspace.topology.stack
+    deployed = workspace.as_deployed().topology.stack
+    keys = overlay.differing_keys(wanted, deployed)
+    if wanted.history != deployed.history or upgrades.can_be_dropped(workspace.topology, workspace.resources()):
+        keys.append("release")
+    if keys:
         advice = f"only the new node would get that; run ./halab up --stack {workspace.stack} first"
         raise RefusedError(f"replace: {', '.join(keys)} changed since the last up, and {advice}")
 

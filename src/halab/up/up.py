@@ -17,7 +17,7 @@ from halab.stack import hypervisors, image
 from halab.stack.connection import Connection, undo
 from halab.stack.record import STOPPED, now, outputs_in
 from halab.stack.workspace import DERIVED, Workspace
-from halab.status import resume, waiting
+from halab.status import resume, upgrading, waiting
 from halab.status.drift import command as drift
 from halab.up import preflight, repair, stop
 from halab.up.acceptance import Acceptance
@@ -110,6 +110,8 @@ class _Deployment:
         restored = self._start()
         had_faults = undo.pending(workspace.paths)
         self._undo_faults()
+        is_starting = had_faults or "start" in self._parts.seconds
+        upgrading.require_healthy(workspace, self._before, workspace.resources(), wait=is_starting)
         with self._parts.timed("build"), self._backend.inside():
             built = self._build.run()
         self._undo_faults()  # Nodes that were off are running now.

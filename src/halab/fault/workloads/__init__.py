@@ -1,6 +1,6 @@
 """The clients that come with halab. Subclass `Workload` for your own."""
 
-from halab.fault.workloads.api import ApiRequests, Keystone, Listings, Logins, Tokens
+from halab.fault.workloads.api import ApiListings, ApiRequests, Keystone, Listings, Logins, Tokens
 from halab.fault.workloads.canary import Canary, CanaryHosts, CanaryRequests, CanaryWrites, canary
 from halab.fault.workloads.messages import Messages
 from halab.fault.workloads.ping import Pings
@@ -10,6 +10,7 @@ from halab.fault.workloads.rpc import RpcCalls
 from halab.fault.workloads.sql import SqlCounter, SqlInserts, SqlReads
 
 __all__ = [
+    "ApiListings",
     "ApiRequests",
     "Canary",
     "CanaryHosts",

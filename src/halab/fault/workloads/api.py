@@ -169,3 +169,22 @@ class Listings(KeystoneClient):
     def invoke(self, n: int) -> None:
         token = self._keystone.token()
         self._keystone.checked(self._endpoint.request(self._api.listing, self._timeout, token=token))
+
+
+class ApiListings(KeystoneClient):
+    """An authenticated listing of one API, once a second. `api` is one of halab.components.services.openstack."""
+
+    interval, fast_interval, timeout, usual = 1.0, 0.5, 5.0, 0.5
+
+    def __init__(self, api: openstack.Api, keystone: Keystone | None = None) -> None:
+        super().__init__(keystone)
+        self._api = api
+        self.needs = (*KeystoneClient.needs, api.service)
+
+    def setup(self, cloud: Cloud) -> None:
+        super().setup(cloud)
+        self._endpoint = Endpoint.of(cloud, self._api)
+
+    def invoke(self, n: int) -> None:
+        token = self._keystone.token()
+        self._keystone.checked(self._endpoint.request(self._api.listing, self._timeout, token=token))

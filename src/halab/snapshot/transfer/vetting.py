@@ -23,7 +23,7 @@ from halab.stack.workspace import DESCRIPTION
 
 _NAME = r"[a-z0-9][a-z0-9._~-]{0,200}"
 _FILES = {state.STATE, state.PASSPHRASE, state.SEED, DESCRIPTION}
-_IMAGE = re.compile(r"/[^<>'\"&]*/[a-z-]+-root-[0-9a-f]{12}-[0-9]+/root")
+_IMAGE = re.compile(r"/[^<>'\"&]*/[a-z][a-z0-9.-]*-root-[0-9a-f]{12}-[0-9]+/root")
 #: The host's paths in the definitions of halab's own nodes, by element.
 _HOST_PATHS = {
     "emulator": r"/usr/bin/(qemu-system-x86_64|kvm)|/etc/libvirt/(hooks/)?container/start\.sh",

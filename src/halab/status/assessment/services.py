@@ -5,11 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from halab.components.model.topology import TIE_BREAKERS, Topology
+from halab.components.own.programs import PROJECTS
 from halab.components.variant import SINGLETONS, Service
+from halab.components.variant.releases import CORE, DEBIAN
 from halab.status.answers import CloudAnswer, NodeAnswer
 from halab.status.assessment import crm, proxies
 from halab.status.assessment.members import Evidence
 from halab.status.model import Health, Member, Reason, ServiceLine
+from halab.status.polling.script import core_units
 
 #: Clients do not notice that these are gone, until something else fails.
 _PRECAUTIONS = (*TIE_BREAKERS, Service.EVACUATOR)
@@ -48,7 +51,23 @@ def service_line(
     if service in _PRECAUTIONS and not health.serves:
         health = Health.DEGRADED
     how = "Pacemaker" if topology.managed(service) else "systemd"
-    return ServiceLine(service, how, members, note, health, reason, proxy.queued)
+    return ServiceLine(service, how, members, note, health, reason, proxy.queued, _releases(service, members, answers))
+
+
+def _releases(
+    service: Service, members: tuple[Member, ...], answers: Mapping[str, NodeAnswer]
+) -> dict[str, tuple[str, ...]]:
+    """A node whose units run different releases is listed under each. The other projects have only Debian's."""
+    if service.partition("-")[0] in PROJECTS - CORE.keys():
+        serving = tuple(member.node for member in members if member.health.serves)
+        return {DEBIAN.name: serving} if serving else {}
+    nodes: dict[str, dict[str, None]] = {}
+    for member in members:
+        builds = answers[member.node].pairs("builds")
+        for unit in builds.keys() & core_units(service):
+            release = DEBIAN.name if builds[unit] == "debian" else builds[unit].partition("-")[0]
+            nodes.setdefault(release, {})[member.node] = None
+    return {release: tuple(nodes[release]) for release in sorted(nodes)}
 
 
 def _health(members: tuple[Member, ...]) -> Health:

@@ -71,7 +71,8 @@ class Facts:
 
 def steps(plan: StepGraph, node: Node) -> tuple[str, ...]:
     """The node's steps in their order: of two that place one file, the later counts."""
-    return tuple(step.name for step in plan.topological() if step.node == node.name and not step.uploads)
+    placing = (step for step in plan.topological() if not step.uploads and not step.patient)
+    return tuple(step.name for step in placing if step.node == node.name)
 
 
 def resources(topology: Topology, node: Node) -> dict[str, Resource]:

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2329
-# What `halab status` reads on a node: sections that begin with "== name". MEMBER, SERVICES, UNITS, MOUNTS, TIMEOUT
-# (seconds) and STUCK (SQL) come as exports.
+# What `halab status` reads on a node: sections that begin with "== name". MEMBER, SERVICES, UNITS, CORE (the units
+# that a release covers), MOUNTS, TIMEOUT (seconds) and STUCK (SQL) come as exports.
 # Every program here is cheap: no rabbitmqctl, no pcs, and no Python but Ceph's client.
 set -u
 section() { printf '== %s\n' "$1"; }
@@ -71,6 +71,20 @@ frozen() {
     done
 }
 
+# Whose libraries the processes of each unit have loaded: a build's, or Debian's. A build uses a few of Debian's too.
+builds() {
+    local unit pid loaded
+    section builds
+    for unit in $CORE; do
+        { read -r pid <"/sys/fs/cgroup/system.slice/$unit.service/cgroup.procs" && loaded=$(<"/proc/$pid/maps"); } 2>/dev/null || continue
+        if [[ $loaded =~ /halab/releases/([^/]+)/ ]]; then
+            printf '%s %s\n' "$unit" "${BASH_REMATCH[1]}"
+        elif [[ $loaded == */dist-packages/* ]]; then
+            printf '%s debian\n' "$unit"
+        fi
+    done
+}
+
 if [ "$MEMBER" = yes ]; then aside limited crm crm_mon -1 --inactive --output-as=xml; fi
 aside units
 for folder in $MOUNTS; do
@@ -118,5 +132,6 @@ ps -o etimes= -p 1
 section addresses
 ip -o -4 address show | awk '{sub("/.*", "", $4); print $4}'
 frozen
+builds
 for output in "${outputs[@]}"; do cat <&"$output"; done
 exit 0

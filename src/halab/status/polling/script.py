@@ -9,6 +9,7 @@ from pathlib import Path
 from halab.components.model.topology import Node, Topology
 from halab.components.services import APIS, ceph, glance, nova_compute, ovn
 from halab.components.variant import Membership, Service
+from halab.components.variant.releases import CORE
 from halab.status.assessment import stuck
 
 _SCRIPT = Path(__file__).with_name("gather.sh")
@@ -45,6 +46,11 @@ def unit_of(subject: str) -> str:
     return next((units[0] for service, units in UNITS.items() if service == subject), subject)
 
 
+def core_units(service: Service) -> tuple[str, ...]:
+    """Those of a service's units that run the stack's release of OpenStack."""
+    return tuple(unit for unit in UNITS.get(service, ()) if unit.partition("-")[0] in CORE)
+
+
 def mounts(topology: Topology) -> Mapping[Service, str]:
     """Where a service needs an NFS export. Cinder mounts its own, and reports as down without it."""
     folders = {Service.GLANCE: glance.IMAGES, Service.COMPUTE: nova_compute.INSTANCES}
@@ -57,6 +63,7 @@ def script(topology: Topology, node: Node, timeout: float, *, gently: bool = Fal
         "MEMBER": "yes" if node.membership is Membership.FULL else "no",
         "SERVICES": " ".join(node.services),
         "UNITS": " ".join(unit for service in node.services for unit in UNITS.get(service, ())),
+        "CORE": " ".join(unit for service in node.services for unit in core_units(service)),
         "MOUNTS": " ".join(folder for service, folder in mounts(topology).items() if service in node.services),
         "TIMEOUT": f"{timeout:.0f}",
         "STUCK": "" if gently else stuck.query(topology),

@@ -1,0 +1,160 @@
+"""The upgrade from a cloud's previous build of OpenStack to its present one, as one chain of steps.
+
+Each phase is a stage `upgrade-PHASE`. The steps stay in the graph afterwards. Each finds out on its node whether its
+work is done, so it may run again at any time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from halab.components.model.topology import Node, Topology
+from halab.components.own import steps as own
+from halab.components.own.programs import Program, programs
+from halab.components.recipes.recipe import Recipe
+from halab.components.recipes.steps import Step, StepGraph
+from halab.components.services import haproxy, keystone, openstack
+from halab.components.upgrade import install, units
+from halab.components.upgrade.procedures import COMPUTES, PROCEDURES
+from halab.components.variant import Service
+from halab.components.variant.releases import CORE
+
+RECIPE = Recipe(Path(__file__).with_name("upgrade.sh"), (*own.RECIPE.shared, install.RECIPE.path))
+CHECKS, EXPAND, CONTRACT, UNPIN, MIGRATIONS = "checks", "expand", "contract", "unpin", "migrations"
+#: Every phase in its order, with what it does.
+PHASES: Mapping[str, str] = {
+    CHECKS: "the new release's upgrade checks",
+    EXPAND: "additions to the schemas, while the old code serves",
+    **dict.fromkeys(CORE, "node by node: drain, switch, restart, check"),
+    CONTRACT: "removal of what only the old code needed",
+    UNPIN: "node by node: a restart that lifts the RPC pins",
+    MIGRATIONS: "online data migrations",
+}
+_STAGE = "upgrade-"
+_TIMEOUT = 14_400
+
+
+def phase_of(step: str) -> str:
+    """The phase of the step with this name; "" for a step that is no part of an upgrade."""
+    stage = step.partition(".")[0]
+    return stage.removeprefix(_STAGE) if stage.startswith(_STAGE) else ""
+
+
+def by_phase(plan: StepGraph) -> dict[str, list[Step]]:
+    """The plan's upgrade in its order, without the phases that have no steps."""
+    phases: dict[str, list[Step]] = {}
+    for step in plan.steps:
+        if phase := phase_of(step.name):
+            phases.setdefault(phase, []).append(step)
+    return phases
+
+
+def extend(topology: Topology, plan: StepGraph) -> StepGraph:
+    """The plan with the upgrade after all its steps; the same plan for a cloud that has had none."""
+    if len(topology.stack.history) == 1:
+        return plan
+    after = plan.by_name.keys() - {name for step in plan.steps for name in step.after}
+    chain = []
+    for step in _Upgrade.of(topology, plan).steps():
+        chain.append(replace(step, after=frozenset(after)))
+        after = {step.name}
+    return StepGraph((*plan.steps, *chain))
+
+
+@dataclass(frozen=True, slots=True)
+class _Upgrade:
+    topology: Topology
+    #: Each core program, with its node.
+    programs: tuple[tuple[Node, Program], ...]
+
+    @classmethod
+    def of(cls, topology: Topology, plan: StepGraph) -> _Upgrade:
+        running = {node: units.core(programs(topology, plan.by_name, node)) for node in topology.nodes}
+        return cls(topology, tuple((node, program) for node in running for program in running[node]))
+
+    def steps(self) -> Iterator[Step]:
+        projects = {project: PROCEDURES[project] for project in CORE if self.topology.running(Service(project))}
+        for project, procedure in projects.items():
+            yield from self._commands(CHECKS, project, procedure.checks)
+        for project, procedure in projects.items():
+            yield from self._commands(EXPAND, project, procedure.expand)
+        for project in projects:
+            yield from self._roll(project)
+        for project, procedure in projects.items():
+            yield from self._commands(CONTRACT, project, procedure.contract)
+        for project, procedure in projects.items():
+            if procedure.pinned:
+                yield from self._unpin(project)
+        for project, procedure in projects.items():
+            yield from self._commands(MIGRATIONS, project, procedure.migrations)
+
+    def _commands(self, phase: str, project: str, commands: tuple[str, ...]) -> Iterator[Step]:
+        if commands:
+            node = self.topology.running(Service(project))[0]
+            env = {"OWNER": project, "PHASE": phase, "COMMANDS": "\n".join(commands)}
+            yield self._step(f"{phase}.{project}", node, "run_commands", env)
+
+    def _roll(self, project: str) -> Iterator[Step]:
+        groups = PROCEDURES[project].groups
+        named = {f"{unit}.service" for members in groups.values() for unit in members}
+        for group, members in groups.items():
+            wanted = {f"{unit}.service" for unit in members}
+            for node, program in self._of_project(project):
+                chosen = tuple(unit for unit in program.units if (unit in wanted if wanted else unit not in named))
+                if chosen:
+                    # Only the group with the API's own unit is behind HAProxy.
+                    part = replace(program, units=chosen, checks=()) if wanted else replace(program, units=chosen)
+                    yield from self._restart(project, group, node, part, "switch")
+
+    def _unpin(self, project: str) -> Iterator[Step]:
+        for node, program in self._of_project(project):
+            group = COMPUTES if program.name == Service.COMPUTE else program.name
+            yield from self._restart(UNPIN, group, node, program, "unpin")
+
+    def _of_project(self, project: str) -> Iterable[tuple[Node, Program]]:
+        return ((node, program) for node, program in self.programs if program.project == project)
+
+    def _restart(self, phase: str, group: str, node: Node, program: Program, action: str) -> Iterator[Step]:
+        """A compute gets no new servers while it restarts. A controller sees to that, since it may ask nova."""
+        if not program.checks:
+            program = replace(program, peers=(), request=("", ""))
+        restart = self._step(f"{phase}.{group}", node, action, {"LINE": program.line, "PROJECT": program.project})
+        if program.name != Service.COMPUTE:
+            yield restart
+            return
+        controller = self.topology.running(Service.NOVA)[0]
+        env = {
+            "COMPUTE": node.name,
+            "NOVA": openstack.endpoint(self.topology, openstack.NOVA) + openstack.NOVA.path,
+            "ALONE": "yes" if len(self.topology.running(Service.COMPUTE)) == 1 else "",
+        }
+        yield self._step(f"{phase}.drain-{node.name}", controller, "drain_compute", env)
+        yield restart
+        yield self._step(f"{phase}.admit-{node.name}", controller, "admit_compute", env)
+
+    def _step(self, name: str, node: Node, action: str, env: Mapping[str, str]) -> Step:
+        topology = self.topology
+        account = keystone.HALAB
+        logs_in = Service.KEYSTONE in node.services or "COMPUTE" in env
+        shared = {
+            "BUILD": topology.stack.build.name,
+            "CA_FILE": openstack.CA_FILE,
+            "DATABASE_HOST": topology.endpoint_host(Service.GALERA),
+            "KEYSTONE": openstack.endpoint(topology, openstack.KEYSTONE),
+            "LOGIN": f"{account.name} {keystone.PROJECT} {account.secret}",
+            "DRAINING": openstack.DRAINING,
+            "EXCLUSION": f"{haproxy.exclusion(topology.timing):g}",
+            "ADMISSION": str(2 * topology.timing.haproxy_check),
+        }
+        return Step(
+            name=f"{_STAGE}{name}@{node.name}",
+            node=node.name,
+            recipe=RECIPE,
+            action=action,
+            env={**shared, **env},
+            secrets=frozenset({account.secret} if logs_in else ()),
+            timeout=_TIMEOUT,
+            patient=True,
+        )
