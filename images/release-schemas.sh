@@ -12,7 +12,7 @@ migrate() { # DATABASE USER COMMAND...
 	shift 2
 	[ -e "$schemas/$database" ] || return 0
 	mariadb --socket=$socket -e "CREATE USER $user@localhost IDENTIFIED VIA unix_socket;
-		GRANT ALL ON $database.* TO $user@localhost"
+		GRANT ALL ON $database.* TO $user@localhost; GRANT ALL ON ${user}_api.* TO $user@localhost"
 	configure "$user" "$database"
 	runuser -u "$user" -- "$@"
 	mariadb --socket=$socket -e "DROP USER $user@localhost"

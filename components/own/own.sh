@@ -33,15 +33,6 @@ _place_changes() {
     if grep -q /systemd/system/ "$OWN/stale"; then systemctl daemon-reload; fi
 }
 
-_all_active() {
-    local state
-    for state in $(systemctl is-active "$@"); do
-        [ "$state" = active ] || { printf '%s is %s\n' "$1" "$state" && return 1; }
-        shift
-    done
-    (($# == 0))
-}
-
 _run_script() {
     local lines line
     (cd /root && timeout -k 10 1800 "$1") 3>&- 4>&- || fail "the script ended with exit code $?"

@@ -16,6 +16,15 @@ with_service() {
     "${@:2}"
 }
 
+_all_active() {
+    local state
+    for state in $(systemctl is-active "$@"); do
+        [ "$state" = active ] || { printf '%s is %s\n' "$1" "$state" && return 1; }
+        shift
+    done
+    (($# == 0))
+}
+
 _respond() { # URLS
     local url seen
     for url in $1; do

@@ -6,6 +6,7 @@ upgraded keeps its images, so `release.upload` first copies the build to each no
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -17,15 +18,24 @@ from halab.components.recipes.steps import Step, StepGraph, on
 from halab.components.upgrade import units
 
 RECIPE = Recipe(Path(__file__).with_name("release.sh"))
+_UPLOADS_IN_A_ROW = 8
 
 
 def extend(topology: Topology, plan: StepGraph) -> StepGraph:
     """The plan with these steps; the same plan for Debian's packages."""
     if not topology.stack.build.lock:
         return plan
-    added = [step for node in topology.nodes for step in _steps(topology, plan, node)]
+    added = _in_lanes([step for node in topology.nodes for step in _steps(topology, plan, node)])
     nodes = {step.node for step in added}
     return StepGraph((*(_waiting(step) if step.node in nodes else step for step in plan.steps), *added))
+
+
+def _in_lanes(steps: list[Step]) -> list[Step]:
+    """The nodes share their host's disk, which all uploads at once would take from the running services."""
+    uploads = [step.name for step in steps if step.build]
+    lanes = math.ceil(len(uploads) / _UPLOADS_IN_A_ROW)
+    earlier = dict(zip(uploads[lanes:], uploads, strict=False))
+    return [replace(step, after=step.after | {earlier[step.name]}) if step.name in earlier else step for step in steps]
 
 
 def _waiting(step: Step) -> Step:

@@ -44,12 +44,18 @@ _remove_older_builds() {
 }
 
 install_build() {
-    local entry
+    local entry in_use=''
     [ -x "$RELEASES/$BUILD/bin/python3" ] || fail "$RELEASES/$BUILD is missing; run ./halab replace $HOSTNAME"
     for entry in $UNITS; do
-        # The service's own step has not written this unit yet, so it has never run.
-        [ -e "/etc/systemd/system/${entry#*/}" ] || use_build "$BUILD" "${entry%/*}" "${entry#*/}"
+        if [ ! -e "/etc/systemd/system/${entry#*/}" ]; then
+            # The service's own step has not written this unit yet, so it has never run.
+            use_build "$BUILD" "${entry%/*}" "${entry#*/}"
+        elif [ "$(build_of "${entry#*/}")" = "$BUILD" ]; then
+            in_use=yes
+        fi
     done
+    # A drop-in that is in use may have changed. On a new node, the services' own steps have systemd read the units.
+    [ -z "$in_use" ] || systemctl daemon-reload
     _remove_older_builds
     say "release: $BUILD is installed"
 }

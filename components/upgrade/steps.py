@@ -19,7 +19,7 @@ from halab.components.services import haproxy, keystone, openstack
 from halab.components.upgrade import install, units
 from halab.components.upgrade.procedures import COMPUTES, PROCEDURES
 from halab.components.variant import Service
-from halab.components.variant.releases import CORE
+from halab.components.variant.releases import CORE, RELEASES
 
 RECIPE = Recipe(Path(__file__).with_name("upgrade.sh"), (*own.RECIPE.shared, install.RECIPE.path))
 CHECKS, EXPAND, CONTRACT, UNPIN, MIGRATIONS = "checks", "expand", "contract", "unpin", "migrations"
@@ -91,7 +91,8 @@ class _Upgrade:
             yield from self._commands(MIGRATIONS, project, procedure.migrations)
 
     def _commands(self, phase: str, project: str, commands: tuple[str, ...]) -> Iterator[Step]:
-        if commands:
+        broken = RELEASES[self.topology.stack.build.release].broken_commands
+        if commands := tuple(command for command in commands if command not in broken):
             node = self.topology.running(Service(project))[0]
             env = {"OWNER": project, "PHASE": phase, "COMMANDS": "\n".join(commands)}
             yield self._step(f"{phase}.{project}", node, "run_commands", env)

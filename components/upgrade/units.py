@@ -13,7 +13,7 @@ from halab.components.own.programs import Program
 from halab.components.recipes.recipe import File
 from halab.components.recipes.steps import Step
 from halab.components.variant import Stack
-from halab.components.variant.releases import CORE, RELEASES, Build, Launch
+from halab.components.variant.releases import CORE, RELEASES, Build, Launch, Release
 
 #: Has a folder for each build, with a drop-in for each unit. release.sh knows it too.
 DROP_INS = "/etc/halab/releases"
@@ -69,10 +69,19 @@ def _environment(stack: Stack, program: Program, launch: Launch) -> dict[str, st
     """oslo.config prefers variables to files, so an option that the user sets is left out."""
     build = stack.build
     users = {f"{setting.section}.{setting.option}" for _, setting in program.settings(stack.settings)}
-    options = {**RELEASES[build.release].options.get(program.project, {}), **launch.options}
+    release = RELEASES[build.release]
+    options = {**release.options.get(program.project, {}), **launch.options, **dict(_raised(release, program))}
     variables = {"PATH": f"{{folder}}/bin:{_PATH}", **launch.variables}
     variables |= {f"OS_{name.replace('.', '__').upper()}": options[name] for name in options if name not in users}
     return {name: value.format(folder=build.folder) for name, value in variables.items()}
+
+
+def _raised(release: Release, program: Program) -> Iterator[tuple[str, str]]:
+    """The options that the program's files have below the release's minimum, each with that minimum."""
+    for name, least in release.minimums.items():
+        line = re.compile(rf"(?m)^{name.partition('.')[2]} = ([0-9]+)$")
+        if any(int(value) < least for file in program.files for value in line.findall(file.content)):
+            yield name, str(least)
 
 
 def _sudoers(build: Build, projects: Iterable[str]) -> File:

@@ -28,8 +28,8 @@ await_database() { retry_until "$PATIENCE" "the database $1" database "$1" "${1^
 _problem() {
     local migration error
     migration=$(grep -oE '/versions/[^"]+\.py' <<<"$1" | tail -n 1) || :
-    error=$(grep -E 'Failure|(Error|Exception): ' <<<"$1" | tail -n 1) || error=$(tail -n 1 <<<"$1")
-    printf '%s%s' "${migration:+in the migration ${migration##*/}: }" "${error: -300}"
+    error=$(grep -E 'Result: Failure|(Error|Exception)[A-Za-z]*: ' <<<"$1" | tail -n 1) || error=$(tail -n 1 <<<"$1")
+    printf '%s%s' "${migration:+in the migration ${migration##*/}: }" "${error:0:300}"
 }
 
 # _run_command WORD...: with the new build. A command is repeated only if the database went away under it.
@@ -38,7 +38,7 @@ _run_command() {
     for attempt in 1 2 3; do
         await_database "$OWNER"
         status=0
-        output=$(IN_RELEASE=$RELEASES/$BUILD as_user "$@" 2>&1 8>&-) || status=$?
+        output=$(IN_RELEASE=$RELEASES/$BUILD as_user nice "$@" 2>&1 8>&-) || status=$?
         printf '%s (attempt %s)\n%s\n' "$*" "$attempt" "$output"
         # An upgrade check exits with 1 for its warnings.
         if ((status == 0)) || [[ $status = 1 && $output == *'Upgrade Check Results'* ]]; then return; fi
@@ -66,8 +66,8 @@ _draining_files() {
 }
 
 _no_requests() {
-    local port=${checks##*:} open
-    open=$(ss -Htn state established "( sport = :${port%%/*} )")
+    local address=${checks#*//} open
+    open=$(ss -Htn state established src "${address%%/*}")
     [ -z "$open" ]
 }
 
@@ -236,8 +236,19 @@ drain_compute() {
     say "upgrade: $COMPUTE is drained"
 }
 
+_has_reported() { # SINCE
+    local seen
+    seen=$(_ask_nova_database "SELECT COUNT(*) FROM services WHERE deleted = 0 AND \`binary\` = 'nova-compute'
+        AND host = '$COMPUTE' AND last_seen_up > '$1'") || return 1
+    printf 'reports of %s since %s: %s\n' "$COMPUTE" "$1" "$seen"
+    ((seen))
+}
+
+# Not every release tells systemd when nova-compute is up, so this waits for its first report.
 admit_compute() {
     await_database nova
+    is_done || retry_until "$PATIENCE" "$COMPUTE to report to nova" _has_reported "$(date -u '+%F %T')"
     if [ "$(_disabled_for)" = "$DISABLED" ]; then retry_until "$PATIENCE" "nova to enable $COMPUTE" _set_compute enable; fi
+    note_done
     say "upgrade: $COMPUTE is no longer drained"
 }

@@ -52,10 +52,16 @@ class Release:
     majors: Mapping[str, int] = field(default_factory=dict)
     #: A renewed lock takes no library that is newer than this day, as upstream's stable branches do not.
     libraries_of: str = ""
+    #: Libraries that its projects import, but do not require.
+    undeclared: tuple[str, ...] = ()
     #: By project: options for all its units, like those of `Launch`.
     options: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    #: By SECTION.OPTION: the least value that it accepts, where halab's files may have a lower one.
+    minimums: Mapping[str, int] = field(default_factory=dict)
     #: By unit.
     launches: Mapping[str, Launch] = field(default_factory=dict)
+    #: The commands of upgrade/procedures.py that an upgrade to this release leaves out.
+    broken_commands: tuple[str, ...] = ()
 
     @property
     def lock(self) -> Path:
@@ -108,9 +114,14 @@ RELEASES: Mapping[str, Release] = {
             follows=("2026.1",),
             majors={"keystone": 30, "glance": 33, "placement": 16, "neutron": 29, "cinder": 29, "nova": 34},
             libraries_of="2026-10-02",
+            undeclared=("pyroute2",),
             # Its workers wait only while they have work. systemd kills them after 60 s.
             options={"cinder": _CINDER, "nova": {**_NOVA, "DEFAULT.manager_shutdown_timeout": "45"}},
-            launches=_LAUNCHES,
+            # With threads instead of eventlet, nova-compute no longer tells systemd when it is up.
+            launches={**_LAUNCHES, "nova-compute": Launch(kind="exec")},
+            minimums={"DEFAULT.send_events_interval": 1},
+            # In glance 33.0.0 it reads enabled_backends without registering that option, and crashes.
+            broken_commands=("glance-status upgrade check",),
         ),
     )
 }

@@ -95,7 +95,17 @@ def git(project: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
 def start(command: Sequence[str | Path], **options: Any) -> subprocess.Popen[Any]:
     """As subprocess.Popen, with `environment()` where `options` have no other. Raises OSError."""
     debug.log.debug("starting %s", command[0], stacklevel=2)
-    return subprocess.Popen(command, **{"env": environment(), **options})
+    child = subprocess.Popen(command, **{"env": environment(), **options})
+    if options.get("start_new_session") and (niceness := os.nice(0)) > 0:
+        lower_priority(child, niceness)
+    return child
+
+
+def lower_priority(leader: subprocess.Popen[Any], niceness: int) -> None:
+    """For a child in a new session. The kernel may weigh sessions, and not processes (sched(7), autogroup)."""
+    with debug.ignoring(OSError):
+        os.setpriority(os.PRIO_PROCESS, leader.pid, niceness)
+        Path(f"/proc/{leader.pid}/autogroup").write_text(str(niceness))
 
 
 def run(command: Sequence[str], *, input: str | None = None, **options: Any) -> subprocess.CompletedProcess[str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from halab import Cloud
+from halab.upgrade import rehearse
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud
 from tests.lab.incidents.api import TestApi
@@ -29,6 +30,19 @@ __all__ = [
     "TestVerify",
 ]
 pytestmark = [pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
+
+
+@pytest.mark.thorough
+def test_keystone_is_upgraded_under_probes_and_the_other_services_stay(cloud: Cloud) -> None:
+    result = rehearse(cloud, "2026.1", until="keystone", snapshot=False)
+    print(*result.phases, sep="\n")
+    controllers = tuple(node.name for node in cloud.nodes if node.role == "controller")
+    old, new = {"2025.1": controllers}, {"2026.1": controllers}
+    assert result.releases == {"keystone": new, "glance": old, "placement": old}, result.problem
+    assert [phase.name for phase in result.phases] == ["staging", "checks", "expand", "keystone", "afterwards"]
+    # The first check is about seconds, which another test's cloud on the same host would decide.
+    assert [check for check in result.checks[1:] if not check["ok"]] == []
+    assert len(result.checks) > 10
 
 
 @pytest.mark.thorough

@@ -13,7 +13,8 @@ from tests.released import python_api
 
 PAGE = markdown.DOCS / "reference" / "python-api.md"
 _INTRODUCTION = """The guides show these names at work: [`halab`](../guides/python.md),
-[`halab.fault`](../guides/faults.md#from-python) and [`halab.pulumi`](../guides/pulumi.md#a-cloud-in-your-own-program).
+[`halab.fault`](../guides/faults.md#from-python), [`halab.pulumi`](../guides/pulumi.md#a-cloud-in-your-own-program)
+and [`halab.upgrade`](../guides/upgrade.md#from-python).
 Names that are not on this page may change between releases."""
 #: Users get these objects from halab, and never call their constructors.
 _MADE_BY_HALAB = {"halab.Cloud", "halab.Node", "halab.fault.Injection"}

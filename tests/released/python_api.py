@@ -23,7 +23,7 @@ _OPERATORS = {"__enter__", "__exit__", "__add__", "__getitem__", "__iter__", "__
 def public() -> dict[str, Any]:
     """Every public object by its dotted name."""
     objects = {"halab.fault.store.load": importlib.import_module("halab.fault.store").load}
-    for name in ("halab", "halab.fault", "halab.pulumi"):
+    for name in ("halab", "halab.fault", "halab.pulumi", "halab.upgrade"):
         objects.update(contents(importlib.import_module(name)))
     return {name: objects[name] for name in sorted(objects.keys() - _INTERNAL)}
 

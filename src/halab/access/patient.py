@@ -27,10 +27,14 @@ BEGAN, PASSED, ENDED_BADLY = "began", "passed", "failed"
 _INTERRUPTED = (255, 143)
 #: Seconds for a node to come back, and for a silent connection to be given up. Emulated nodes get ten times as long.
 _ABSENCE, _SILENCE = 900.0, 15
-_UNPACK = (
-    "test -d {folder} || "
-    "{{ rm -rf {new} && mkdir -p {new} && nice tar -xzC {new} && sync -f {new} && mv {new} {folder}; }}"
-)
+#: It syncs after every 10 MB. One sync of all would hold up the database's commits for seconds.
+_UNPACK = """set -e
+if [ -d {folder} ]; then exit 0; fi
+rm -rf {new}
+mkdir -p {new}
+nice tar -xzC {new} --checkpoint=1000 --checkpoint-action='exec=sync -f {new}'
+sync -f {new}
+mv {new} {folder}"""
 
 
 def run(workspace: Workspace, step: str, command: str, script: str) -> int:

@@ -13,6 +13,7 @@ from dataclasses import astuple, replace
 from functools import partial
 from pathlib import Path
 from types import TracebackType
+from typing import Self
 
 from halab import debug
 from halab.access import masking
@@ -92,7 +93,7 @@ class Scenario:
         stamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
         self.path: Path = folder(workspace.state, workspace.stack) / f"{stamp}-{secrets.token_hex(2)}.history.jsonl"
 
-    def __enter__(self) -> Scenario:
+    def __enter__(self) -> Self:
         if self.path.exists():
             raise RefusedError("a scenario runs only once; create another")
         with ExitStack() as cleanup:

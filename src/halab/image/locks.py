@@ -98,7 +98,7 @@ def resolve(release: Release, pins: tuple[str, ...] = ()) -> str:
     with tempfile.TemporaryDirectory() as scratch:
         asked = Path(scratch, "asked")
         left_out = Path(scratch, "left-out")
-        asked.write_text("\n".join([*wanted.values(), *releases.ALSO_LOCKED]))
+        asked.write_text("\n".join([*wanted.values(), *release.undeclared, *releases.ALSO_LOCKED]))
         left_out.write_text("\n".join(releases.NOT_LOCKED))
         command = [_uv(), "pip", "compile", "--quiet", "--no-header", "--no-annotate", "--generate-hashes", *_FOR_NODES]
         command += ["--excludes", str(left_out), "--exclude-newer", f"{release.libraries_of}T23:59:59Z"]

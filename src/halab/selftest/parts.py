@@ -143,6 +143,25 @@ PARTS = (
         quiet=True,
     ),
     Part(
+        "releases",
+        "each newer OpenStack: verified, tempest, own code",
+        (Selection("releases", minutes=75),),
+        quiet=True,
+    ),
+    Part(
+        "upgrades",
+        "upgrades of OpenStack: measured, killed, under a fault, failing",
+        (Selection("rolling_upgrade", minutes=70),),
+        builds=(_PULUMI_CLI,),
+        quiet=True,
+    ),
+    Part(
+        "upgrade-instances",
+        "an upgrade with instances, with and without nova's RPC pin",
+        (Selection("upgrade_instances", minutes=65),),
+        quiet=True,
+    ),
+    Part(
         "faults",
         "the catalog's faults, RabbitMQ's members, health on a user's way",
         (

@@ -28,7 +28,12 @@ def continued(stack: Stack, deployed: Stack | None, state: Callable[[], Deployed
     if deployed is None:
         return stack.with_history((build,))
     history = deployed.history
-    if build != history[-1] and len(history) > 1 and can_be_dropped(derive(deployed), state()):
+    if build == history[-1]:
+        return stack.with_history(history)
+    resources = state()
+    if not resources.disks:  # Its first up has failed before it created a node.
+        return stack.with_history((build,))
+    if can_be_dropped(derive(deployed), resources):
         history = history[:-1]
     return stack.with_history(history if build == history[-1] else (*history, build))
 

@@ -52,7 +52,10 @@ def _lost(phase: PhaseResult) -> str:
 def _remark(phase: PhaseResult) -> Text:
     if phase.problem:
         return Text("failed", _STYLES["fail"])
-    return Text("under the fault" if phase.under_fault else "")
+    remarks = ["under the fault"] if phase.under_fault else []
+    if phase.saturated >= 1:
+        remarks.append(f"host saturated for {phase.saturated:.0f} s")
+    return Text("; ".join(remarks))
 
 
 def last_line(result: Rehearsal) -> Text:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from halab.fault.history import History, Outcome, Track
+from halab.fault.measure import pressure
 from halab.fault.measure.harm import Interval, harm
 from halab.fault.verdict import Verdict
 from halab.fault.workloads.resources import KINDS
@@ -32,6 +33,8 @@ class PhaseResult:
     lost: Mapping[str, float]
     #: For "port", "volume" and "server": how many of those that were asked for in this phase were created.
     created: Mapping[str, int]
+    #: For how long the host's processors were saturated. Lost service may then be the host's, and not the cloud's.
+    saturated: float
     #: Whether the fault was injected in it, or the cloud had not yet recovered from it.
     under_fault: bool
     #: Why it failed, or "".
@@ -91,10 +94,12 @@ class Course:
 def phases(history: History, course: Course) -> tuple[PhaseResult, ...]:
     times = [*course.beginnings.values(), history.ended]
     probes = [track for track in history.tracks.values() if track.probe]
+    saturations = pressure.saturations(history)
+    judged = [_unless_starved(_spared(track, course.fault), saturations) for track in probes]
     results = []
     for name, start, end in zip(course.beginnings, times, times[1:], strict=False):
         window = Interval(start, max(start, end))
-        problems = [course.failures.get(name, ""), *_outages(probes, window, course.fault)]
+        problems = [course.failures.get(name, ""), *_outages(judged, window)]
         results.append(
             PhaseResult(
                 name=name,
@@ -102,6 +107,7 @@ def phases(history: History, course: Course) -> tuple[PhaseResult, ...]:
                 seconds=round(window.seconds, 1),
                 lost={track.name: round(_lost(track, window), 2) for track in probes if track.name not in KINDS},
                 created={track.name: _created(track, window) for track in probes if track.name in KINDS},
+                saturated=round(window.shared_with(saturations), 1),
                 under_fault=course.fault is not None and window.shared_with([course.fault]) > 0,
                 problem="; ".join(filter(None, problems)),
             )
@@ -143,10 +149,26 @@ def _spared(track: Track, fault: Interval | None) -> Track:
     return replace(track, operations=tuple(operations))
 
 
-def _outages(probes: Sequence[Track], window: Interval, fault: Interval | None) -> Iterator[str]:
-    """Requests that were sent in the window and failed without a fault. Late answers alone fail no phase."""
+def _unless_starved(track: Track, saturations: Sequence[Interval]) -> Track:
+    """The track in which a request without an answer counts as a late one, if the host was saturated meanwhile.
+
+    A port, a volume or a server has time enough even then.
+    """
+    if track.name in KINDS:
+        return track
+    operations = (
+        replace(operation, outcome=Outcome.OK)
+        if operation.outcome is Outcome.UNKNOWN and Interval(operation.start, operation.end).shared_with(saturations)
+        else operation
+        for operation in track.operations
+    )
+    return replace(track, operations=tuple(operations))
+
+
+def _outages(probes: Sequence[Track], window: Interval) -> Iterator[str]:
+    """Of the requests that were sent in the window. Late answers alone fail no phase."""
     for track in probes:
-        operations = _spared(track, fault).operations
+        operations = track.operations
         sent = [operation for operation in operations if window.start <= operation.start < window.end]
         failed = [operation for operation in sent if not operation.ok]
         if not failed:

@@ -23,6 +23,8 @@ from halab.stack.workspace import Workspace
 OnStep = Callable[[str, str, str], None]
 #: The rehearsal checks the cloud itself, and nothing else may disturb its probes.
 _ONLY_BUILD = ("--no-doctor", "--no-verify", "--no-fence-proof", "--no-golden")
+#: An operator's machine is not the cloud's. On a small host, the engine's work would count as the cloud's outage.
+_NICENESS = 15
 
 
 @contextmanager
@@ -38,6 +40,7 @@ def running_up(
         # A session of its own, so that a Ctrl-C reaches it only once.
         with children.start(command, env=environment, text=True, start_new_session=True, **streams) as child:
             try:
+                children.lower_priority(child, _NICENESS)
                 yield child
             finally:
                 child.send_signal(signal.SIGTERM)

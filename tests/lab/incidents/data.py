@@ -55,7 +55,7 @@ class TestNoFalseSuccessAndNoLoss:
         assert "could not be asked" not in said
         assert cli(cloud).containers() == before
 
-    @pytest.mark.thorough
+    @pytest.mark.long
     def test_up_fails_on_a_dead_vip_and_the_command_that_it_names_helps(self, cloud: Cloud) -> None:
         vip = next(one.resource for one in cloud.topology.vips if Service.KEYSTONE in one.services)
         with undone(cloud, "controller-1", f"pcs resource disable {vip} --wait", f"pcs resource enable {vip}"):

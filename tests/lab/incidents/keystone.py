@@ -137,7 +137,7 @@ class TestKeystone:
             assert {client.log_in("halab", "wrong", at)[0] for at in range(11)} == {401}
             client.new_token()
 
-    @pytest.mark.thorough
+    @pytest.mark.long
     def test_up_keeps_a_changed_password_own_catalog_entries_and_rotated_keys(self, cloud: Cloud) -> None:
         first, changed = cloud.connection.keys.secrets.value(keystone.ADMIN), uuid.uuid4().hex
         rotated, emptied = rotate_keys(cloud), nodes(cloud)[-1]
