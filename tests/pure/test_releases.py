@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -227,6 +228,33 @@ def test_the_steps_of_an_earlier_upgrade_do_not_count_for_the_next(project: Proj
 def test_a_stack_whose_first_up_created_no_node_takes_any_release(project: Project) -> None:
     project.up("release: 2026.2").checkpoint.unlink()
     assert project.edit("release: 2026.1").topology.stack.history == (shipped("2026.1"),)
+
+
+def test_a_service_that_is_added_after_an_upgrade_does_not_begin_it_again(project: Project) -> None:
+    project.up("")
+    project.up("release: 2026.1")
+    project.file.write_text(project.file.read_text().replace("placement]", "placement, neutron, ovn]"))
+    wanted = project.load()
+    admission.require(wanted)
+    assert not upgrades.can_be_dropped(wanted.topology, wanted.resources())
+
+
+def test_an_upgraded_stack_that_is_taken_down_meanwhile_begins_with_its_release(project: Project) -> None:
+    project.up("")
+    loaded = project.up("release: 2026.1")
+    for file in (loaded.checkpoint, loaded.record_file, loaded.description):
+        file.unlink()
+    admission.require(loaded)
+    assert loaded.timed().topology.stack.history == (shipped("2026.1"),)
+
+
+@pytest.mark.parametrize("release", list(RELEASES))
+def test_a_cloud_that_is_built_anew_for_a_fault_may_have_any_release(project: Project, release: str) -> None:
+    project.up("")
+    project.up("release: 2026.1")
+    anew = replace(project.edit(f"release: {release}"), starts_anew=True).timed()
+    admission.require(anew)
+    assert anew.topology.stack.history == (shipped(release),)
 
 
 def test_nodes_cannot_change_in_the_up_that_begins_an_upgrade(project: Project) -> None:

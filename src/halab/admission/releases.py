@@ -11,11 +11,13 @@ from halab.stack.workspace import Workspace
 
 def require(workspace: Workspace, state: Deployed | None = None) -> None:
     """Raises RefusedError. `state` is that of a plain `pulumi up`."""
-    history = workspace.topology.stack.history
-    if len(history) == 1:
+    # The cloud may have been taken down since its workspace was loaded.
+    workspace = workspace.timed(state=state)
+    stack = workspace.topology.stack
+    if len(stack.history) == 1:
         return
     if rule := _broken_rule(workspace, workspace.resources() if state is None else state):
-        raise RefusedError(f"{workspace.stack}: release: {history[-1].release}: {rule}; nothing was changed")
+        raise RefusedError(f"{workspace.stack}: release: {stack.release}: {rule}; nothing was changed")
 
 
 def _broken_rule(workspace: Workspace, state: Deployed) -> str:

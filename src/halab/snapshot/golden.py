@@ -7,6 +7,7 @@ from contextlib import contextmanager
 
 from halab import debug
 from halab.backend.interface import Backend
+from halab.components.model.topology import derive
 from halab.embedded.engine.errors import PassphraseError
 from halab.errors import HalabError, RefusedError
 from halab.screen import text
@@ -23,8 +24,10 @@ from halab.stack.workspace import Workspace
 def key(workspace: Workspace, backend: Backend) -> str:
     """The key of the golden snapshot of the cloud that `up` would build today. Raises RefusedError."""
     kind = backend.kind
-    images = pinned.select(workspace.topology, workspace.paths, workspace.resources(), kind.images)
-    return compute(workspace.timed(kind).sized(kind).topology.stack, images, host.here(backend.family, kind))
+    stack = workspace.timed(kind).sized(kind).topology.stack
+    stack = stack.with_history((stack.build,))  # A new cloud has had no upgrade.
+    images = pinned.select(derive(stack), workspace.paths, workspace.resources(), kind.images)
+    return compute(stack, images, host.here(backend.family, kind))
 
 
 def known_key(workspace: Workspace) -> str:
@@ -63,9 +66,10 @@ def use(workspace: Workspace, backend: Backend, reporter: Reporter) -> Snapshot 
 def keep(workspace: Workspace, backend: Backend, reporter: Reporter, *, anew: bool) -> Snapshot | None:
     """Save a verified cloud as the golden snapshot. An intact one is only replaced with `anew`.
 
-    A cloud that may have been changed is never saved. A failure only raises if the cloud does not run afterwards.
+    A cloud that may have been changed, or was upgraded, is never saved.
+    A failure only raises if the cloud does not run afterwards.
     """
-    if store.quota() == 0:
+    if store.quota() == 0 or len(workspace.topology.stack.history) > 1:
         return None
     try:
         site = Site(workspace, backend, reporter)

@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from halab.components.model.topology import derive
 from halab.components.variant import load_deployed
 from halab.components.variant.own import Contents
 from halab.embedded.engine import values
@@ -92,10 +93,12 @@ def put_back(workspace: Workspace, folder: Path, was: Names) -> Loaded:
     write_text(seed, (folder / SEED).read_text())
     seed.parent.chmod(0o700)
     saved = (folder / DESCRIPTION).read_text()
-    differs = load_deployed(now.stack, folder / DESCRIPTION) != workspace.topology.stack
-    if was.stack == now.stack and (differs or saved == workspace.text):
+    saved_stack = load_deployed(now.stack, folder / DESCRIPTION)
+    if was.stack == now.stack and (saved_stack != workspace.topology.stack or saved == workspace.text):
         write_text(workspace.description, saved)
     else:
+        if saved_stack:
+            workspace = replace(workspace, topology=derive(workspace.topology.stack.with_history(saved_stack.history)))
         workspace.describe()
         changes = note.noted(folder / DESCRIPTION) or Contents()
         write_text(workspace.description, note.noting(workspace.description.read_text(), changes))

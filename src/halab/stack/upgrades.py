@@ -7,7 +7,7 @@ from collections.abc import Callable
 from halab.backend.deployed import Deployed
 from halab.components.model.topology import Topology, derive
 from halab.components.variant import Stack
-from halab.components.variant.releases import Build, shipped
+from halab.components.variant.releases import CORE, Build, shipped
 
 
 def wanted(stack: Stack, deployed: Stack | None) -> Build:
@@ -57,8 +57,9 @@ def done(topology: Topology, state: Deployed) -> frozenset[str]:
 
 def can_be_dropped(topology: Topology, state: Deployed) -> bool:
     """Whether every service still runs the previous build. None is switched before the schemas are expanded."""
-    from halab.components.upgrade.steps import CHECKS, EXPAND
-    from halab.components.variant.releases import CORE
+    if len(topology.stack.history) == 1:
+        return False
+    from halab.components.upgrade.steps import EXPAND, phase_of
 
-    phases = pending(topology, state)
-    return bool({CHECKS, EXPAND} & set(phases)) and any(project in phases for project in CORE)
+    has_switched = any(phase_of(step) in CORE for step in done(topology, state))
+    return not has_switched and EXPAND in pending(topology, state)

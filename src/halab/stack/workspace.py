@@ -41,6 +41,8 @@ class Workspace:
     state: Path
     #: The content of the stack file, for a stack whose file is not in the project.
     text: str = ""
+    #: Whether a new cloud is about to take the place of the stack's present one, and so needs no upgrade.
+    starts_anew: bool = False
 
     @classmethod
     def load(cls, project: Path, stack: str, state: Path | None = None) -> Workspace:
@@ -92,7 +94,8 @@ class Workspace:
             stack = replace(stack, placed=deployed.placed, slots=host_slots, default_vcpus=deployed.default_vcpus)
         else:
             profile = Profile.PATIENT
-        stack = upgrades.continued(stack, deployed, lambda: self.resources() if state is None else state)
+        predecessor = None if self.starts_anew else deployed
+        stack = upgrades.continued(stack, predecessor, lambda: self.resources() if state is None else state)
         return replace(self, topology=derive(stack.with_auto(profile)))
 
     def sized(self, kind: NodeKind) -> Workspace:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from halab.backend.deployed import Deployed
-from halab.components.upgrade.steps import EXPAND
 from halab.errors import RefusedError
 from halab.stack import upgrades
 from halab.stack.workspace import Workspace
@@ -17,7 +16,7 @@ def require_healthy(wanted: Workspace, deployed: Workspace, state: Deployed, *, 
     With `wait`, services that are starting get their time.
     """
     topology = wanted.topology
-    if EXPAND not in upgrades.pending(topology, state) or not upgrades.can_be_dropped(topology, state):
+    if not upgrades.can_be_dropped(topology, state):
         return
     report = waiting.health(deployed, wait=wait)
     if not report.healthy:

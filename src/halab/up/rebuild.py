@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Callable
+from dataclasses import replace
 
 from halab.backend import objects
 from halab.backend.deployed import NETWORK, properties
@@ -37,7 +38,7 @@ def run(
     if store.quota() == 0:
         raise RefusedError(f"{stack}: {store.QUOTA}=0 disables golden snapshots; unset it, or use a named snapshot")
     workspace.require_state()
-    workspace = workspace.with_contents()
+    workspace = replace(workspace, starts_anew=True).with_contents().timed()
     reporter.say("no golden snapshot matches the stack file, recipes and images: building one")
     if workspace.record():
         reporter.say("as in a restore, the present cloud's data is lost; the new cloud gets the current images")

@@ -24,7 +24,7 @@ OnStep = Callable[[str, str, str], None]
 #: The rehearsal checks the cloud itself, and nothing else may disturb its probes.
 _ONLY_BUILD = ("--no-doctor", "--no-verify", "--no-fence-proof", "--no-golden")
 #: An operator's machine is not the cloud's. On a small host, the engine's work would count as the cloud's outage.
-_NICENESS = 15
+_NICENESS = 6
 
 
 @contextmanager

@@ -32,6 +32,8 @@ from halab.upgrade.performance import Performance, Trouble
 
 #: The APIs that the standard probes do not ask.
 _FURTHER_APIS = (openstack.PLACEMENT, openstack.NEUTRON, openstack.CINDER, openstack.NOVA)
+#: The factor for the intervals and timeouts of the ports, volumes and servers.
+_SPACING = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,8 +124,15 @@ def _workloads(cloud: Cloud, trouble: Trouble | None, canary: workloads.Canary |
         if cloud.topology.running(api.service):
             load[str(api.service)] = workloads.ApiListings(api, keystone)
     if canary and (trouble is None or trouble.entry.lifecycles):
-        load |= lifecycles(cloud.topology)
+        load |= {kind: _spaced_out(workload) for kind, workload in lifecycles(cloud.topology).items()}
     return load
+
+
+def _spaced_out(workload: Workload) -> Workload:
+    """An upgrade keeps a small host busy by itself, and what counts here is whether a resource is created at all."""
+    workload.interval *= _SPACING
+    workload.timeout *= _SPACING
+    return workload
 
 
 def _measure(cloud: Cloud, plan: _Plan, load: Mapping[str, Workload], timeout: float) -> Rehearsal:
