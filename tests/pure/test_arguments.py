@@ -12,16 +12,16 @@ from halab.components.model import naming
 from halab.components.variant import Role, Service, StackError, Variant, keys, load, parse
 from halab.components.variant.hosts import Hosts
 from halab.components.variant.own import Settings
-from halab.components.variant.values import Choice, Choices, Flag, Texts, Whole
+from halab.components.variant.values import Choice, Choices, Flag, Texts, Version, Whole
 from halab.project import ROOT
 
 
 def types(of: Iterable[keys.Key]) -> dict[str, object]:
     found: dict[str, object] = {}
     for key in of:
-        if isinstance(key.rule, Choice | Choices):
+        if isinstance(key.rule, Choice | Choices | Version):
             words: Any = Literal[tuple(map(str, key.rule.words))]
-            found[key.name] = words if isinstance(key.rule, Choice) else Sequence[words]
+            found[key.name] = Sequence[words] if isinstance(key.rule, Choices) else words
         else:
             found[key.name] = {
                 Whole: int,

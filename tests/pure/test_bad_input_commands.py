@@ -74,6 +74,7 @@ COMMANDS = (
     *(["up"], ["up", "--json"], ["preview"], ["preview", "--model"], ["status"], ["verify"], ["ssh"], ["logs"]),
     *(
         ["graph"],
+        ["upgrade", "2026.1"],
         ["image", "build"],
         ["image", "list"],
         ["image", "update"],
@@ -115,6 +116,7 @@ def test_no_command_that_is_about_a_stack_is_left_out_of_these() -> None:
     tried = {" ".join(command[: 1 + (command[0] in ("fault", "image", "node", "snapshot"))]) for command in COMMANDS}
     # A doctor has rows in place of lines, hidden commands are for halab's program, and an import has its own file.
     hidden = {"fence-daemon start", "fence-daemon stop", "upload", "egress", "host", "host-link", "sweep-layers"}
+    hidden.add("step")
     assert found - hidden - {"doctor", "snapshot import"} == tried
 
 

@@ -11,6 +11,7 @@ import pytest
 
 from halab.backend.kinds import NodeKind
 from halab.components.services import keystone
+from halab.components.variant.releases import shipped
 from halab.image import cache, spec
 from halab.image.kernel import KernelError, zstd_payload
 
@@ -107,6 +108,7 @@ def test_a_stack_gets_the_image_for_its_kind_of_node(kind: str, suffix: str, tmp
 def test_every_file_under_images_is_in_some_key(sources: Path) -> None:
     def every() -> dict[str, str]:
         others = (spec.installed("tempest", sources), spec.guest_kernel(sources))
+        others += (spec.root(shipped("2026.1").of_image("controller"), sources),)
         return keys(sources) | {layer.name: layer.key(sources) for layer in others}
 
     files = [path for path in sources.rglob("*") if path.is_file() and path.name != "apt.sh"]  # only the way there

@@ -190,7 +190,7 @@ def test_heat_has_a_key_that_its_engine_takes_and_acts_for_others_in_their_proje
     ids=lambda one: f"{one.stack}-{one.step.name}",
 )
 def test_uwsgi_listens_on_the_nodes_own_address_with_one_process(placed: Placed) -> None:
-    parser = configparser.RawConfigParser(strict=True)
+    parser = configparser.RawConfigParser(strict=False)  # uwsgi's routes repeat their keys.
     parser.read_string(placed.text())
     address = _topology(placed.stack).node(placed.step.node).ip
     assert parser["uwsgi"]["http-socket"].startswith(f"{address}:")

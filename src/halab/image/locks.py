@@ -66,7 +66,7 @@ def for_install(build: Build) -> dict[str, str]:
     """What images/layer-release.sh is told. Raises RefusedError for a lock that this host does not have."""
     if not path(build).exists():
         raise RefusedError(
-            f"release {build.name}: this host lacks that lock; name it by release_lock, or build the cloud anew"
+            f"release {build.name}: this host lacks that lock; name it by release_lock, or rebuild the cloud"
         )
     return {**_index(), "UV": _uv(), "FOR_NODES": " ".join(_FOR_NODES), "LOCK": str(path(build))}
 

@@ -35,9 +35,10 @@ def commit(project: Path) -> str:
 def versions(workspace: Workspace) -> dict[str, str]:
     """halab's commit, the suite, the build of OpenStack, and the key of each image."""
     kept = pinned.recorded(workspace.paths)
+    deployed = workspace.as_deployed() if workspace.description.exists() else workspace
     return {
         "halab": commit(workspace.project),
         "suite": workspace.topology.stack.suite,
-        "release": workspace.as_deployed().topology.stack.build.name,
+        "release": deployed.topology.stack.build.name,
         **{f"image {name}": pinned.label(name, kept.get(name)) for name in pinned.names(workspace.topology)},
     }
