@@ -85,7 +85,7 @@ def extend(topology: Topology, plan: StepGraph) -> StepGraph:
     """The plan with the user's changes; the same plan for a stack that never had any."""
     if not topology.stack.settings and _contents(topology) == Contents():
         return plan
-    after = plan.by_name.keys() - {name for step in plan.steps for name in step.after}
+    after = plan.last
     own: list[Step] = []
     for node in topology.nodes:
         running = tuple(programs(topology, plan.by_name, node))

@@ -174,6 +174,11 @@ class StepGraph:
     def by_name(self) -> dict[str, Step]:
         return {step.name: step for step in self.steps}
 
+    @property
+    def last(self) -> set[str]:
+        """The names of the steps that no other step depends on."""
+        return self.by_name.keys() - {name for step in self.steps for name in step.after}
+
     def topological(self) -> tuple[Step, ...]:
         """The steps, each after all that it depends on. Equal graphs give the same order."""
         order = TopologicalSorter({step.name: sorted(step.after) for step in self.steps})

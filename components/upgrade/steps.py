@@ -55,7 +55,7 @@ def extend(topology: Topology, plan: StepGraph) -> StepGraph:
     """The plan with the upgrade after all its steps; the same plan for a cloud that has had none."""
     if len(topology.stack.history) == 1:
         return plan
-    after = plan.by_name.keys() - {name for step in plan.steps for name in step.after}
+    after = plan.last
     chain = []
     for step in _Upgrade.of(topology, plan).steps():
         chain.append(replace(step, after=frozenset(after)))

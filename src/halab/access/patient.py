@@ -22,7 +22,7 @@ from halab.stack.workspace import Workspace
 
 #: Names the socket of a rehearsal, which is told of each step and may hold it back.
 OBSERVER = "HALAB_REHEARSAL"
-BEGAN, PASSED, ENDED_BADLY = "began", "passed", "failed"
+BEGAN, ENDED_BADLY = "began", "failed"
 #: What ssh exits with when it loses the connection; and a script that a shutdown has ended with SIGTERM.
 _INTERRUPTED = (255, 143)
 #: Seconds for a node to come back, and for a silent connection to be given up. Emulated nodes get ten times as long.
@@ -83,7 +83,6 @@ def _patiently(workspace: Workspace, step: str, attempt: Callable[[list[str]], C
         complaints = [line for line in reply.stderr.splitlines() if line.startswith(f"{step}: ")]
         _tell(ENDED_BADLY, step, complaints[0].removeprefix(f"{step}: ") if complaints else reply.stderr[-300:])
         return FAILED
-    _tell(PASSED, step)
     return DONE
 
 
