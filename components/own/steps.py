@@ -98,10 +98,16 @@ def extend(topology: Topology, plan: StepGraph) -> StepGraph:
     return StepGraph((*(_prepared(topology, step) if step.node in nodes else step for step in plan.steps), *own))
 
 
+def with_services_after(preparation: str, step: Step) -> Step:
+    """The step, which also waits for that step of its node if it is a service's first."""
+    if f"machine.secrets@{step.node}" not in step.after:
+        return step
+    return replace(step, after=step.after | {preparation})
+
+
 def _prepared(topology: Topology, step: Step) -> Step:
     """A service's step waits for the node's changes. A schema step runs again when the code's migrations change."""
-    if f"machine.secrets@{step.node}" in step.after:
-        step = replace(step, after=step.after | {on(RECIPE, "prepare", step.node)})
+    step = with_services_after(on(RECIPE, "prepare", step.node), step)
     for bundle in _contents(topology).bundles:
         if bundle.key == f"code.{step.stage}" and step.action in ("schema", "bootstrap"):
             step = replace(step, env={**step.env, "MIGRATIONS": bundle.migrations})
@@ -123,19 +129,27 @@ def _prepare(node: Node, changes: dict[str, Any]) -> Iterator[Step]:
     yield Step(on(RECIPE, "prepare", node.name), node.name, RECIPE, "prepare", env, files, after=after, timeout=3600)
 
 
-def _apply(topology: Topology, prepare: Step, running: Iterable[Program], after: Iterable[str]) -> Step:
-    node, account = topology.node(prepare.node), keystone.HALAB
-    env = {
-        **contents(prepare.files),
-        "UNITS": " ".join(unit for program in running if program.name not in SINGLETONS for unit in program.units),
-        "SCRIPT": "yes" if any(spec.script for spec in topology.stack.roles if spec.role is node.role) else "",
+def restart_variables(topology: Topology) -> dict[str, str]:
+    """What restart.sh needs to drain an API and to check it. A step that logs in needs the secret of keystone.HALAB."""
+    account = keystone.HALAB
+    return {
         "CA_FILE": openstack.CA_FILE,
         "KEYSTONE": openstack.endpoint(topology, openstack.KEYSTONE),
         "LOGIN": f"{account.name} {keystone.PROJECT} {account.secret}",
         "DRAINING": openstack.DRAINING,
-        "ENTERED": haproxy.ENTERED,
         "EXCLUSION": f"{haproxy.exclusion(topology.timing):g}",
         "ADMISSION": str(2 * topology.timing.haproxy_check),
+    }
+
+
+def _apply(topology: Topology, prepare: Step, running: Iterable[Program], after: Iterable[str]) -> Step:
+    node = topology.node(prepare.node)
+    env = {
+        **contents(prepare.files),
+        "UNITS": " ".join(unit for program in running if program.name not in SINGLETONS for unit in program.units),
+        "SCRIPT": "yes" if any(spec.script for spec in topology.stack.roles if spec.role is node.role) else "",
+        "ENTERED": haproxy.ENTERED,
+        **restart_variables(topology),
     }
     return Step(
         name=on(RECIPE, "apply", node.name),
@@ -143,7 +157,7 @@ def _apply(topology: Topology, prepare: Step, running: Iterable[Program], after:
         recipe=RECIPE,
         action="apply",
         env=env,
-        secrets=frozenset({account.secret} if Service.KEYSTONE in node.services else ()),
+        secrets=frozenset({keystone.HALAB.secret} if Service.KEYSTONE in node.services else ()),
         after=frozenset({prepare.name, *after}),
         timeout=14_400,
     )

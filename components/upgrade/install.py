@@ -13,6 +13,7 @@ from pathlib import Path
 
 from halab.components.model.topology import Node, Topology
 from halab.components.own.programs import programs
+from halab.components.own.steps import with_services_after
 from halab.components.recipes.recipe import Recipe
 from halab.components.recipes.steps import Step, StepGraph, on
 from halab.components.upgrade import units
@@ -39,9 +40,7 @@ def _in_lanes(steps: list[Step]) -> list[Step]:
 
 
 def _waiting(step: Step) -> Step:
-    if f"machine.secrets@{step.node}" not in step.after:
-        return step
-    return replace(step, after=step.after | {on(RECIPE, "install", step.node)})
+    return with_services_after(on(RECIPE, "install", step.node), step)
 
 
 def _steps(topology: Topology, plan: StepGraph, node: Node) -> Iterator[Step]:

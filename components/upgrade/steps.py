@@ -15,7 +15,7 @@ from halab.components.own import steps as own
 from halab.components.own.programs import Program, programs
 from halab.components.recipes.recipe import Recipe
 from halab.components.recipes.steps import Step, StepGraph
-from halab.components.services import haproxy, keystone, openstack
+from halab.components.services import keystone, openstack
 from halab.components.upgrade import install, units
 from halab.components.upgrade.procedures import COMPUTES, PROCEDURES
 from halab.components.variant import Service
@@ -137,17 +137,11 @@ class _Upgrade:
 
     def _step(self, name: str, node: Node, action: str, env: Mapping[str, str]) -> Step:
         topology = self.topology
-        account = keystone.HALAB
         logs_in = Service.KEYSTONE in node.services or "COMPUTE" in env
         shared = {
             "BUILD": topology.stack.build.name,
-            "CA_FILE": openstack.CA_FILE,
             "DATABASE_HOST": topology.endpoint_host(Service.GALERA),
-            "KEYSTONE": openstack.endpoint(topology, openstack.KEYSTONE),
-            "LOGIN": f"{account.name} {keystone.PROJECT} {account.secret}",
-            "DRAINING": openstack.DRAINING,
-            "EXCLUSION": f"{haproxy.exclusion(topology.timing):g}",
-            "ADMISSION": str(2 * topology.timing.haproxy_check),
+            **own.restart_variables(topology),
         }
         return Step(
             name=f"{_STAGE}{name}@{node.name}",
@@ -155,7 +149,7 @@ class _Upgrade:
             recipe=RECIPE,
             action=action,
             env={**shared, **env},
-            secrets=frozenset({account.secret} if logs_in else ()),
+            secrets=frozenset({keystone.HALAB.secret} if logs_in else ()),
             timeout=_TIMEOUT,
             patient=True,
         )

@@ -6,17 +6,15 @@ import json
 import shutil
 import sys
 from collections.abc import Iterator
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from halab import children
-from tests.engine.cli import home
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
 from tests.lab.support.own_changes import UP, change
-from tests.lab.support.plain_pulumi import pulumi
+from tests.lab.support.plain_pulumi import pulumi, with_pulumi
 from tests.pure.support.own_files import put
 from tests.recipe.support.own_node import deb
 
@@ -150,14 +148,7 @@ def test_settings_roll_through_services_of_systemd_and_of_pacemaker(stack: str) 
 
 def test_plain_pulumi_builds_a_cloud_with_every_key_applies_an_edit_and_removes_the_code() -> None:
     with described("collapsed", shipped("collapsed")) as made:
-        (made.folder / "s/pulumi").mkdir()
-        variables = {
-            "PULUMI_HOME": str(home.make(made.folder / "pulumi")),
-            "PULUMI_BACKEND_URL": f"file://{made.folder}/s/pulumi",
-            "PULUMI_CONFIG_PASSPHRASE": "correct horse",
-            "PULUMI_SKIP_UPDATE_CHECK": "true",
-        }
-        lab, up = replace(made, settings=variables), "up --yes --parallel 64"
+        lab, up = with_pulumi(made), "up --yes --parallel 64"
         write_files(lab.folder / "p")
         change(lab, SETTINGS)
         change(lab, FILES)

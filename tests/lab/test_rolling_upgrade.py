@@ -8,7 +8,6 @@ import re
 import signal
 import subprocess
 from collections.abc import Iterator
-from dataclasses import replace
 
 import pytest
 
@@ -17,11 +16,10 @@ from halab.components.upgrade.steps import by_phase
 from halab.host.waiting import wait_for
 from halab.project import ROOT
 from halab.stack.workspace import Workspace
-from tests.engine.cli import home
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
 from tests.lab.support.own_changes import UP, change
-from tests.lab.support.plain_pulumi import pulumi
+from tests.lab.support.plain_pulumi import pulumi, with_pulumi
 from tests.lab.support.releases import assert_only, keystone_source, rehearsal
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
@@ -130,14 +128,7 @@ def test_a_migration_that_drops_a_column_in_use_fails_the_phase_expand(lab: Cli)
 def test_plain_pulumi_goes_through_both_releases_under_probes(built: Cli) -> None:
     built.down()
     with described("collapsed", shipped("collapsed")) as made:
-        (made.folder / "s/pulumi").mkdir()
-        variables = {
-            "PULUMI_HOME": str(home.make(made.folder / "pulumi")),
-            "PULUMI_BACKEND_URL": f"file://{made.folder}/s/pulumi",
-            "PULUMI_CONFIG_PASSPHRASE": "correct horse",
-            "PULUMI_SKIP_UPDATE_CHECK": "true",
-        }
-        lab = replace(made, settings=variables)
+        lab = with_pulumi(made)
         pulumi(lab, "stack init collapsed")
         pulumi(lab, "up --yes --skip-preview --parallel 64")
         nodes = lab.containers()

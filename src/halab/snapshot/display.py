@@ -50,7 +50,8 @@ def listing(state: Path, *, as_json: bool) -> None:
         table.add_column(column, justify="right")
     for row in rows:
         if row["damaged"]:
-            table.add_row(str(row["name"]), "", str(row["stack"]), Text(str(row["damaged"]), style="bold red"))
+            damage = Text(str(row["damaged"]), style="bold red")
+            table.add_row(*(str(row[key]) for key in ("name", "cloud", "stack", "release")), damage)
             continue
         table.add_row(
             *(str(row[key]) for key in ("name", "cloud", "stack", "release", "created", "used", "vms")),

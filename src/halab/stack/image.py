@@ -117,9 +117,11 @@ def build(workspace: Workspace, names: tuple[str, ...], *, rebuild: bool, disks:
     else:
         kind, _ = selection.choose_kind(hypervisors.Situation(workspace))
         image_format = kind.images
-    names = names or tuple(pinned.names(workspace.topology))
-    folders = _build([image_format.layer(name) for name in names], text.console(), fresh=rebuild)
-    for name, folder in zip(names, folders, strict=True):
+    layers = {name: image_format.layer(name) for name in names or pinned.names(workspace.topology)}
+    if not names:
+        layers |= pinned.release_layers(workspace.topology)
+    folders = _build(list(layers.values()), text.console(), fresh=rebuild)
+    for name, folder in zip(layers, folders, strict=True):
         print(f"{name}: {folder}")
     return DONE
 

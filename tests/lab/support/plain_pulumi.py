@@ -3,11 +3,25 @@
 from __future__ import annotations
 
 import time
+from dataclasses import replace
 
 from halab import children
+from tests.engine.cli import home
 from tests.lab.cli import LIMIT, Cli
 
 UP = "up --yes --parallel 64"
+
+
+def with_pulumi(cloud: Cli) -> Cli:
+    """The same cloud, with a Pulumi CLI and a backend in its folder."""
+    (cloud.folder / "s/pulumi").mkdir()
+    variables = {
+        "PULUMI_HOME": str(home.make(cloud.folder / "pulumi")),
+        "PULUMI_BACKEND_URL": f"file://{cloud.folder}/s/pulumi",
+        "PULUMI_CONFIG_PASSPHRASE": "correct horse",
+        "PULUMI_SKIP_UPDATE_CHECK": "true",
+    }
+    return replace(cloud, settings=variables)
 
 
 def pulumi(cloud: Cli, line: str, code: int = 0, **settings: str) -> str:
