@@ -91,11 +91,12 @@ def extend(topology: Topology, plan: StepGraph) -> StepGraph:
         running = tuple(programs(topology, plan.by_name, node))
         changes = wanted(topology, node, running)
         if changes["settings"] or changes["bundles"] or node.role in _contents(topology).roles:
-            own += _prepare(node, changes)
+            own += _prepare(node, changes, {step.name for step in plan.steps if step.build and step.node == node.name})
             own.append(_apply(topology, own[-1], running, after))
             after = {own[-1].name}
     nodes = {step.node for step in own}
-    return StepGraph((*(_prepared(topology, step) if step.node in nodes else step for step in plan.steps), *own))
+    others = (_prepared(topology, step) if step.node in nodes and not step.build else step for step in plan.steps)
+    return StepGraph((*others, *own))
 
 
 def with_services_after(preparation: str, step: Step) -> Step:
@@ -116,8 +117,9 @@ def _prepared(topology: Topology, step: Step) -> Step:
     return step
 
 
-def _prepare(node: Node, changes: dict[str, Any]) -> Iterator[Step]:
-    after = frozenset({f"machine.secrets@{node.name}"})
+def _prepare(node: Node, changes: dict[str, Any], build_uploads: Iterable[str]) -> Iterator[Step]:
+    """The changes are checked against the stack's build of OpenStack, so the node must have got that first."""
+    after = frozenset({f"machine.secrets@{node.name}", *build_uploads})
     if digests := tuple(sorted(changes["bundles"].values())):
         yield Step(name := on(RECIPE, "upload", node.name), node.name, RECIPE, "upload", after=after, uploads=digests)
         after = frozenset({name})

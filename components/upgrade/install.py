@@ -48,11 +48,11 @@ def _steps(topology: Topology, plan: StepGraph, node: Node) -> Iterator[Step]:
     core = units.core(programs(topology, plan.by_name, node))
     if not core:
         return
-    before = f"machine.secrets@{node.name}"
+    after = frozenset({f"machine.secrets@{node.name}"})
     if stack.build != stack.history[0]:
         name = on(RECIPE, "upload", node.name)
-        yield Step(name, node.name, RECIPE, "upload", after=frozenset({before}), build=stack.build.name, patient=True)
-        before = name
+        yield Step(name, node.name, RECIPE, "upload", after=after, build=stack.build.name, patient=True)
+        after |= {name}
     yield Step(
         name=on(RECIPE, "install", node.name),
         node=node.name,
@@ -64,5 +64,5 @@ def _steps(topology: Topology, plan: StepGraph, node: Node) -> Iterator[Step]:
             "UNITS": " ".join(f"{program.project}/{unit}" for program in core for unit in program.units),
         },
         files=tuple(units.files(stack, core, (step for step in plan.steps if step.node == node.name))),
-        after=frozenset({before}),
+        after=after,
     )

@@ -62,6 +62,8 @@ class Release:
     launches: Mapping[str, Launch] = field(default_factory=dict)
     #: The commands of upgrade/procedures.py that an upgrade to this release leaves out.
     broken_commands: tuple[str, ...] = ()
+    #: Seconds for which its oslo.messaging sleeps before it looks for the reply to a call again.
+    reply_poll: float = 0.5
 
     @property
     def lock(self) -> Path:
@@ -122,6 +124,7 @@ RELEASES: Mapping[str, Release] = {
             minimums={"DEFAULT.send_events_interval": 1},
             # In glance 33.0.0 it reads enabled_backends without registering that option, and crashes.
             broken_commands=("glance-status upgrade check",),
+            reply_poll=0.0,
         ),
     )
 }

@@ -33,8 +33,9 @@ def test_the_canary_runs_on_and_a_server_is_created_in_every_phase(lab: Cli) -> 
 
 
 def test_without_novas_rpc_pin_the_phase_nova_fails(lab: Cli) -> None:
-    lab.run("upgrade", "--back")
+    if len(lab.workspace.topology.stack.history) > 1:
+        lab.run("upgrade", "--back")
     change(lab, "settings: {nova: {upgrade_levels: {compute: null}}}")
-    result = rehearsal(lab, "2026.1", "--no-snapshot", "--until", "nova.mixed", code=1)
+    result = rehearsal(lab, "2026.1", "--no-snapshot", "--until", "nova.mixed", "--limit", "60", code=1)
     assert (result["verdict"], result["failed_phase"]) == ("fail", "nova")
     assert "servers failed" in result["problem"]

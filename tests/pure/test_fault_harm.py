@@ -17,7 +17,7 @@ from halab.fault.history import Event, Kind
 from halab.fault.measure import pressure
 from halab.fault.measure.harm import harm
 from halab.fault.nodes import observers
-from halab.fault.runner import Pace, Runner, Workload, stopwatch
+from halab.fault.runner import Pace, Runner, Workload, staggered, stopwatch
 from halab.host.waiting import wait_for
 from tests.pure.support.fault_harm import requests
 from tests.pure.support.fault_runner import running
@@ -107,6 +107,19 @@ def test_only_a_costly_workload_gives_way_on_a_saturated_host(costly: bool) -> N
     runner.join()
     assert (len(recorded) == 1) == costly
     assert [pressure.stretch(seconds) for seconds in (0, 3, 4, 8, 600)] == [1, 1, 2, 4, 4]
+
+
+def test_costly_workloads_begin_one_after_the_other_within_a_second() -> None:
+    cheap, costly = (type("Load", (Workload,), {"invoke": lambda self, n: None, "costly": c})() for c in (False, True))
+    delays = staggered({"ping": cheap, "token": costly, "database": cheap, "login": costly})
+    assert delays == {"ping": 0, "token": 0, "database": 0, "login": 0.5}
+    recorded: list[Operation] = []
+    runner = Runner(costly, Pace(600, 600, 600), stopwatch(), recorded.append)
+    runner.start(0.1)
+    assert wait_for(lambda: recorded, 60)
+    runner.stop()
+    runner.join()
+    assert recorded[0].start >= 0.1
 
 
 def under_pressure(saturated: range, failing: range) -> History:

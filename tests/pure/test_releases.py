@@ -16,6 +16,7 @@ from halab.components.variant import StackError, load_deployed, releases
 from halab.components.variant.loading import noting_defaults
 from halab.components.variant.releases import CORE, RELEASES, Build, shipped
 from halab.errors import RefusedError
+from halab.fault.workloads.rpc import usual_seconds
 from halab.image import locks, renewal, spec
 from halab.stack import upgrades
 from tests.pure.support.releases import Project, stack_with, text_with, upgraded
@@ -317,3 +318,20 @@ def test_a_lock_for_debians_release_is_refused() -> None:
 def test_a_renewal_refuses_bad_arguments(release: str, pins: tuple[str, ...], rule: str) -> None:
     with pytest.raises(RefusedError, match=rule):
         renewal.renew(release, None, pins)
+
+
+def test_an_rpc_call_is_expected_to_be_quick_only_once_no_node_polls_for_replies(project: Project) -> None:
+    def usual_after(keys: str, **options: str) -> float:
+        cloud = project.up(keys, **options)
+        return usual_seconds(cloud.topology, cloud.resources())
+
+    assert usual_after("release: 2026.1") == 0.5
+    assert usual_after("release: 2026.2", stopping_at="keystone") == 0.5
+    assert usual_after("release: 2026.2") == 0
+
+
+def test_own_changes_are_prepared_after_the_new_build_has_arrived_and_before_it_is_installed() -> None:
+    steps = plan(upgraded("collapsed", "settings: {keystone: {DEFAULT: {debug: true}}}")).by_name
+    for node in ("controller-1", "controller-2", "controller-3"):
+        assert f"release.upload@{node}" in steps[f"own.prepare@{node}"].after
+        assert f"own.prepare@{node}" in steps[f"release.install@{node}"].after

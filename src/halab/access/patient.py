@@ -29,8 +29,8 @@ _INTERRUPTED = (255, 143)
 _ABSENCE, _SILENCE = 900.0, 15
 #: It syncs after every 10 MB. One sync of all would hold up the database's commits for seconds.
 _UNPACK = """set -e
-if [ -d {folder} ]; then exit 0; fi
-rm -rf {new}
+if [ -x {folder}/bin/python3 ]; then exit 0; fi
+rm -rf {new} {folder}
 mkdir -p {new}
 nice tar -xzC {new} --checkpoint=1000 --checkpoint-action='exec=sync -f {new}'
 sync -f {new}

@@ -6,7 +6,7 @@ import math
 import os
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from itertools import count
 from typing import TYPE_CHECKING
@@ -113,15 +113,16 @@ class Runner:
         #: The start of each request that has neither ended nor timed out.
         self._pending: dict[int, float] = {}
         self._threads, self._ending, self._interval = 0, False, pace.interval
-        self._is_due = False
+        self._is_due, self._first = False, -math.inf
         self._hurry_until = self._last_failure = -math.inf
         #: The start of the latest successful request, the latest error, and why the workload stopped by itself.
         self.last_success, self.error, self.stopped = -math.inf, "", ""
         #: The first answer to a request that was sent after the latest failed one; infinite while there is none.
         self.recovered = -math.inf
 
-    def start(self) -> None:
-        """Requests are sent from the calling thread's network namespace."""
+    def start(self, delay: float = 0.0) -> None:
+        """Requests are sent from the calling thread's network namespace, the first after `delay` seconds."""
+        self._first = self._clock() + delay
         self._thread.start()
 
     def hurry(self, *, injected: bool = False) -> None:
@@ -167,7 +168,7 @@ class Runner:
                 now = self._clock()
                 for n in [n for n, start in self._pending.items() if now - start >= timeout]:
                     self._finish(n, Outcome.UNKNOWN, None, f"no answer within {timeout:g} s")
-                due = now if self._is_due else last + self._current_interval(now)
+                due = now if self._is_due else max(self._first, last + self._current_interval(now))
                 if self._ending or self._threads >= self._workload.concurrency:
                     due = now + (timeout if self._pending or not self._ending else 0)
                 elif now >= due:
@@ -215,6 +216,15 @@ class Runner:
             if self._failures_in_a_row >= _IN_A_ROW or self.last_success == -math.inf:
                 self._interval = slow if hung and pace.fast_interval < pace.interval else pace.fast_interval
         self._record(Operation(n, round(start, 4), round(end, 4), outcome, value, error))
+
+
+def staggered(workloads: Mapping[str, Workload]) -> dict[str, float]:
+    """The delay of each workload's first request. The costly ones are spread over a second.
+
+    Their intervals are multiples of each other. If they began together, they would keep waiting for each other.
+    """
+    costly = [name for name, workload in workloads.items() if workload.costly]
+    return {name: costly.index(name) / len(costly) if name in costly else 0.0 for name in workloads}
 
 
 def stopwatch() -> Callable[[], float]:

@@ -35,7 +35,7 @@ from halab.fault.nodes.boots import Boots
 from halab.fault.nodes.shares import BootShares
 from halab.fault.nodes.starting import starting
 from halab.fault.result import folder
-from halab.fault.runner import Runner, Workload, reason, stopwatch
+from halab.fault.runner import Runner, Workload, reason, staggered, stopwatch
 from halab.fault.verdict import Checker, Report, judge
 from halab.host.waiting import Wait
 from halab.stack.connection import undo
@@ -115,10 +115,11 @@ class Scenario:
                 self.clock, self._origin = stopwatch(), time.time()
                 self._writer.origin(self._origin)
                 cleanup.callback(self._stop, abandon=True)
+                delays = staggered(self._workloads)
                 for name, workload in self._workloads.items():
                     record, pace = partial(self._record, name), workload.pace(self.cloud)
                     self._runners[name] = Runner(workload, pace, self.clock, record, self._pressure.stretch)
-                    self._runners[name].start()
+                    self._runners[name].start(delays[name])
             self._running = True
             self._baseline()
             self._cleanup = cleanup.pop_all()

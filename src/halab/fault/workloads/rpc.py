@@ -11,17 +11,20 @@ from pathlib import Path
 
 from halab.api.cloud import Cloud
 from halab.api.node import Node
+from halab.backend.deployed import Deployed
 from halab.components.model.topology import Topology
 from halab.components.own.node.merge import merge
 from halab.components.services import messaging, openstack
 from halab.components.variant import Service
 from halab.components.variant.own import OPENSTACK
+from halab.components.variant.releases import DEBIAN, RELEASES
 from halab.debug import ignoring
 from halab.errors import HalabError
 from halab.fault.explain.patterns import RPC_CLIENT
 from halab.fault.runner import FailedError, Workload
 from halab.fault.targets import running
 from halab.fault.workloads.messages import brokers, channel
+from halab.stack import upgrades
 from halab.verify.checks.messaging import SECRET, USER
 from halab.verify.context import script
 
@@ -50,14 +53,20 @@ def config(topology: Topology, transport_url: str) -> str:
     return merge("oslo", generated, settings)
 
 
+def usual_seconds(topology: Topology, state: Deployed) -> float:
+    """What a call takes on a healthy cloud. During an upgrade, the probe may run either release."""
+    history = topology.stack.history
+    builds = history[-2:] if upgrades.pending(topology, state) else history[-1:]
+    return max(RELEASES[build.release].reply_poll for build in builds)
+
+
 class RpcCalls(Workload):
     """A client and a server with nova's options and settings, on a node that has keystone and is not in `avoid`.
 
     Both connect to RabbitMQ on `broker` first, so losing that node shows how long a service takes to find another.
     """
 
-    #: oslo.messaging sleeps for half a second in every call.
-    timeout, usual, costly = 2.0, 0.5, True
+    timeout, usual, costly = 2.0, DEBIAN.reply_poll, True
     needs = (Service.RABBITMQ, RPC_CLIENT)
 
     def __init__(self, broker: Node | None = None, *, avoid: Iterable[Node] = ()) -> None:
@@ -65,6 +74,7 @@ class RpcCalls(Workload):
         self._starting, self._started = threading.Lock(), float("-inf")
 
     def setup(self, cloud: Cloud) -> None:
+        self.usual = usual_seconds(cloud.topology, cloud.workspace.resources())
         self._cloud, self._timeout = cloud, self.pace(cloud).timeout
         self._node = min(running(cloud, Service.KEYSTONE), key=lambda node: node in self._avoid)
         login = f"{USER}:{cloud.connection.keys.secrets.value(SECRET)}"
