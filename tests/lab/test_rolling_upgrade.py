@@ -11,11 +11,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from halab import children
+from halab import Cloud, children
 from halab.components.upgrade.steps import by_phase
 from halab.host.waiting import wait_for
 from halab.project import ROOT
 from halab.stack.workspace import Workspace
+from halab.upgrade.checks import OlderToken
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
 from tests.lab.support.own_changes import UP, change
@@ -109,36 +110,46 @@ def test_an_up_that_is_killed_at_each_boundary_of_phases_continues(lab: Cli) -> 
     assert_only(lab, "2026.1")
 
 
-def test_a_migration_that_fails_is_named_while_the_old_code_serves(lab: Cli) -> None:
+def test_a_migration_that_fails_is_named_while_the_old_code_serves_and_the_upgrade_can_be_dropped(lab: Cli) -> None:
     with_migration(lab, "ALTER TABLE no_such_table ADD mine INT")
     change(lab, "release: 2026.1")
     assert "in the migration a1b2c3d4e5f6_mine.py: " in lab.run(*UP, code=1)
     status = lab.json("status")
     assert [list(line["releases"]) for line in status["services"] if line["service"] == "keystone"] == [["2025.1"]]
+    change(lab, "{release: null, code: null}")
+    lab.run(*UP)
+    assert len(lab.workspace.topology.stack.history) == 1
 
 
 def test_a_migration_that_drops_a_column_in_use_fails_the_phase_expand(lab: Cli) -> None:
     with_migration(lab, "ALTER TABLE project DROP COLUMN description")
-    result = rehearsal(lab, "2026.1", "--no-snapshot", "--until", "keystone.mixed", "--limit", "60", code=1)
+    result = rehearsal(lab, "2026.1", "--no-snapshot", "--until", "expand", "--limit", "60", code=1)
     assert (result["verdict"], result["failed_phase"]) == ("fail", "expand")
     assert "in the phase expand: " in result["problem"]
     assert "status 500" in result["problem"]
 
 
-def test_plain_pulumi_goes_through_both_releases_under_probes(built: Cli) -> None:
+def test_plain_pulumi_goes_through_both_releases_under_probes(built: Cli, monkeypatch: pytest.MonkeyPatch) -> None:
     built.down()
     with described("collapsed", shipped("collapsed")) as made:
         lab = with_pulumi(made)
+        for name, value in lab.settings.items():
+            monkeypatch.setenv(name, value)
         pulumi(lab, "stack init collapsed")
         pulumi(lab, "up --yes --skip-preview --parallel 64")
         nodes = lab.containers()
         for release in ("2026.1", "2026.2"):
             change(lab, f"release: {release}")
             command = f"cd {made.folder}/p && env -u PYTHONPATH $PULUMI_HOME/bin/pulumi up --yes --non-interactive"
+            with Cloud(lab.workspace) as cloud:
+                older_token = OlderToken.take(cloud)
             result = json.loads(lab.run("fault", "watch", "--json", "--", "sh", "-c", command))
-            print("[lab]", release, {name: probe["lost"] for name, probe in result["probes"].items()})
+            for name, probe in result["probes"].items():
+                print(f"[lab] {release}: {name} lost {probe['lost']} s; {probe['failures']} requests failed")
+            with Cloud(lab.workspace) as cloud:
+                assert [verdict.ok for verdict in older_token.verdicts(cloud)] == [True]
             assert (result["ok"], result["lost"], result["fenced"], lab.containers()) == (True, 0, {}, nodes)
             assert_only(lab, release)
         change(lab, "release: 2026.1")
-        assert "OpenStack has no downgrade" in pulumi(lab, "preview", code=255)
+        assert "OpenStack has no downgrade" in pulumi(lab, "preview", code=1)
         lab.down()
