@@ -151,7 +151,7 @@ PARTS = (
     Part(
         "upgrades",
         "upgrades of OpenStack: measured, killed, under a fault, failing",
-        (Selection("rolling_upgrade", minutes=70),),
+        (Selection("rolling_upgrade", minutes=62),),
         builds=(_PULUMI_CLI,),
         quiet=True,
     ),
