@@ -132,3 +132,10 @@ def test_the_release_is_written_into_the_file_and_its_comments_stay(tmp_path: Pa
     before = project.file.read_text()
     target.write_release(deployed, "2026.1")
     assert project.file.read_text() == before.replace("2025.1", "'2026.1'")
+
+
+def test_a_server_is_asked_for_while_each_drained_compute_restarts() -> None:
+    steps = by_phase(plan(upgraded("instances")))["nova"]
+    assert points.with_mixed_computes(steps) == {"upgrade-nova.compute@compute-1", "upgrade-nova.compute@compute-2"}
+    only_compute = [step for step in steps if "compute-2" not in step.name]
+    assert points.with_mixed_computes(only_compute) == set()

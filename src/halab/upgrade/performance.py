@@ -38,13 +38,22 @@ class Trouble:
 
 
 class Performance(Scenario):
-    """A scenario whose steps are those of an `up`. `say` gets a line for each phase and each event."""
+    """A scenario whose steps are those of an `up`. `say` gets a line for each phase and each event.
+
+    It asks for a server when a phase begins, and when one of the steps `with_server` does.
+    """
 
     def __init__(
-        self, cloud: Cloud, workloads: Mapping[str, Workload], trouble: Trouble | None, say: Callable[[str], None]
+        self,
+        cloud: Cloud,
+        workloads: Mapping[str, Workload],
+        trouble: Trouble | None,
+        with_server: frozenset[str],
+        say: Callable[[str], None],
     ) -> None:
         super().__init__(cloud, workloads, progress=self._tell)
         self._trouble = trouble
+        self._with_server = with_server
         self._say = say
         self._creates_servers = Servers.kind in workloads
         self._beginnings: dict[str, float] = {}
@@ -105,6 +114,8 @@ class Performance(Scenario):
             return
         if phase not in self._beginnings:
             self._begin(phase)
+        if step in self._with_server:
+            self._request_server()
         if self._trouble and step == self._trouble.before:
             self._fault_is_due.set()
             self._fault_is_in_place.wait(_INJECTION)
@@ -112,6 +123,9 @@ class Performance(Scenario):
     def _begin(self, phase: str) -> None:
         self._beginnings[phase] = self.clock()
         self._tell_at(self.clock(), phase)
+        self._request_server()
+
+    def _request_server(self) -> None:
         if self._creates_servers:
             self.request_now(Servers.kind)
 

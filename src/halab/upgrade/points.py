@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 
 from halab.components.recipes.steps import Step
 from halab.components.variant.problems import did_you_mean, shown
@@ -39,6 +40,15 @@ def _half_way(steps: Sequence[Step]) -> int:
         return drains[:2][-1]
     first_api = next(index for index, step in enumerate(steps) if ".api@" in step.name)
     return first_api + 1 if first_api + 1 < len(steps) else 0
+
+
+def with_mixed_computes(steps: Sequence[Step]) -> frozenset[str]:
+    """The steps of nova's phase that restart a drained compute while another one takes the new servers.
+
+    At the first of them, every controller runs the new code and every compute the old.
+    """
+    restarts = [following.name for step, following in pairwise(steps) if step.action == "drain_compute"]
+    return frozenset(restarts if len(restarts) > 1 else ())
 
 
 def find(option: str, name: str, known: Mapping[str, Point]) -> Point:

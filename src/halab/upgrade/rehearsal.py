@@ -141,7 +141,8 @@ def _measure(cloud: Cloud, plan: _Plan, load: Mapping[str, Workload], timeout: f
     older_token = checks.OlderToken.take(cloud)
     log = cloud.workspace.new_log("upgrade")
     cloud.reporter.say(f"upgrading {cloud.name} from {previous.name} to {build.name} under {len(load)} workloads")
-    with Performance(cloud, load, plan.trouble, cloud.reporter.say) as performance:
+    with_server = points.with_mixed_computes(by_phase(plan.wanted.plan).get(Service.NOVA, ()))
+    with Performance(cloud, load, plan.trouble, with_server, cloud.reporter.say) as performance:
         target.write_release(cloud.workspace, build.release)
         performance.perform(plan.arguments, log, timeout)
     cloud.follow_file()
