@@ -125,8 +125,7 @@ def test_a_migration_that_drops_a_column_in_use_fails_the_phase_expand(lab: Cli)
     with_migration(lab, "ALTER TABLE project DROP COLUMN description")
     result = rehearsal(lab, "2026.1", "--no-snapshot", "--until", "expand", "--limit", "60", code=1)
     assert (result["verdict"], result["failed_phase"]) == ("fail", "expand")
-    assert "in the phase expand: " in result["problem"]
-    assert "status 500" in result["problem"]
+    assert re.search(r"in the phase expand: token failed for [0-9.]+ s \(status 50[02]\)", result["problem"])
 
 
 def test_plain_pulumi_goes_through_both_releases_under_probes(built: Cli, monkeypatch: pytest.MonkeyPatch) -> None:
