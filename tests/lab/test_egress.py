@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Iterator
-from dataclasses import replace
 
 import pytest
 
@@ -12,11 +11,12 @@ from halab.backend.hypervisor.egress import Egress
 from halab.backend.hypervisor.links import links
 from halab.backend.hypervisor.paths import state_folder
 from halab.host.waiting import wait_for
-from tests.engine.cli import build, home
+from tests.engine.cli import build
 from tests.engine.outside import ADDRESS, isolated_host
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described
 from tests.lab.isolated import UP, Isolated, isolated
+from tests.lab.support.plain_pulumi import with_pulumi
 from tests.lab.system_libvirtd import system_libvirtd
 
 pytestmark = [pytest.mark.long, *build.needed(), pytest.mark.timeout(LIMIT)]
@@ -39,14 +39,7 @@ config:
 @pytest.fixture(scope="module")
 def stack() -> Iterator[Isolated]:
     with isolated("egress", STACK) as made:
-        (made.folder / "s/pulumi").mkdir()
-        settings = {
-            "PULUMI_HOME": str(home.make(made.folder / "pulumi")),
-            "PULUMI_BACKEND_URL": f"file://{made.folder}/s/pulumi",
-            "PULUMI_CONFIG_PASSPHRASE": "correct horse",
-            "PULUMI_SKIP_UPDATE_CHECK": "true",
-        }
-        yield replace(made, settings=settings)
+        yield with_pulumi(made)
 
 
 def pulumi(stack: Isolated, line: str) -> None:
