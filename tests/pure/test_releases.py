@@ -18,7 +18,7 @@ from halab.components.variant.releases import CORE, RELEASES, Build, shipped
 from halab.errors import RefusedError
 from halab.fault.workloads.rpc import usual_seconds
 from halab.image import locks, renewal, spec
-from halab.stack import upgrades
+from halab.stack import hypervisors, image, upgrades
 from tests.pure.support.releases import Project, stack_with, text_with, upgraded
 
 NEWER = ["2026.1", "2026.2"]
@@ -335,3 +335,23 @@ def test_own_changes_are_prepared_after_the_new_build_has_arrived_and_before_it_
     for node in ("controller-1", "controller-2", "controller-3"):
         assert f"release.upload@{node}" in steps[f"own.prepare@{node}"].after
         assert f"own.prepare@{node}" in steps[f"release.install@{node}"].after
+
+
+def test_image_build_includes_the_release_that_an_upgrade_copies_to_the_nodes(
+    project: Project, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    built: list[spec.Layer] = []
+
+    def build(layers: list[spec.Layer], *_: object, **__: object) -> list[Path]:
+        built.extend(layers)
+        return [project.folder] * len(layers)
+
+    monkeypatch.setattr(image, "_build", build)
+    monkeypatch.setattr(hypervisors, "has_system_libvirtd", lambda: True)
+    project.up("")
+    upgrading = project.edit("release: 2026.1")
+    release = spec.release(shipped("2026.1"))
+    image.build(upgrading, ("controller",), rebuild=False)
+    assert release not in built
+    image.build(upgrading, (), rebuild=False)
+    assert release in built

@@ -27,7 +27,7 @@ from halab.embedded.engine.storage.checkpoint import Loaded
 from halab.embedded.engine.values import Ref
 from halab.errors import HalabError, RefusedError
 from halab.provider import Secret
-from halab.snapshot import host, manifest, save, state, store
+from halab.snapshot import display, host, manifest, save, state, store
 from halab.snapshot.fork import document
 from halab.snapshot.key import key
 from halab.snapshot.manifest import DamagedError, Guest, Host, Manifest
@@ -269,6 +269,18 @@ def test_a_manifest_that_is_none_is_refused(saved: Path, text: str) -> None:
     (saved / manifest.NAME).write_text(text)
     with pytest.raises(DamagedError, match="snapshot rm before"):
         store.read(Snapshot(saved, "collapsed", False))
+
+
+def test_the_list_shows_a_damaged_snapshot_with_its_damage(
+    saved: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (saved / manifest.NAME).write_text("{")
+    display.listing(tmp_path, as_json=False)
+    heading, *lines, _ = capsys.readouterr().out.splitlines()
+    assert lines[0].split()[:2] == ["before", "collapsed"]
+    damage = "".join(line[heading.index("saved") :] for line in lines).replace(" ", "")
+    assert str(saved) in damage
+    assert "./halabsnapshotrmbefore" in damage
 
 
 def test_a_changed_manifest_does_not_pass_for_one(saved: Path) -> None:

@@ -45,7 +45,7 @@ def listing(state: Path, *, as_json: bool) -> None:
         return
     table = Table(box=None, pad_edge=False)
     for column in ("name", "cloud", "of stack", "release", "saved", "last used", "nodes"):
-        table.add_column(column)
+        table.add_column(column, overflow="fold")
     for column in ("size", "exclusive"):
         table.add_column(column, justify="right")
     for row in rows:
