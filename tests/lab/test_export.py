@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import json
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator
-from functools import partial
 from pathlib import Path
 
 import pytest
@@ -15,26 +13,17 @@ import yaml
 
 from halab import Cloud
 from halab.snapshot.passphrase import VARIABLE
-from tests.engine import installation
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import down, own_cloud, sh
+from tests.lab.support.colleague import PASSPHRASE, new_installation
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
 
 
 @pytest.fixture
-def folder() -> Iterator[Path]:
-    with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as name:
-        yield Path(name)
-
-
-@pytest.fixture
-def colleague(folder: Path) -> Iterator[Callable[..., str]]:
-    """Runs an installed halab that has no state and no images."""
-    settings = {"HALAB_STATE": f"{folder}/s", "HALAB_CACHE": f"{folder}/c", VARIABLE: "ours"}
-    halab = partial(installation.run, installation.install(folder) / "bin/halab", cwd=folder, **settings)
-    yield halab
-    halab("down")
+def elsewhere() -> Iterator[tuple[Callable[..., str], Path]]:
+    with new_installation() as installed:
+        yield installed
 
 
 def test_a_stopped_cloud_uses_no_memory_and_the_next_up_has_its_data_and_the_edited_file(cloud: Cloud) -> None:
@@ -58,10 +47,11 @@ def test_a_stopped_cloud_uses_no_memory_and_the_next_up_has_its_data_and_the_edi
 
 
 def test_a_new_installation_gets_a_token_from_the_imported_cloud_and_has_nothing_to_change(
-    cloud: Cloud, colleague: Callable[..., str], folder: Path, monkeypatch: pytest.MonkeyPatch
+    cloud: Cloud, elsewhere: tuple[Callable[..., str], Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    colleague, folder = elsewhere
     stack, file = cli(cloud), folder / "cloud.halab"
-    monkeypatch.setenv(VARIABLE, "ours")
+    monkeypatch.setenv(VARIABLE, PASSPHRASE)
     sh(cloud, "controller-2", "echo mine >/root/note; rm /etc/issue")
     stack.run("snapshot", "save", "before")
     print(stack.run("snapshot", "export", "before", str(file)))

@@ -7,9 +7,11 @@ from collections.abc import Iterator
 
 import pytest
 
+from halab.snapshot.passphrase import VARIABLE
 from tests.lab import tempest
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
+from tests.lab.support.colleague import PASSPHRASE, new_installation
 from tests.lab.support.own_changes import UP, change
 from tests.lab.support.releases import assert_only, keystone_source
 
@@ -36,6 +38,12 @@ class TestCollapsed:
     def test_tempests_smoke_tests_pass(self, lab: Cli) -> None:
         assert "success" in tempest.passes(lab, "smoke").values()
 
+    def test_a_fault_and_a_snapshot_name_the_release(self, lab: Cli) -> None:
+        build = lab.workspace.topology.stack.build.name
+        assert lab.json("fault", "run", "api-kill", "--no-restore")["versions"]["release"] == build
+        lab.run("snapshot", "save", "mine")
+        assert [row["release"] for row in lab.json("snapshot", "list")] == [build]
+
     def test_a_source_tree_with_a_changed_answer_and_a_setting_are_in_force(self, lab: Cli) -> None:
         file = keystone_source(lab.folder / "p", lab.workspace.topology.stack.release) / "keystone/api/discovery.py"
         file.write_text(file.read_text().replace("'status': 'stable'", "'status': 'stable', 'mine': 'changed'"))
@@ -45,11 +53,29 @@ class TestCollapsed:
             assert json.loads(lab.ssh(node, "curl -s $(hostname -i):5000/v3"))["version"]["mine"] == "changed"
             assert lab.ssh(node, "journalctl -I -u keystone | grep -m1 -ow DEBUG") == "DEBUG"
 
-    def test_a_fault_and_a_snapshot_name_the_release(self, lab: Cli) -> None:
-        build = lab.workspace.topology.stack.build.name
-        assert lab.json("fault", "run", "api-kill", "--no-restore")["versions"]["release"] == build
-        lab.run("snapshot", "save", "mine")
-        assert [row["release"] for row in lab.json("snapshot", "list")] == [build]
+    def test_a_lock_of_the_users_own_reaches_every_core_process(self, lab: Cli) -> None:
+        shipped_build = lab.workspace.topology.stack.build
+        lock = lab.folder / "p/my.lock"
+        lab.run("release", "lock", shipped_build.release, "--pin", "iso8601==2.0.0", "--output", str(lock))
+        change(lab, "release_lock: my.lock")
+        lab.run(*UP)
+        build = lab.workspace.topology.stack.build
+        assert build != shipped_build
+        assert_only(lab, build.name)
+        version = f"""{build.folder}/bin/python3 -c 'import importlib.metadata as m; print(m.version("iso8601"))'"""
+        assert [lab.ssh(node, version) for node in CONTROLLERS] == ["2.0.0"] * 3
+
+    def test_an_export_keeps_its_release_in_a_new_installation(self, lab: Cli, monkeypatch: pytest.MonkeyPatch) -> None:
+        monkeypatch.setenv(VARIABLE, PASSPHRASE)
+        release = lab.workspace.topology.stack.release
+        with new_installation() as (colleague, folder):
+            lab.run("snapshot", "export", "mine", f"{folder}/cloud.halab")
+            lab.run("stop")
+            colleague("snapshot", "import", folder / "cloud.halab", "--overcommit")
+            services = json.loads(colleague("status", "--json"))["services"]
+            assert [line["releases"] for line in services if line["service"] == "keystone"] == [{release: CONTROLLERS}]
+            assert json.loads(colleague("up", "--no-fence-proof", "--overcommit", "--json"))["changed"] is False
+            assert not (folder / "c/layers").exists()
 
 
 @pytest.mark.parametrize("release", NEWER)

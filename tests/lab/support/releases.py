@@ -19,7 +19,7 @@ for group in /sys/fs/cgroup/system.slice/{keystone,glance,placement,neutron,cind
     for pid in $(cat "$group/cgroup.procs" 2>/dev/null); do
         case $(readlink "/proc/$pid/exe") in *python* | *uwsgi*) ;; *) continue ;; esac
         foreign=$(grep -oE '/usr/(lib/python3/dist-packages|local/lib/halab/releases)/[^ ]+' "/proc/$pid/maps" |
-            grep -vE "/releases/$1-|/(MySQLdb|ovs)/|/(libvirtmod|rados|rbd)" | head -n 1)
+            grep -vE "/releases/$1[-/]|/(MySQLdb|ovs)/|/(libvirtmod|rados|rbd)" | head -n 1)
         echo "${group##*/} ${foreign:-new}"
     done
 done 2>/dev/null
@@ -27,7 +27,7 @@ done 2>/dev/null
 
 
 def core_processes(lab: Cli, release: str) -> dict[str, set[str]]:
-    """By unit: "new" for a process that has loaded only that release, and otherwise a library of another."""
+    """By unit: "new" for a process that has loaded only that release or build, and otherwise a library of another."""
     seen: dict[str, set[str]] = {}
     for node in lab.workspace.topology.nodes:
         for line in lab.ssh(node.name, f"set -- {release}; {_PROCESSES}").splitlines():
