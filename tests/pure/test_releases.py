@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from halab import status
 from halab.admission import releases as admission
 from halab.backend.images import Disks, RootTrees
 from halab.components.model.topology import derive
@@ -19,6 +20,8 @@ from halab.errors import RefusedError
 from halab.fault.workloads.rpc import usual_seconds
 from halab.image import locks, renewal, spec
 from halab.stack import hypervisors, image, upgrades
+from halab.status import upgrading, waiting
+from tests.pure.status_answers import OFF, edit, healthy
 from tests.pure.support.releases import Project, stack_with, text_with, upgraded
 
 NEWER = ["2026.1", "2026.2"]
@@ -349,9 +352,24 @@ def test_image_build_includes_the_release_that_an_upgrade_copies_to_the_nodes(
     monkeypatch.setattr(image, "_build", build)
     monkeypatch.setattr(hypervisors, "has_system_libvirtd", lambda: True)
     project.up("")
-    upgrading = project.edit("release: 2026.1")
+    wanted = project.edit("release: 2026.1")
     release = spec.release(shipped("2026.1"))
-    image.build(upgrading, ("controller",), rebuild=False)
+    image.build(wanted, ("controller",), rebuild=False)
     assert release not in built
-    image.build(upgrading, (), rebuild=False)
+    image.build(wanted, (), rebuild=False)
     assert release in built
+
+
+def test_a_busy_cloud_is_upgraded_but_not_one_that_has_also_lost_a_node(
+    project: Project, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    deployed = project.up("")
+    wanted = project.edit("release: 2026.1")
+    answers = healthy(deployed.topology)
+    edit(answers, "haproxy", "keystone,BACKEND,0", "keystone,BACKEND,4", "controller-2")
+    monkeypatch.setattr(waiting, "health", lambda *_, **__: status.report(deployed.topology, answers, {}))
+    assert waiting.health().troubles == ("keystone: 4 requests wait in HAProxy's queue",)
+    upgrading.require_healthy(wanted, deployed, deployed.resources())
+    answers["compute-1"] = OFF
+    with pytest.raises(RefusedError, match="only a healthy cloud is upgraded, but compute-1"):
+        upgrading.require_healthy(wanted, deployed, deployed.resources())
