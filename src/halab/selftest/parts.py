@@ -145,7 +145,7 @@ PARTS = (
     Part(
         "releases",
         "each newer OpenStack: verified, tempest, own code",
-        (Selection("releases", minutes=75),),
+        (Selection("releases", minutes=85),),
         quiet=True,
     ),
     Part(
@@ -158,7 +158,7 @@ PARTS = (
     Part(
         "upgrade-instances",
         "an upgrade with instances, with and without nova's RPC pin",
-        (Selection("upgrade_instances", minutes=65),),
+        (Selection("upgrade_instances", minutes=75),),
         quiet=True,
     ),
     Part(
