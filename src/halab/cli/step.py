@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import sys
 from typing import Annotated
 
@@ -10,9 +9,6 @@ import typer
 
 from halab import project
 from halab.cli import options
-
-#: An upgrade starts dozens of these under any engine, and on a small host each start takes a core from its clients.
-_NICENESS = 10
 
 
 def register(app: typer.Typer) -> None:
@@ -26,7 +22,6 @@ def step(
     build: str = "",
 ) -> int:
     """Run a command with the script on stdin on the step's node, or copy a build there."""
-    os.nice(_NICENESS)
     from halab.access import patient
     from halab.stack.workspace import Workspace
 
