@@ -40,8 +40,6 @@ from halab.fault.verdict import Checker, Report, judge
 from halab.host.waiting import Wait
 from halab.stack.connection import undo
 from halab.status.advice import next_command
-from halab.status.model import Reason
-from halab.status.model import Report as StatusReport
 
 #: Seconds without a failed request before the first fault, and between two health checks. Emulation needs more.
 _BASELINE, _CHECKS, _EMULATED_BASELINE, _EMULATED_CHECKS = 5.0, 1.5, 20.0, 10.0
@@ -368,18 +366,13 @@ def prepare(cloud: Cloud) -> None:
         cloud.wait_healthy()
     wait = Wait("the cloud to work off its backlog", _BACKLOG, interval=_CHECKS)
     report = cloud.status()
-    while not report.healthy and _only_busy(report) and wait.again(report.troubles):
+    while not report.healthy and report.only_busy and wait.again(report.troubles):
         report = cloud.status()
     if not report.healthy:
         raise HalabError(
             f"{cloud.name} is not healthy: {_line(report.troubles)}; no fault was injected; "
             f"run {next_command(cloud.topology, report)}"
         )
-
-
-def _only_busy(report: StatusReport) -> bool:
-    """A queue empties by itself, such as that of the services which log in again after the previous fault."""
-    return {trouble.reason for trouble in report.causes} == {Reason.QUEUE}
 
 
 def _slowest_detector(topology: Topology) -> float:

@@ -251,6 +251,11 @@ class Report:
         return self.health is Health.HEALTHY
 
     @property
+    def only_busy(self) -> bool:
+        """Whether the only trouble is requests that wait in HAProxy. Such a queue empties by itself."""
+        return {cause.reason for cause in self.causes} == {Reason.QUEUE}
+
+    @property
     def serves(self) -> bool:
         """Whether clients can use every service, if with less redundancy."""
         return self.health.serves

@@ -6,7 +6,7 @@ from halab.backend.deployed import Deployed
 from halab.errors import RefusedError
 from halab.stack import upgrades
 from halab.stack.workspace import Workspace
-from halab.status import Reason, Report, waiting
+from halab.status import waiting
 from halab.status.advice import next_command
 
 
@@ -19,15 +19,10 @@ def require_healthy(wanted: Workspace, deployed: Workspace, state: Deployed, *, 
     if not upgrades.can_be_dropped(topology, state):
         return
     report = waiting.health(deployed, wait=wait)
-    if not (report.healthy or _is_only_busy(report)):
+    if not (report.healthy or report.only_busy):
         previous, build = topology.stack.history[-2:]
         raise RefusedError(
             f"{wanted.stack}: release: {build.release}: only a healthy cloud is upgraded, but "
             f"{'; '.join(report.troubles[:3])}; nothing was changed; with release {previous.release}, run "
             f"{next_command(deployed.topology, report)}"
         )
-
-
-def _is_only_busy(report: Report) -> bool:
-    """Under load, requests wait for a worker now and then, while every member answers the health check's own."""
-    return {cause.reason for cause in report.causes} == {Reason.QUEUE}
