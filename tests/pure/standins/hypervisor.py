@@ -106,7 +106,7 @@ class StandIn(Cloud):
     def status(self, *, gently: bool = False) -> Any:
         troubles = self.troubles()
         nodes = [SimpleNamespace(name=name, problem="") for name in self.hypervisor.nodes]
-        return SimpleNamespace(healthy=not troubles, troubles=troubles, nodes=nodes, causes=(), reason=None)
+        return SimpleNamespace(healthy=not troubles, troubles=troubles, nodes=nodes, only_busy=False, reason=None)
 
     def wait_healthy(self, timeout: float = 0) -> None: ...
 
