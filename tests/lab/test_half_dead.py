@@ -9,8 +9,8 @@ from dataclasses import replace
 import pytest
 
 from halab import Cloud
-from halab.fault import experiment, store
-from halab.fault.catalog import core, find, half_dead
+from halab.fault import experiment, faults, store
+from halab.fault.catalog import core, find
 from halab.fault.catalog.entry import Entry
 from halab.fault.result import Result
 from halab.fault.targets import Targets
@@ -81,7 +81,7 @@ class TestWithPacemaker:
         self, cloud: Cloud, pair: tuple[int, int]
     ) -> None:
         senior, junior = (cloud.node(f"controller-{number}") for number in pair)
-        entry = replace(find("database-peer-cut"), plan=lambda targets, chance: half_dead.LinkCut(senior, junior))
+        entry = replace(find("database-peer-cut"), plan=lambda targets, chance: faults.LinkCut(senior, junior))
         for _ in range(4):
             result = measure(cloud, entry, limit=2 * node_lost(cloud))
             history = store.load(result.history)

@@ -11,7 +11,7 @@ import pytest
 
 from halab import Cloud
 from halab.components.services import messaging, openstack, rabbitmq
-from halab.fault.experiment import MESSAGES
+from halab.fault.standard import MESSAGES
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh
 

@@ -13,7 +13,20 @@ from halab import Cloud
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology
 from halab.errors import HalabError, NewerError, RefusedError
-from halab.fault import Event, History, Operation, Outcome, Report, Track, Verdict, checkers, experiment, result, store
+from halab.fault import (
+    Event,
+    History,
+    Operation,
+    Outcome,
+    Report,
+    Track,
+    Verdict,
+    checkers,
+    experiment,
+    result,
+    standard,
+    store,
+)
 from halab.fault.catalog import find
 from halab.fault.history import Kind, Logs, NodeEvent, Timer
 from halab.fault.verdict import Checker, judge
@@ -249,8 +262,8 @@ def test_a_mistyped_workload_is_refused_with_the_names_that_there_are() -> None:
 
 
 def named_run(planted: History) -> dict[str, Any]:
-    standard = experiment.standard_checkers(find("reboot"), planted.tracks, ["b"])
-    return experiment.findings(planted, judge(planted, standard))
+    checks = standard.checks(planted.tracks, ["b"], may_fence=find("reboot").may_fence)
+    return experiment.findings(planted, judge(planted, checks))
 
 
 @pytest.mark.parametrize(
@@ -258,12 +271,12 @@ def named_run(planted: History) -> dict[str, Any]:
 )
 def test_a_named_fault_fails_if_a_healthy_node_is_fenced(fault: str, victim: str, ok: bool) -> None:
     planted = history(events(Kind.INJECT, (Kind.RESTART, "a"), Kind.RECOVERED), Logs())
-    assert judge(planted, experiment.standard_checkers(find(fault), planted.tracks, [victim])).ok is ok
+    assert judge(planted, standard.checks(planted.tracks, [victim], may_fence=find(fault).may_fence)).ok is ok
 
 
 def test_a_watched_command_may_restart_any_node_and_kill_any_daemon() -> None:
     planted = history(events(Kind.INJECT, (Kind.RESTART, "a"), Kind.RECOVERED))
-    assert judge(planted, experiment.standard_checkers(watched(["replace"]), planted.tracks)).ok
+    assert judge(planted, standard.checks(planted.tracks, may_fence=watched(["replace"]).may_fence)).ok
 
 
 def test_a_named_fault_passes_a_sound_history() -> None:
@@ -294,7 +307,7 @@ def test_the_verification_after_a_named_fault_is_a_verdict(
 
     monkeypatch.setattr(Cloud, "verify", verify)
     cloud = Cloud(Workspace(state, collapsed, state))
-    assert [one.state for one in experiment.verified(cloud)] == [verdict]
+    assert [one.state for one in standard.verified(cloud)] == [verdict]
 
 
 def test_a_named_fault_counts_rows_that_any_member_lacks_and_none_for_an_unreadable_database() -> None:
@@ -391,5 +404,5 @@ def test_a_named_fault_ends_with_the_health_check_that_goes_a_user_s_way(trouble
             raise HalabError(trouble)
 
     cloud = SimpleNamespace(connection=SimpleNamespace(kind=NodeKind.CONTAINERS), wait_healthy=wait_healthy)
-    served = experiment.serves_users(cloud)
+    served = standard.serves_users(cloud)
     assert (served.ok, served.evidence) == (not trouble, trouble)

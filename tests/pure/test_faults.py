@@ -52,7 +52,7 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(scenarios, "next_command", lambda *_: "./halab recover")
     for name, seconds in (("_TICK", 0.005), ("_BASELINE", 0.1), ("_CHECKS", 0.1), ("_BOOT", 0.1), ("_SEEN", 0)):
         monkeypatch.setattr(scenarios, name, seconds)
-    monkeypatch.setattr(scenarios, "_slowest_detector", lambda topology: topology.timing.detection(3))
+    monkeypatch.setattr(scenarios, "slowest_detector", lambda topology: topology.timing.detection(3))
     monkeypatch.setattr(experiment, "_LEAST", 0.1)
 
 

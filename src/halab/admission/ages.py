@@ -1,4 +1,4 @@
-"""The age of a stack: parsed, computed and displayed. Pure."""
+"""Ages and other spans of time: parsed, computed and displayed. Pure."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import re
 from datetime import UTC, datetime
 
 from halab import debug
+from halab.components.variant.problems import shown
 from halab.errors import RefusedError
 
 _AGE = re.compile(r"([0-9]+)([mhdw])")
@@ -18,6 +19,14 @@ def older_than(text: str) -> int:
     if found is None:
         raise RefusedError(f"--older-than: {text!r}: an age like 90m, 12h, 7d or 2w is needed")
     return int(found[1]) * _SECONDS[found[2]]
+
+
+def duration(option: str, text: str) -> int:
+    """Seconds of an option like 20m or 2h. Raises RefusedError for anything else, and for no time at all."""
+    match = _AGE.fullmatch(text.strip()) if len(text) < 10 else None
+    if match is None or not int(match[1]):
+        raise RefusedError(f"{option}: {shown(text)}: a time like 20m, 2h or 1d is needed")
+    return int(match[1]) * _SECONDS[match[2]]
 
 
 def told(seconds: float | None) -> str:

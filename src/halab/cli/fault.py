@@ -69,6 +69,38 @@ def run(
     return run(found, names, chosen, as_json=as_json, strict=strict)
 
 
+@app.command(
+    "explore",
+    epilog="Exit code 1 if there is a finding. The same command goes on where it has ended; another --seed begins "
+    "another search. Example: ./halab fault explore --stack mine --for 1h · docs: docs/guides/explore.md",
+)
+def explore(
+    stack: options.Stack = options.DEFAULT_STACK,
+    span: Annotated[str, typer.Option("--for", metavar="TIME", help="Begin no trial after this time.")] = "1h",
+    seed: Annotated[int, typer.Option(metavar="N", help="Fixes the order of the schedules.")] = 0,
+    outage: Annotated[
+        int, typer.Option(min=1, metavar="SECONDS", help="The service that one fault may cost a probe.")
+    ] = 15,
+    first: Annotated[bool, typer.Option("--first", help="End with the first finding.")] = False,
+    output: Annotated[
+        Path | None,
+        typer.Option("--output", "-o", metavar="FOLDER", help="For the results; default: halab-findings/STACK."),
+    ] = None,
+    as_json: options.Json = False,
+) -> int:
+    """Search for the faults that break this stack, and for the setting that lets them.
+
+    It tries schedules of up to three faults, those that concern your settings first. A failure is replayed, reduced,
+    and tried without your settings, and ends as a pytest file. The cloud is restored many times: its data is lost."""
+    from halab.admission.ages import duration
+
+    seconds, found = duration("--for", span), options.workspace(stack)
+    folder = options.folder("--output", output or Path("halab-findings", stack))
+    from halab.fault.explore.command import Options, explore
+
+    return explore(found, Options(seconds, seed, outage, folder, first), as_json=as_json)
+
+
 @app.command("report", epilog="Example: ./halab fault report --output node-lost.html")
 def report(
     file: Annotated[

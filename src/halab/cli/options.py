@@ -51,6 +51,17 @@ def output(help: str) -> Any:
     return typer.Option(metavar="FILE", help=help, callback=_writable)
 
 
+def folder(option: str, path: Path) -> Path:
+    """A folder that may not exist yet. Raises RefusedError unless files can be written there."""
+    from halab.components.variant.problems import shown
+    from halab.errors import RefusedError
+
+    nearest = next(place for place in (path, *path.absolute().parents) if os.path.lexists(place))
+    if not nearest.is_dir() or not os.access(nearest, os.W_OK, effective_ids=True):
+        raise RefusedError(f"{option}: {shown(str(path), 200)}: a folder in which this user may write is needed")
+    return path
+
+
 def workspace(stack: str, *, deployed: bool = False) -> Workspace:
     """The stack as its file describes it. Raises StackError or RefusedError for a stack that cannot be used.
 

@@ -27,6 +27,7 @@ __all__ = [
     "HostCut",
     "HostOff",
     "Kill",
+    "LinkCut",
     "LinkDown",
     "MoveVip",
     "Netem",
@@ -145,6 +146,17 @@ class Partition(Fault):
     def inject(self, injection: Injection) -> None:
         other = self._other or tuple(node for node in injection.cloud.nodes if node not in self.nodes)
         bridge.partition(injection, self.nodes, other, one_way=self._one_way)
+
+
+class LinkCut(Fault):
+    """The link between two nodes. Both are its victims, since either may have to go."""
+
+    def __init__(self, first: Node, second: Node) -> None:
+        super().__init__((first, second), f"the link between {first} and {second} cut")
+        self._partition = Partition(first, second)
+
+    def inject(self, injection: Injection) -> None:
+        self._partition.inject(injection)
 
 
 class Netem(Fault):

@@ -14,6 +14,10 @@ class UnavailableError(HalabError):
     """A checker needs something that was not observed. Its verdict is "unknown"."""
 
 
+class NotReachedError(HalabError):
+    """The event at which a fault was to strike did not happen. The scenario has then tested nothing."""
+
+
 class Outcome(StrEnum):
     """A failed request certainly had no effect. An unknown one, such as a timeout, may have had its effect."""
 
@@ -77,7 +81,10 @@ class Track:
 
 
 class Kind(StrEnum):
-    """A node that restarts has a `restart` event, and also a `reboot` event if it did so by itself, unfenced."""
+    """A node that restarts has a `restart` event, and also a `reboot` event if it did so by itself, unfenced.
+
+    `moment`: an awaited event of a node's log. `missed`: it did not come, or the next fault came after its phase.
+    """
 
     BASELINE = auto()
     INJECT = auto()
@@ -91,6 +98,8 @@ class Kind(StrEnum):
     HEALTHY = auto()
     RECOVERED = auto()
     TIMEOUT = auto()
+    MOMENT = auto()
+    MISSED = auto()
 
 
 @dataclass(frozen=True, slots=True)

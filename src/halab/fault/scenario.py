@@ -24,9 +24,10 @@ from halab.components.model.topology import Topology
 from halab.components.variant import effective
 from halab.errors import HalabError, RefusedError
 from halab.fault import store
+from halab.fault.explain import following, moments
 from halab.fault.explain.collecting import Collector
 from halab.fault.explain.phases import Phase, phases
-from halab.fault.history import Event, History, Kind, Operation, Track
+from halab.fault.history import Event, History, Kind, NodeEvent, NotReachedError, Operation, Track
 from halab.fault.injection import Fault, Injection
 from halab.fault.measure import pressure
 from halab.fault.measure.outage import QUIET
@@ -83,6 +84,10 @@ class Scenario:
         self._runners: dict[str, Runner] = {}
         self._events: list[Event] = []
         self._victims: frozenset[str] = frozenset()
+        #: The nodes of all faults so far.
+        self.victims: frozenset[str] = frozenset()
+        self._awaited: tuple[NodeEvent, tuple[str, ...]] | None = None
+        self._strikes: list[moments.Strike] = []
         self._boots: Boots | None = None
         self._pauses, self._steady = [0.0], 0.0
         self._injected, self._running, self._cleanup = 0.0, False, ExitStack()
@@ -131,7 +136,11 @@ class Scenario:
             if isinstance(error, KeyboardInterrupt | SystemExit) or (error and self._cancel.is_set()):
                 return
             self._stop(abandon=error is not None)
-            self._writer.logs(self._collector.collect(self._origin, self.clock()))
+            logs = self._collector.collect(self._origin, self.clock())
+            self._writer.logs(logs)
+            for strike in self._strikes:
+                if why := strike.too_late(logs.events):
+                    self.note(Kind.MISSED, why, strike.event.node, at=strike.landed)
             if error is None:
                 self._read_finally()
 
@@ -145,6 +154,7 @@ class Scenario:
         injection = Injection(self.cloud, self._random, self._journal)
         self.cloud.injections += 1
         self._victims |= {node.name for node in fault.nodes}
+        self.victims |= self._victims
         self._injected = self.note(Kind.INJECT, str(fault)).at
         if fault.may_reboot and fault.nodes:
             self._pause_checks(_BOOT)
@@ -152,6 +162,9 @@ class Scenario:
             runner.hurry()
         try:
             fault.inject(injection)
+            if self._awaited:
+                self._strikes.append(moments.Strike(*self._awaited, landed=self.clock()))
+                self._awaited = None
             for runner in self._runners.values():
                 runner.hurry(injected=True)
             yield injection
@@ -165,13 +178,45 @@ class Scenario:
         deadline = self.clock() + timeout
         debug.log.debug("the scenario waits for up to %g s", timeout, stacklevel=2)
         while not (met := bool(condition())) and self.clock() < deadline:
-            self._note_steady()
-            if self._cancel.wait(_TICK):
-                raise HalabError("the scenario was cancelled")
+            self._tick(_TICK)
         return met
 
     def sleep(self, seconds: float) -> None:
         self.wait(lambda: False, seconds)
+
+    def wait_event(
+        self,
+        kind: str,
+        *,
+        node: Node | None = None,
+        subject: str | None = None,
+        until: str | None = None,
+        timeout: float = 120.0,
+    ) -> NodeEvent:
+        """Wait until a node logs an event of that kind, after the latest injection and the latest awaited event.
+
+        `subject`: the node, unit, resource, proxy or VIP that the event must name. Raises NotReachedError after
+        `timeout` seconds. The scenario is also "not reached" if its next fault lands after the phase that the event
+        begins. `until` names the kind of event that ends this phase on that node, in place of its usual end.
+        """
+        moments.require_kind("kind", kind)
+        moments.require_kind("until", until or kind)
+        if not self._running:
+            raise RefusedError("wait_event: the scenario is not running; call it inside `with Scenario(...)`")
+        earlier = self._awaited[0] if self._awaited else None
+        since, deadline = earlier.at if earlier else self._injected, self.clock() + timeout
+        read = partial(self._collector.read, self._origin, kind, since)
+        with following.followed([node] if node else self.cloud.nodes, read) as events:
+            while self.clock() < deadline:
+                self._tick(0)
+                event = following.next_event(events, _TICK)
+                if event and event.kind == kind and subject in (None, event.subject) and event != earlier:
+                    self._awaited = event, (until,) if until else moments.ENDS.get(kind, ())
+                    self.note(Kind.MOMENT, f"{kind} on {event.node}: {event.text}", event.node, at=event.at)
+                    return event
+        awaited = f"{kind}{f' of {subject}' if subject else ''} on {node or 'any node'}"
+        missed = self.note(Kind.MISSED, f"waited {timeout:.0f} s for {awaited}")
+        raise NotReachedError(f"not reached: {missed.text}; see the events in ./halab fault report {self.path}")
 
     def request_now(self, workload: str) -> None:
         """Have that workload send a request without waiting for its interval."""
@@ -200,7 +245,8 @@ class Scenario:
         else after every failure detector has had its time.
         """
         deadline, postponable, problem = self.clock() + timeout, self.clock() + _START, ""
-        settled = self._injected + _slowest_detector(self.cloud.topology)
+        self._awaited = None
+        settled = self._injected + slowest_detector(self.cloud.topology)
         while self.wait(lambda: not self.failing(), deadline - self.clock()):
             self._note_steady(at_once=True)
             self.wait(lambda: self.clock() >= max(self._pauses), deadline - self.clock())
@@ -249,6 +295,11 @@ class Scenario:
         if self._running:
             raise RefusedError("explain: call it after the scenario's `with` block")
         return phases(self.history, workload)
+
+    def _tick(self, seconds: float) -> None:
+        self._note_steady()
+        if self._cancel.wait(seconds):
+            raise HalabError("the scenario was cancelled")
 
     def _record(self, workload: str, operation: Operation) -> None:
         masked = replace(operation, error=self._mask(operation.error)) if operation.error else operation
@@ -375,7 +426,7 @@ def prepare(cloud: Cloud) -> None:
         )
 
 
-def _slowest_detector(topology: Topology) -> float:
+def slowest_detector(topology: Topology) -> float:
     """Seconds after which corosync and every resource monitor have had the time to notice a fault."""
     timing = effective.timing(topology.stack)
     members = max((len(cluster.members) for cluster in topology.clusters), default=0)

@@ -41,9 +41,26 @@ def ceph_leader(cloud: Cloud) -> Node:
     return Targets(cloud).ceph_leader
 
 
+def redis_master(cloud: Cloud) -> Node:
+    """The node whose Redis takes the writes."""
+    return Targets(cloud).redis_master
+
+
 def bystander(cloud: Cloud, service: str) -> Node:
     """The node of a service that matters least: if possible not the database's writer, and without a VIP."""
     return Targets(cloud).bystander(service)
+
+
+def pair(cloud: Cloud) -> list[Node]:
+    """The database's writer and its bystander."""
+    targets = Targets(cloud)
+    return [targets.writer, targets.bystander(Service.GALERA)]
+
+
+def majority(cloud: Cloud, service: str) -> list[Node]:
+    """More than half of the nodes that run a service: the last ones."""
+    nodes = running(cloud, service)
+    return nodes[(len(nodes) - 1) // 2 :]
 
 
 def running(cloud: Cloud, service: str) -> list[Node]:

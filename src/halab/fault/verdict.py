@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from typing import Literal, TypeAlias
 
-from halab.fault.history import History, UnavailableError
+from halab.fault.history import History, Kind, UnavailableError
 
 State: TypeAlias = Literal["pass", "fail", "unknown"]
+NOT_REACHED = "not reached"
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,8 +54,8 @@ class Report:
 
 
 def judge(history: History, checkers: Iterable[Checker]) -> Report:
-    """Apply each checker to the history."""
-    verdicts = []
+    """Apply each checker to the history. One that has missed its moment cannot pass."""
+    verdicts = [Verdict(None, event.text, NOT_REACHED) for event in history.of(Kind.MISSED)]
     for checker in checkers:
         try:
             verdict = checker(history)

@@ -14,11 +14,10 @@ from halab.components.services import openstack
 from halab.components.upgrade.steps import by_phase
 from halab.components.variant import Service
 from halab.errors import RefusedError
-from halab.fault import checkers, experiment, workloads
+from halab.fault import checkers, experiment, standard, workloads
 from halab.fault.injection import Fault
 from halab.fault.runner import Workload
 from halab.fault.verdict import Checker, Report, judge
-from halab.fault.watch import watched
 from halab.fault.workloads.resources import KINDS, lifecycles
 from halab.host.files import write_json
 from halab.screen.progress import Reporter
@@ -118,7 +117,7 @@ def _snapshot(cloud: Cloud, wanted: Workspace, reporter: Reporter) -> str:
 
 def _workloads(cloud: Cloud, trouble: Trouble | None, canary: workloads.Canary | None) -> dict[str, Workload]:
     """The fault's victims are chosen when it is due, so the messaging probes cannot keep away from them."""
-    load = experiment.standard_workloads(cloud, Fault((), ""), canary)
+    load = standard.clients(cloud, canary=canary)
     keystone = workloads.Keystone.of(cloud)
     for api in _FURTHER_APIS:
         if cloud.topology.running(api.service):
@@ -153,7 +152,7 @@ def _measure(cloud: Cloud, plan: _Plan, load: Mapping[str, Workload], timeout: f
     verdicts = [findings.verdict(phases), *performance.observed]
     if not course.failures:
         verdicts += judge(history, _checkers(load, plan.trouble, performance.fault)).verdicts
-        verdicts += [*older_token.verdicts(cloud), experiment.serves_users(cloud)]
+        verdicts += [*older_token.verdicts(cloud), standard.serves_users(cloud)]
         verdicts += [] if plan.arguments else [checks.only(build.release, releases)]
     report = Report(tuple(verdicts))
     summary = experiment.findings(history, report)
@@ -185,9 +184,8 @@ def _measure(cloud: Cloud, plan: _Plan, load: Mapping[str, Workload], timeout: f
 
 def _checkers(load: Mapping[str, Workload], trouble: Trouble | None, fault: Fault | None) -> list[Checker]:
     if trouble and fault:
-        return experiment.standard_checkers(trouble.entry, load, [node.name for node in fault.nodes])
-    without_fault = replace(watched(["up"]), may_fence=False)
-    chosen = experiment.standard_checkers(without_fault, load)
+        return standard.checks(load, [node.name for node in fault.nodes], may_fence=trouble.entry.may_fence)
+    chosen = standard.checks(load, may_fence=False)
     if kinds := [kind for kind in KINDS if kind in load]:
         chosen.append(checkers.named("no port, volume or server is stuck", checkers.nothing_stuck(*kinds)))
     return chosen

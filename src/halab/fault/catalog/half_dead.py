@@ -13,7 +13,7 @@ from halab.components.services import galera, memcached, openstack, ovn, rabbitm
 from halab.components.variant import Service
 from halab.fault import faults
 from halab.fault.catalog.entry import BRIEF, Entry
-from halab.fault.injection import Fault, Injection
+from halab.fault.injection import Fault
 from halab.fault.targets import Targets
 
 _PROBES = ("ping", "api", "token", "login", "listing", "database", "message", "rpc")
@@ -60,22 +60,11 @@ def _cut_port(member: Member, targets: Targets) -> Fault:
     return faults.BlockPorts(member.victim(targets), *member.ports, udp=member.udp, server_only=not member.clustered)
 
 
-class LinkCut(Fault):
-    """The link between two nodes. Both are its victims, since either may have to go."""
-
-    def __init__(self, first: Node, second: Node) -> None:
-        super().__init__((first, second), f"the link between {first} and {second} cut")
-        self._partition = faults.Partition(first, second)
-
-    def inject(self, injection: Injection) -> None:
-        self._partition.inject(injection)
-
-
 def _cut_peer(member: Member, targets: Targets) -> Fault:
     """The peer of a service without a cluster is a HAProxy."""
     victim, topology = member.victim(targets), targets.cloud.topology
     peers = member.nodes(topology) if member.clustered else _running(Service.HAPROXY)(topology)
-    return LinkCut(victim, targets.cloud.node(next(peer for peer in peers if peer != victim.name)))
+    return faults.LinkCut(victim, targets.cloud.node(next(peer for peer in peers if peer != victim.name)))
 
 
 def _impair(member: Member, targets: Targets) -> Fault:

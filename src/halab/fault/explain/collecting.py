@@ -21,6 +21,8 @@ from halab.verify.context import script
 _SCRIPT = Path(__file__).with_name("logs.sh")
 #: Seconds for a node to answer.
 _TIMEOUT, _EMULATED_TIMEOUT = 30.0, 180.0
+#: Seconds for which one request waits for an event. A node that loses power meanwhile is asked again soon after.
+_FOLLOW = 3.0
 #: The lines that are kept of one node: the first so many.
 _MOST_EVENTS, _MOST_ERRORS = 20_000, 200
 #: Stands for the first answer of a node that was added during the scenario.
@@ -55,6 +57,19 @@ class Collector:
             retries += reading.retries(before, after)
         during = sorted((event for event in events if 0 <= event.at <= ended), key=lambda event: event.at)
         return Logs(tuple(during), self._unread, in_force(topology), dict(sorted(retries.items())))
+
+    def read(self, origin: float, kind: str, since: float, node: Node, skip: int) -> tuple[int, list[NodeEvent]]:
+        """Wait briefly for lines that may be events of that kind, after the first `skip` since the scenario's `since`.
+
+        Returns the number of those lines, and their events. Raises HalabError if the node does not answer.
+        """
+        before = self._before.get(node.name, _NEW_NODE)
+        before = replace(before, offset=before.offset + origin)
+        variables = {"SINCE": f"{before.offset + since:.6f}", "EVENTS": patterns.of_kind(kind), "SKIP": str(skip)}
+        text = script(f"{_SCRIPT.read_text()}\nfollow\n", WAIT=f"{_FOLLOW:g}", **variables)
+        answer = Answer(node.run(text, timeout=_FOLLOW + self._timeout / 10).stdout, before.offset)
+        events = reading.events(self._cloud.topology, node.name, before, answer, self._mask)
+        return len(answer.values("journal")), list(events)
 
     def close(self) -> None:
         """Ends what runs on the nodes, if `collect` has not."""

@@ -15,20 +15,42 @@ state() {
 
 clock() { echo "${EPOCHREALTIME/,/.}"; }
 
-begin() {
+start_forwarder() {
     local file present=()
+    for file in "${FILES[@]}"; do
+        if [[ -f $file ]]; then present+=("$file"); fi
+    done
+    ((${#present[@]})) || return 0
+    # The limit ends it after a halab that was killed. A container's file system is polled.
+    systemd-run --quiet --collect --unit="$FORWARDER" --property=RuntimeMaxSec=1d --property=SuccessExitStatus=TERM \
+        --property=SyslogIdentifier="$FORWARDER" tail --quiet --lines=0 --sleep-interval=0.05 -F "${present[@]}"
+}
+
+begin() {
+    local file
     state
     systemctl list-units --type=service --state=running --plain --no-legend | sed 's/^/running /; s/\.service .*//'
     for file in "${FILES[@]}"; do
         [[ -f $file ]] || continue
-        present+=("$file")
         echo "size $file $(stat --format=%s "$file")"
     done
-    ((${#present[@]})) || return 0
     systemctl stop "$FORWARDER" 2>/dev/null
-    # The limit ends it after a halab that was killed. A container's file system is polled.
-    systemd-run --quiet --collect --unit="$FORWARDER" --property=RuntimeMaxSec=1d --property=SuccessExitStatus=TERM \
-        --property=SyslogIdentifier="$FORWARDER" tail --quiet --lines=0 --sleep-interval=0.05 -F "${present[@]}"
+    start_forwarder
+}
+
+# The lines since SINCE that match EVENTS, without the first SKIP. It waits up to WAIT seconds for one.
+follow() {
+    local line count=0 patience=$WAIT
+    # A restart has ended the forwarder.
+    systemctl is-active --quiet "$FORWARDER" || start_forwarder
+    exec 3< <(exec timeout "$WAIT" journalctl --quiet --all --output=json --output-fields="$FIELDS" --merge --follow \
+        --no-tail --since="@$SINCE" --grep="$EVENTS" --case-sensitive=true 2>/dev/null </dev/null)
+    while read -r -t "$patience" -u 3 line; do
+        ((count++ >= SKIP)) || continue
+        echo "journal $line"
+        patience=0.002
+    done
+    kill $! 2>/dev/null || true
 }
 
 journal() { # PATTERN MOST

@@ -126,6 +126,11 @@ def recognise(program: str, message: str) -> tuple[Pattern, str] | None:
     return None
 
 
+def of_kind(kind: str) -> str:
+    """One expression for the nodes to filter their logs by, for the events of that kind."""
+    return "|".join(f"(?:{pattern.message})" for pattern in PATTERNS if pattern.kind == kind)
+
+
 def any_of(*, errors: bool) -> str:
     """One expression for the nodes to filter their logs by: for the unknown errors, or for all other patterns."""
     return "|".join(f"(?:{pattern.message})" for pattern in PATTERNS if (pattern.kind == ERROR) == errors)

@@ -1,0 +1,54 @@
+"""Follows the nodes' logs while a scenario runs, across their restarts."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from queue import Empty, SimpleQueue
+
+from halab import debug
+from halab.api.node import Node
+from halab.errors import HalabError
+from halab.fault.history import NodeEvent
+
+#: Seconds between two attempts to reach a node that is off or boots.
+_AGAIN = 0.25
+#: Waits a few seconds for a node's log lines after the first so many. Returns their number and their events.
+Read = Callable[[Node, int], tuple[int, list[NodeEvent]]]
+
+
+@contextmanager
+def followed(nodes: Iterable[Node], read: Read) -> Iterator[SimpleQueue[NodeEvent]]:
+    """The queue gets the nodes' events as they happen.
+
+    The requests under way at the end run out by themselves. Cancelling one would close the node's SSH connection,
+    which the next fault needs at once.
+    """
+    events, ended = SimpleQueue[NodeEvent](), threading.Event()
+
+    def follow(node: Node) -> None:
+        lines = 0
+        while not ended.is_set():
+            try:
+                further, its_events = read(node, lines)
+            except HalabError:
+                debug.handled()
+                ended.wait(_AGAIN)
+                continue
+            lines += further
+            for event in its_events:
+                events.put(event)
+
+    for node in nodes:
+        threading.Thread(target=follow, args=(node,), daemon=True).start()
+    try:
+        yield events
+    finally:
+        ended.set()
+
+
+def next_event(events: SimpleQueue[NodeEvent], timeout: float) -> NodeEvent | None:
+    with debug.ignoring(Empty):
+        return events.get(timeout=timeout)
+    return None

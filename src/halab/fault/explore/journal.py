@@ -1,0 +1,63 @@
+"""The trials of an exploration on disk. The search is a function of their outcomes, so reading them resumes it.
+
+The file has JSON lines: first the format's `version`, then one for each trial.
+"""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict, deque
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+from halab.errors import NewerError, RefusedError
+from halab.fault.explore.schedule import Harm, Role, Step
+from halab.fault.explore.trial import Attempt, Outcome, Trial
+from halab.host.files import write_text
+
+VERSION = 1
+
+
+class Journal:
+    """Raises RefusedError for a file that cannot be read."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.trials = read(path) if path.exists() else []
+        self._unused: dict[Attempt, deque[Trial]] = defaultdict(deque)
+        for trial in self.trials:
+            self._unused[trial.attempt].append(trial)
+
+    def recall(self, attempt: Attempt) -> Trial | None:
+        """Each stored trial is given once, in the order in which they ran."""
+        stored = self._unused[attempt]
+        return stored.popleft() if stored else None
+
+    def add(self, trial: Trial) -> None:
+        self.trials.append(trial)
+        lines = ({"version": VERSION}, *map(asdict, self.trials))
+        write_text(self.path, "".join(json.dumps(line) + "\n" for line in lines))
+
+
+def read(path: Path) -> list[Trial]:
+    try:
+        head, *lines = map(json.loads, path.read_text().splitlines())
+        if head["version"] != VERSION:
+            raise NewerError(path, head["version"], VERSION)
+        return [_trial(line) for line in lines]
+    except (OSError, ValueError, KeyError, TypeError) as error:
+        raise RefusedError(f"{path} is no readable exploration ({error}); delete it, or give another --seed") from None
+
+
+def _trial(stored: dict[str, Any]) -> Trial:
+    attempt = stored["attempt"]
+    steps = (Step(**step | {"harm": Harm(step["harm"]), "role": Role(step["role"])}) for step in attempt["schedule"])
+    only = None if attempt["only"] is None else tuple(attempt["only"])
+    typed = {
+        "attempt": Attempt(tuple(steps), attempt["restored"], only),
+        "outcome": Outcome(stored["outcome"]),
+        "moments": tuple((kind, overlaps) for kind, overlaps in stored["moments"]),
+        "course": tuple(stored["course"]),
+    }
+    return Trial(**stored | typed)

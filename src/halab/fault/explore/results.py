@@ -1,0 +1,77 @@
+"""The folder that an exploration leaves: its report, and for each finding a test and the chart of a failed run."""
+
+from __future__ import annotations
+
+import shlex
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from halab import debug, project
+from halab.errors import HalabError
+from halab.fault import store
+from halab.fault.explore import telling, writing
+from halab.fault.explore.examining import Finding
+from halab.fault.explore.plan import Plan
+from halab.fault.explore.schedule import Schedule, described
+from halab.fault.explore.search import Search
+from halab.fault.explore.trial import Trial
+from halab.fault.report import page
+from halab.host import owner
+
+REPORT = "report.txt"
+#: Ends the docstring of a written test.
+_REPLACED = "halab fault explore writes this file again. Move it to keep your edits."
+
+
+@dataclass(frozen=True, slots=True)
+class Results:
+    """`plan` gives a schedule its limits."""
+
+    folder: Path
+    stack: str
+    seed: int
+    plan: Callable[[Schedule], Plan]
+
+    def test_of(self, finding: Finding) -> Path:
+        return self.folder / f"{writing.test_name(finding.schedule)}.py"
+
+    def lines(self, search: Search) -> Iterator[str]:
+        for number, finding in enumerate(search.findings, start=1):
+            test = self.test_of(finding)
+            yield f"finding {number}: {described(finding.schedule)}"
+            yield from (f"  {line}" for line in telling.finding_lines(finding, search.changes))
+            yield from (f"  chart: {chart}" for chart in [test.with_suffix(".html")] if chart.exists())
+            yield from (f"  replay: {_pytest(test)}", "")
+        yield from telling.other_lines(search)
+
+    def write(self, search: Search, trials: Sequence[Trial]) -> None:
+        """Raises OSError."""
+        for folder in (*reversed(self.folder.parents), self.folder):
+            if not folder.exists():
+                folder.mkdir()
+                owner.hand_back(folder)
+        for finding in search.findings:
+            self._write_test(finding, search)
+        lines = (*self.lines(search), "", "tried:", *telling.tried_lines(search), "", telling.summary(search, trials))
+        owner.write(self.folder / REPORT, "\n".join(lines).strip() + "\n")
+
+    def _write_test(self, finding: Finding, search: Search) -> None:
+        remarks = (
+            f"{self.stack} should survive this: {described(finding.schedule)}.",
+            f"The check that failed: {telling.failures(finding.shown)[0]}",
+            f"{telling.rate(finding)} {telling.cause(finding, search.changes)}",
+            _REPLACED,
+        )
+        test = self.test_of(finding)
+        owner.write(test, writing.test_file(self.stack, self.plan(finding.schedule), self.seed, remarks))
+        with debug.ignoring(HalabError):  # The history may have been pruned since an earlier run.
+            owner.write(test.with_suffix(".html"), page.run_page(store.load(finding.shown.history)))
+
+
+def _pytest(test: Path) -> str:
+    """In a checkout, pytest does not find the plugin by itself."""
+    if project.INSTALLED:
+        return shlex.join((sys.executable, "-m", "pytest", str(test)))
+    return shlex.join((".venv/bin/python", "-m", "pytest", "-p", "halab.pytest_plugin", str(test)))

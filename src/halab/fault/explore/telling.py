@@ -1,0 +1,145 @@
+"""An exploration in words, and for programs. Pure."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from halab.fault.explore.changes import Change
+from halab.fault.explore.examining import Finding, Stage
+from halab.fault.explore.schedule import described
+from halab.fault.explore.search import Search
+from halab.fault.explore.trial import Outcome, Trial, is_outage
+from halab.screen.text import counted, duration, listed
+
+_LONGEST_LINE = 300
+_STILL_TO_DO = {
+    Stage.CONFIRM: "it was not replayed to the end",
+    Stage.REDUCE: "it is not yet reduced to its fewest steps",
+    Stage.MEASURE: "its rate is not yet measured, and no setting is named",
+    Stage.BLAME: "the search for its setting is not finished",
+}
+
+
+def progress(number: int, trial: Trial) -> str:
+    """The line of a trial that has just ended."""
+    attempt = trial.attempt
+    purpose = "replay: " * attempt.restored + "control: " * (attempt.only is not None)
+    details = failures(trial)[0] if trial.failed else trial.remark
+    outcome = f"{trial.outcome}: {details}" if details else str(trial.outcome)
+    return _short(f"{number:4}  {purpose}{described(attempt.schedule)} ({duration(trial.seconds)}): {outcome}")
+
+
+def failures(trial: Trial) -> list[str]:
+    """The checks that failed with their evidence, the lost service last."""
+    return [_short(f"{check}: {trial.failed[check]}") for check in sorted(trial.failed, key=is_outage)]
+
+
+def rate(finding: Finding) -> str:
+    if not finding.replays:
+        return "This schedule has not been replayed on a restored cloud."
+    failed, replays = finding.count(finding.replays), counted(len(finding.replays), "replay")
+    return f"It failed in {failed} of {replays} on a restored cloud."
+
+
+def cause(finding: Finding, changes: Sequence[Change]) -> str:
+    """Says no more than the trials have shown."""
+    failed, tried = finding.count(finding.controls), len(finding.controls)
+    if not changes:
+        return "The stack has no settings or timers of yours."
+    if not tried:
+        return "It has not been tried without your settings and timers."
+    without = f"Without your settings and timers it failed in {failed} of {counted(tried, 'trial')}"
+    if failed:
+        return f"{without}, so they are not needed for it."
+    if not finding.culprits:
+        return f"{without}, but none of those passed either."
+    keys = listed(f"{change.key} = {json.dumps(change.value)}" for change in finding.culprits)
+    if len(finding.culprits) == 1:
+        return f"At fault: {keys}. {without}."
+    if finding.stage is Stage.DONE:
+        return f"At fault together, since neither half of them failed alone: {keys}. {without}."
+    return f"At fault is among: {keys}. {without}."
+
+
+def finding_lines(finding: Finding, changes: Sequence[Change]) -> Iterator[str]:
+    yield from (f"failed: {line}" for line in failures(finding.shown))
+    yield rate(finding)
+    yield cause(finding, changes)
+    if finding.stage in _STILL_TO_DO:
+        yield f"The time ran out: {_STILL_TO_DO[finding.stage]}."
+    yield from (f"the same after: {described(schedule)}" for schedule in finding.also)
+    yield "course:"
+    yield from (f"  {_short(line)}" for line in finding.shown.course)
+
+
+def other_lines(search: Search) -> Iterator[str]:
+    """What failed and is no finding."""
+    for limit, trials in search.known.items():
+        yield f'known limitation "{limit.name}" of this architecture: {limit.text}'
+        yield from (f"  after: {described(trial.attempt.schedule)}" for trial in trials)
+    for finding in search.examined:
+        if finding not in search.findings:
+            replayed = f"it did not recur in {counted(len(finding.replays), 'replay')}"
+            why = _STILL_TO_DO.get(finding.stage, replayed)
+            yield f"not confirmed, since {why}: {described(finding.schedule)}"
+            yield from (f"  failed: {failures(finding.shown)[0]}", f"  history: {finding.shown.history}")
+
+
+def tried_lines(search: Search) -> Iterator[str]:
+    return (f"{trial.outcome:11}  {described(trial.attempt.schedule)}" for trial in search.tried)
+
+
+def summary(search: Search, trials: Sequence[Trial]) -> str:
+    """`trials` also has the replays and the controls."""
+    outcomes = Counter(trial.outcome for trial in search.tried)
+    counts = ", ".join(f"{outcomes[outcome]} {outcome}" for outcome in Outcome if outcomes[outcome]) or "none ended"
+    findings = counted(len(search.findings), "finding") if search.findings else "no finding"
+    seconds = duration(sum(trial.seconds for trial in trials))
+    remaining = f"{search.agenda.remaining} more are listed and untried" if search.agenda.remaining else "none is left"
+    return f"{findings} in {counted(len(search.tried), 'schedule')} ({counts}) after {seconds}; {remaining}"
+
+
+def finding_document(finding: Finding) -> dict[str, Any]:
+    return {
+        "schedule": described(finding.schedule),
+        "steps": len(finding.schedule),
+        "failed": dict(finding.shown.failed),
+        "replays": len(finding.replays),
+        "failed_replays": finding.count(finding.replays),
+        "controls": len(finding.controls),
+        "failed_controls": finding.count(finding.controls),
+        "settings": {change.key: change.value for change in finding.culprits},
+        "finished": finding.stage is Stage.DONE,
+        "also": [described(schedule) for schedule in finding.also],
+        "history": finding.shown.history,
+    }
+
+
+def document(search: Search, trials: Sequence[Trial]) -> dict[str, Any]:
+    """Without the findings."""
+    unconfirmed = (finding for finding in search.examined if finding not in search.findings)
+    return {
+        "unconfirmed": [finding_document(finding) for finding in unconfirmed],
+        "known": {
+            limit.name: [described(trial.attempt.schedule) for trial in its_trials]
+            for limit, its_trials in search.known.items()
+        },
+        "trials": [
+            {
+                "schedule": described(trial.attempt.schedule),
+                "replay": trial.attempt.restored,
+                "only": trial.attempt.only,
+                "outcome": trial.outcome,
+                "seconds": trial.seconds,
+            }
+            for trial in trials
+        ],
+        "remaining": search.agenda.remaining,
+    }
+
+
+def _short(line: str) -> str:
+    return line if len(line) <= _LONGEST_LINE else f"{line[: _LONGEST_LINE - 1]}…"

@@ -1,0 +1,108 @@
+"""One run of a schedule, and what came of it. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum, auto
+from typing import TypeAlias
+
+from halab.fault import standard
+from halab.fault.explain.phases import phases, totals
+from halab.fault.explore.schedule import Schedule
+from halab.fault.explore.space import MOMENTS
+from halab.fault.history import History, Kind
+from halab.fault.measure.harm import harm_of
+from halab.fault.result import explanation
+from halab.fault.verdict import Report
+
+
+class Outcome(StrEnum):
+    PASS = auto()
+    FAIL = auto()
+    NOT_REACHED = "not reached"
+    UNKNOWN = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """`restored`: whether the cloud must be unused. `only`: the keys of the user's changes in force; None for all."""
+
+    schedule: Schedule
+    restored: bool = False
+    only: tuple[str, ...] | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Trial:
+    """`failed`: the evidence of each check that failed. `remark`: why it is neither a pass nor a failure.
+
+    `moments`: as `space.extensions` takes them. `course`: what happened, a line each. `history`: its file.
+    """
+
+    attempt: Attempt
+    outcome: Outcome
+    failed: Mapping[str, str] = field(default_factory=dict)
+    remark: str = ""
+    moments: tuple[tuple[str, bool], ...] = ()
+    course: tuple[str, ...] = ()
+    history: str = ""
+    seconds: float = 0.0
+
+
+#: Runs a trial, or recalls it from an earlier exploration. Raises TimeUpError.
+Try: TypeAlias = Callable[[Attempt], Trial]
+
+
+class TimeUpError(Exception):
+    """No further trial may begin."""
+
+
+def is_outage(check: str) -> bool:
+    return check.endswith(standard.SERVED)
+
+
+def judged(attempt: Attempt, history: History, report: Report) -> Trial:
+    """Lost service is no failure if the host was starved."""
+    failed = {verdict.name: str(verdict.evidence) for verdict in report.verdicts if verdict.state == "fail"}
+    doubts = [f"{verdict.name}: {verdict.evidence}" for verdict in report.verdicts if verdict.state == "unknown"]
+    if failed and all(map(is_outage, failed)) and (starved := explanation(history)["starved"]):
+        failed, doubts = {}, [starved]
+    if failed:
+        return Trial(attempt, Outcome.FAIL, failed, course=(*_course(history), *_worst_outage(history, failed)))
+    if missed := history.of(Kind.MISSED):
+        return Trial(attempt, Outcome.NOT_REACHED, remark=missed[0].text)
+    if doubts:
+        return Trial(attempt, Outcome.UNKNOWN, remark=doubts[0])
+    return Trial(attempt, Outcome.PASS, moments=moments(history))
+
+
+def moments(history: History) -> tuple[tuple[str, bool], ...]:
+    """The first event of each kind after the last injection, with whether it came before that fault was undone."""
+    injected = history.of(Kind.INJECT)[-1].at
+    undone = next(event.at for event in history.of(Kind.UNDO) if event.at >= injected)
+    first: dict[str, bool] = {}
+    for event in history.logs.events if history.logs else ():
+        if event.kind in MOMENTS and event.at >= injected:
+            first.setdefault(event.kind, event.at < undone)
+    return tuple(sorted(first.items()))
+
+
+def _course(history: History) -> list[str]:
+    told = (Kind.INJECT, Kind.MOMENT, Kind.UNDO, Kind.RESTART, Kind.OPERATOR, Kind.RECOVERED, Kind.TIMEOUT)
+    events = sorted(history.of(*told), key=lambda event: event.at)
+    return [f"{event.at - history.injected:5.1f} s  {event.text}" for event in events]
+
+
+def _worst_outage(history: History, failed: Mapping[str, str]) -> list[str]:
+    """The phases of the probe that lost most, with the settings that govern them."""
+    probes = [check.removesuffix(standard.SERVED) for check in failed if is_outage(check)]
+    if not probes:
+        return []
+    worst = max(probes, key=lambda probe: harm_of(history, probe).lost)
+    lines = []
+    for phase in totals(phases(history, worst)):
+        governed = f" ({phase.setting} = {phase.value})" if phase.setting else ""
+        lines += [f"{worst} lost {phase.seconds:.1f} s: {phase.name}{governed}"] if phase.seconds >= 1 else []
+    errors = (operation.error for operation in history[worst].operations if operation.error)
+    return [*lines, *(f"the first error of {worst}: {error}" for error in [next(errors, "")] if error)]

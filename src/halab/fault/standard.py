@@ -1,0 +1,142 @@
+"""The clients and the checks of `halab fault run`, for any scenario."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from halab.api.cloud import Cloud
+from halab.api.node import Node
+from halab.components.variant import Service
+from halab.debug import ignoring
+from halab.errors import HalabError
+from halab.fault import checkers, result, workloads
+from halab.fault.history import Kind
+from halab.fault.runner import Workload
+from halab.fault.scenario import Scenario
+from halab.fault.verdict import Checker, Report, Verdict
+from halab.status import failures
+
+__all__ = ["clients", "operate", "report"]
+
+#: Seconds between two attempts at `recover`, and for a cloud to be healthy after its failure records were cleared.
+_RECOVER, _CLEARED = 10.0, 60.0
+MESSAGES = "rabbitmq: every message sent once is delivered once"
+ONE_OWNER = "no VIP has two owners"
+NO_CRASH = "no daemon crashes"
+RECOVERS = "the cloud recovers"
+#: Ends the name of the check of a probe's lost service.
+SERVED = ": its clients are served"
+
+
+def clients(cloud: Cloud, victims: Iterable[Node] = (), canary: workloads.Canary | None = None) -> dict[str, Workload]:
+    """The probes of `halab fault run`. Those of messaging run on a survivor, and use a victim's RabbitMQ."""
+    keystone, counter = workloads.Keystone.of(cloud), workloads.SqlCounter()
+    members = {member.name for member in cloud.topology.voters(Service.RABBITMQ)}
+    victims = tuple(victims)
+    broker = next((node for node in victims if node.name in members), None)
+    load: dict[str, Workload] = {
+        "ping": workloads.Pings(),
+        "api": workloads.ApiRequests(keystone),
+        "token": workloads.Tokens(keystone),
+        "login": workloads.Logins(keystone),
+        "listing": workloads.Listings(keystone),
+        "project": workloads.ProjectUpdates(keystone),
+        "database": workloads.SqlInserts(),
+        "message": workloads.Messages(broker),
+        "rpc": workloads.RpcCalls(broker, avoid=victims),
+        "counter": counter,
+        "reads": workloads.SqlReads(counter),
+    }
+    if canary:
+        load |= {"instance": workloads.CanaryRequests(canary), "hosts": workloads.CanaryHosts(canary)}
+        load |= {"disk": workloads.CanaryWrites(canary)} if canary.volume else {}
+    return load
+
+
+def checks(
+    load: Mapping[str, object], victims: Sequence[str] = (), *, may_fence: bool = True, may_stop: bool = False
+) -> list[Checker]:
+    """For the history of `clients`. With `may_stop`, the cloud may end daemons on any node, as without a majority."""
+    by_name = {
+        RECOVERS: checkers.recovered,
+        ONE_OWNER: checkers.single_vip_owner,
+        "galera: no member lacks an acknowledged write": checkers.no_lost_writes("database"),
+        "galera: no member has lost an update": checkers.no_lost_updates("counter"),
+        "galera: no read is stale": checkers.no_stale_reads("reads", "counter"),
+        MESSAGES: checkers.delivered_once("message"),
+        # A watched command names no victims, and may end any daemon on any node.
+        NO_CRASH: checkers.no_crashes(*victims, fatal_only=may_stop or not victims),
+    }
+    if not may_fence:
+        by_name["no node is fenced"] = checkers.nobody_fenced
+    elif victims:
+        by_name["no healthy node is fenced"] = checkers.only_fenced(*victims)
+    if "project" in load:
+        by_name["keystone: a change is read back"] = checkers.no_stale_resources("project")
+    if "instance" in load:
+        survived = checkers.instance_survived("instance", "hosts")
+        by_name["nova: the instance answers, and rebooted only if its compute was lost"] = survived
+        by_name["nova: no two computes ran the instance at once"] = checkers.single_instance_host("hosts")
+    if "disk" in load:
+        by_name["ceph: no block that the instance synced is lost"] = checkers.no_lost_blocks("disk")
+    return [checkers.named(name, checker) for name, checker in by_name.items()]
+
+
+def report(run: Scenario, *, outage: float | None = None, majority: bool = True) -> Report:
+    """Judge a scenario that ran `clients`, as `halab fault run` does. Call it after the `with` block.
+
+    `outage`: the seconds of service that a probe may lose. Say `majority=False` if the faults may have cost a cluster
+    its majority, after which it stops services on healthy nodes too.
+    """
+    history = run.history
+    chosen = checks(history.tracks, sorted(run.victims), may_stop=not majority)
+    if outage is not None:
+        probes = [name for name, track in history.tracks.items() if track.probe]
+        chosen += [checkers.named(probe + SERVED, checkers.max_lost(probe, seconds=outage)) for probe in probes]
+    verdicts = run.check(*chosen).verdicts
+    if history.of(Kind.RECOVERED):
+        verdicts += (*verified(run.cloud), serves_users(run.cloud))
+    return Report(verdicts)
+
+
+def operate(run: Scenario, timeout: float) -> None:
+    """Run `recover` again and again, as an operator would, until the booting nodes answer or `timeout` has passed."""
+    deadline = run.clock() + timeout
+    while run.clock() < deadline:
+        try:
+            if (recovery := run.cloud.recover()).ok:
+                run.note(Kind.OPERATOR, result.RECOVER)
+                return
+            problem = recovery.problem or "; ".join(recovery.health.troubles[:2])
+        except HalabError as error:
+            problem = str(error).splitlines()[0]
+        run.note(Kind.UNHEALTHY, f"./halab recover failed: {problem}")
+        run.sleep(_RECOVER)
+
+
+def serves_users(cloud: Cloud) -> Verdict:
+    """The health checks of a scenario spare its probes, and so leave out a user's logins and the catalog."""
+    name = "status: a user's requests work on every member"
+    try:
+        cloud.wait_healthy(cloud.connection.kind.paced(_CLEARED, emulated=10 * _CLEARED))
+    except HalabError as error:
+        return Verdict(False, " ".join(str(error).split()), name)
+    return Verdict(True, "", name)
+
+
+def verified(cloud: Cloud) -> list[Verdict]:
+    """Whether the database and the queue are whole again."""
+    try:
+        with Cloud(cloud.workspace) as quiet:
+            findings = quiet.verify(only=("database", "messaging")).findings
+    except HalabError as error:
+        return [Verdict(None, str(error), "galera and rabbitmq are verified")]
+    return [Verdict(finding.ok, finding.evidence, finding.check) for finding in findings]
+
+
+def clear_failures(cloud: Cloud) -> None:
+    """Pacemaker then probes those resources again, which the next fault must wait for."""
+    if cloud.topology.clusters:
+        with ignoring(HalabError):
+            cloud.connection.wait(failures.clear_history(cloud.workspace))
+            cloud.wait_healthy(_CLEARED)
