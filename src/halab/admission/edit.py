@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import re
+import textwrap
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import yaml
 
 from halab.components.variant import document
+
+_MARK = "halab-puts-a-block-here"
 
 
 class EditError(ValueError):
@@ -38,6 +42,16 @@ def put(text: str, path: Sequence[str], value: Any) -> str:
     return text[:begin] + space + _flow(value) + tail + text[end:]
 
 
+def put_block(text: str, path: Sequence[str], mapping: Mapping[str, Any]) -> str:
+    """As `put`, with a line for each key of the mapping. Within a flow it stays on one line."""
+    marked = put(text, path, _MARK)
+    place = re.search(rf"^( *){re.escape(path[-1])}:\s+{_MARK}.*$", marked, re.MULTILINE)
+    if place is None:
+        return put(text, path, mapping)
+    block = yaml.dump({path[-1]: mapping}, Dumper=_Dumper, default_flow_style=False, width=10**6, sort_keys=False)
+    return marked[: place.start()] + textwrap.indent(block.rstrip(), place[1]) + marked[place.end() :]
+
+
 def _insert(text: str, mapping: yaml.MappingNode, entry: str) -> str:
     """A last entry for the mapping."""
     if mapping.flow_style:
@@ -54,6 +68,10 @@ def _insert(text: str, mapping: yaml.MappingNode, entry: str) -> str:
 
 class _Dumper(yaml.SafeDumper):
     """Also quotes the texts that a stack file refuses without quotes, such as 1e3."""
+
+    def ignore_aliases(self, data: Any) -> bool:
+        """A stack file has no anchors."""
+        return True
 
     def represent_text(self, text: str) -> yaml.ScalarNode:
         return self.represent_scalar("tag:yaml.org,2002:str", text, "'" if document.needs_quotes(text) else None)

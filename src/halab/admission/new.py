@@ -11,6 +11,7 @@ import yaml
 from halab import debug
 from halab.admission import edit, sets
 from halab.admission.known import known
+from halab.admission.native.importing import Import
 from halab.backend.hypervisor.paths import state_folder
 from halab.backend.kinds import NodeKind
 from halab.backend.machines import running
@@ -67,14 +68,16 @@ def _odd(value: object) -> Iterator[Odd]:
 def run(
     project: Path,
     name: str,
-    variant: Variant,
+    variant: Variant | None,
     settings: Sequence[str],
     example: str | None = None,
     *,
     services: str = sets.CORE,
     ceph: bool = False,
+    config: Path | None = None,
 ) -> int:
-    """`services`: a key of sets.SETS. Raises StackError for an invalid stack, and RefusedError for a clash."""
+    """`services`: a key of sets.SETS. `config`: a folder with a real cloud's files, which also choose a missing
+    `variant`. Raises StackError for an invalid stack, and RefusedError for a clash."""
     path = stack_file(project, name, examples=False)
     source = str(path.relative_to(project))
     if path.parent == project / "shipped":
@@ -84,10 +87,16 @@ def run(
         raise RefusedError(f"{name}: {source} already exists: edit it, or choose another name")
     owner.require_writable(path)
     given = [Setting.read(one) for one in settings]
+    imported = Import.of(config) if config else None
+    variant = variant or (imported.variant if imported else Variant.COLLAPSED)
     written = layout.spaced(_template(project, variant, example).read_text(encoding="utf-8-sig"))
     if services != sets.CORE or ceph:
         keys = sets.keys(_topology(name, written, source).stack, services, ceph=ceph)
         written = _with(written, [Setting(tuple(key.split(".")), value) for key, value in keys.items()])
+    listing: list[str] = []
+    if imported:
+        # The keys that are set may add services, and outrank the files.
+        written, listing = imported.into(written, _topology(name, _with(written, given), source))
     written = _with(written, given)
     topology = _topology(name, written, source)
     if refusals := review.refusals(topology):
@@ -103,6 +112,8 @@ def run(
     owner.write(path, schema.MODELINE + pulumis + written.replace(schema.MODELINE, ""), "w" if pulumis else "x")
     with debug.ignoring(PermissionError):  # In a shared folder, another user has written it.
         owner.write(path.with_name(schema.FILE), schema.text())
+    for line in listing:
+        text.console().print(line, markup=False, highlight=False, emoji=False, soft_wrap=True)
     _tell(topology, source, topology.stack.variant, [line for line in reasons if line not in left])
     for line in review.warnings(topology):
         text.console().print(f"  warning: {line}", markup=False)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Annotated, Literal
 
 import typer
@@ -30,6 +31,8 @@ EPILOG = """Examples:
 
 ./halab new mine --example full
 
+./halab new mine --config /etc/kolla/config
+
 ./halab new small --set roles.controller.memory=2560 --set roles.compute.count=2
 
 ./halab new tuned --set settings.rabbitmq.vm_memory_high_watermark.relative=0.2
@@ -53,16 +56,24 @@ def new(
         str | None,
         typer.Option(metavar="NAME", help=f"Start from an example: {', '.join(example_files(project.ROOT))}."),
     ] = None,
+    config: Annotated[
+        Path | None,
+        typer.Option(metavar="FOLDER", help="Take the settings from a real cloud's files; see docs/guides/import.md."),
+    ] = None,
     settings: Annotated[
         list[str] | None, typer.Option("--set", metavar="KEY=VALUE", help="Give a key another value; may be repeated.")
     ] = None,
 ) -> int:
     for option, value, noun in (("variant", variant, "architecture"), ("services", services, "services")):
-        source = context.get_parameter_source(option)
-        if example is not None and source and source.name != "DEFAULT":
+        if example is not None and _is_given(context, option):
             raise RefusedError(f"--{option}: {value}: an example has its own {noun}; give --{option} or --example")
     from halab.admission.new import run
 
-    return run(
-        project.current(), name, variant, tuple(settings or ()), example, services=services, ceph=storage == "ceph"
-    )
+    chosen = variant if _is_given(context, "variant") else None
+    ceph, keys = storage == "ceph", tuple(settings or ())
+    return run(project.current(), name, chosen, keys, example, services=services, ceph=ceph, config=config)
+
+
+def _is_given(context: typer.Context, option: str) -> bool:
+    source = context.get_parameter_source(option)
+    return source is not None and source.name != "DEFAULT"
