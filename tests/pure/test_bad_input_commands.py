@@ -90,6 +90,7 @@ COMMANDS = (
         ["fault", "list"],
         ["fault", "run", "api-kill"],
         ["fault", "report"],
+        ["fault", "explore"],
     ),
     *(["fault", "watch", "true"], ["snapshot", "save", "x"], ["snapshot", "restore", "x"], ["snapshot", "show", "x"]),
     *(["snapshot", "rm", "x"], ["dashboard"], ["dashboard-feed"], ["env"], ["open"], ["stop"]),

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import io
+import json
 import random
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
@@ -18,7 +20,17 @@ from halab import HalabError, Node, RefusedError, children
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import derive
 from halab.components.variant import Service, load
-from halab.fault import FailedError, Scenario, StoppedError, Workload, checkers, experiment, faults, workloads
+from halab.fault import (
+    FailedError,
+    NotReachedError,
+    Scenario,
+    StoppedError,
+    Workload,
+    checkers,
+    experiment,
+    faults,
+    workloads,
+)
 from halab.fault import runner as runners
 from halab.fault import scenario as scenarios
 from halab.fault.catalog import FAULTS, core, find
@@ -638,3 +650,88 @@ def test_a_booting_vm_keeps_its_share(cloud: StandIn) -> None:
         cloud.hypervisor.fence("controller-2")
         assert run.wait(lambda: run.restarted("controller-2"), 600)
     assert cloud.hypervisor.shares == []
+
+
+class Journals:
+    """What the nodes of a stand-in have logged, for those who follow a journal and for the last collection."""
+
+    def __init__(self, cloud: StandIn) -> None:
+        self._lines: dict[str, list[str]] = {}
+        self.silent: set[str] = set()
+        cloud.hypervisor.answer = self._answer
+
+    def log(self, node: str, message: str, program: str = "halab-events") -> None:
+        stamp = str(int(time.time() * 1e6))
+        fields = {"__REALTIME_TIMESTAMP": stamp, "__MONOTONIC_TIMESTAMP": stamp, "_BOOT_ID": "b"}
+        entry = json.dumps(fields | {"SYSLOG_IDENTIFIER": program, "MESSAGE": message})
+        self._lines.setdefault(node, []).append(f"journal {entry}\n")
+
+    def _answer(self, node: str, script: str) -> str | None:
+        if script.endswith("\nend\n"):
+            return "".join(self._lines.get(node, ())) + "complete yes\n"
+        if not script.endswith("\nfollow\n"):
+            return None
+        time.sleep(0.005)
+        if node in self.silent:
+            raise RemoteError(node, "no answer")
+        skipped = int(script.partition("SKIP=")[2].split()[0])
+        return "".join(self._lines.get(node, [])[skipped:])
+
+
+JOINER, SYNCED = "WSREP: Shifting PRIMARY -> JOINER (TO: 7)", "WSREP: Shifting JOINED -> SYNCED (TO: 7)"
+
+
+def test_an_awaited_event_names_its_node_also_if_that_node_had_to_boot_first(cloud: StandIn) -> None:
+    journals = Journals(cloud)
+    journals.silent.add("controller-3")
+    with Scenario(cloud) as run:
+        journals.log("controller-3", JOINER)
+        threading.Timer(0.1, journals.silent.clear).start()
+        event = run.wait_event("galera-joiner", timeout=1000)
+        with run.inject(faults.Kill(cloud.node(event.node), "mariadbd")):
+            pass
+    assert (event.node, event.kind) == ("controller-3", "galera-joiner")
+    assert [moment.node for moment in run.history.of(Kind.MOMENT)] == ["controller-3"]
+    assert run.check(checkers.nobody_fenced).ok
+
+
+def test_an_event_of_another_subject_or_of_another_program_is_not_the_awaited_one(cloud: StandIn) -> None:
+    journals = Journals(cloud)
+    with Scenario(cloud) as run:
+        journals.log("controller-1", "Peer compute-1 was terminated", "pacemaker-controld")
+        journals.log("controller-1", "Peer controller-2 was terminated", "an-impostor")
+        journals.log("controller-3", "Peer controller-2 was terminated", "pacemaker-controld")
+        event = run.wait_event("fenced", subject="controller-2", timeout=1000)
+    assert (event.node, event.subject) == ("controller-3", "controller-2")
+
+
+def test_a_scenario_whose_event_never_comes_is_not_reached_even_if_the_test_goes_on(cloud: StandIn) -> None:
+    Journals(cloud)
+    with (
+        Scenario(cloud) as run,
+        pytest.raises(NotReachedError, match="not reached: waited 2 s for galera-donor on any"),
+    ):
+        run.wait_event("galera-donor", timeout=2)
+    report = run.check(checkers.nobody_fenced)
+    assert (report.ok, report.state, report.verdicts[0].name) == (False, "unknown", "not reached")
+
+
+@pytest.mark.parametrize(("synced_on", "reached"), [("controller-3", False), ("controller-1", True)])
+def test_a_fault_that_lands_after_its_phase_has_ended_is_not_reached(
+    cloud: StandIn, synced_on: str, reached: bool
+) -> None:
+    journals = Journals(cloud)
+    with Scenario(cloud) as run:
+        journals.log("controller-3", JOINER)
+        run.wait_event("galera-joiner", timeout=1000)
+        journals.log(synced_on, SYNCED)
+        with run.inject(faults.Kill(cloud.node("controller-3"), "mariadbd")):
+            pass
+    report = run.check(checkers.nobody_fenced)
+    assert report.ok is reached
+    assert ("galera-joiner on controller-3 ended after" in str(report)) is not reached
+
+
+def test_an_unknown_event_is_refused_with_those_that_there_are(cloud: StandIn) -> None:
+    with pytest.raises(RefusedError, match=r"kind: 'sst': no such event; there are .*galera-joiner"):
+        Scenario(cloud).wait_event("sst")

@@ -6,6 +6,7 @@ import codecs
 import os
 import re
 import textwrap
+import unicodedata
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
@@ -35,7 +36,7 @@ _SERVICES = (
 #: kolla-ansible gives a file in such a place to one host only.
 _OF_ONE_HOST = re.compile(rf"(^|/)({_PROJECTS})/(?!(etc|\2[^/]*)/)[^/]+/\2[^/]*\.conf$")
 _TEMPLATE = re.compile(r"\{\{[-+]?\s*[A-Za-z_('\"].*?\}\}|\{\{ |\{%.*?%\}|^\s*(\{[%#]|<%)|<%.*?%>")
-_SPACES = str.maketrans({"\u00a0": " ", "\u202f": " ", "\u200b": "", "\ufeff": "", "\x1a": ""})
+_INVISIBLE = str.maketrans("", "", "\u200b\ufeff\x1a")
 KNOWN = "my.cnf, rabbitmq.conf, haproxy.cfg, corosync.conf, keepalived.conf, or one like keystone.conf"
 
 
@@ -126,7 +127,8 @@ def _text(path: Path, name: str) -> str:
         text = data.decode("cp1252", errors="replace")  # Only comments and secrets have such characters.
     if "\0" in text:
         raise RefusedError(f"--config: {shown(name, 200)}: it is no text; save it as UTF-8")
-    return textwrap.dedent(re.sub(r"\r+\n?", "\n", text).translate(_SPACES))
+    plain = unicodedata.normalize("NFKC", text).translate(_INVISIBLE)
+    return textwrap.dedent(re.sub(r"\r+\n?", "\n", plain))
 
 
 def _unrendered(source: Source) -> RefusedError | None:

@@ -11,8 +11,10 @@ from halab.admission.native.option import TIMERS, Option, Source, Value, Why, ty
 from halab.admission.native.screening import Rules, reason
 
 _PROXIES = ("listen", "frontend", "backend")
-_HEADINGS = (*_PROXIES, "global", "defaults", "peers", "resolvers", "userlist", "cache", "mailers", "program", "ring")
-_HEADINGS += ("http-errors", "log-forward", "crt-store", "traces")
+_HEADINGS = (
+    *(*_PROXIES, "global", "defaults", "peers", "resolvers", "userlist", "cache", "mailers", "program", "ring"),
+    *("http-errors", "log-forward", "crt-store", "traces"),
+)
 _DEFAULTS, DATABASE = "defaults", "listen galera"
 #: By the lab's proxy, a pattern for the names of real ones, and the usual port. The first that matches counts.
 _KNOWN = {
@@ -61,7 +63,7 @@ _RULES: Rules = (
     (r"maxconn|fullconn|nb(proc|thread)|cpu-map|ulimit-n|tune\.\S+", Why.SIZE),
     (r"log\S*|option \S*log\S*|capture", Why.LOGGING),
     (r"(http|tcp)-\S+|acl|redirect|use.(backend|server)|stick\S*|option \S+|monitor\S*|re[qs]p?\w+", Why.RULE),
-    (r"timeout \S+|retries|balance|retry-on", "halab cannot read its value"),
+    (r"timeout \S+|retries|balance|retry-on", Why.VALUE),
 )
 #: By kind of section, the lines for which the lab's database has values of its own, which outrank its `defaults`.
 _OWN_OF_DATABASE = {
@@ -69,6 +71,7 @@ _OWN_OF_DATABASE = {
     "backend": ("timeout server", "retries"),
     "listen": ("timeout client", "timeout server", "retries"),
 }
+_OWN_OF_APIS = {"frontend": (), "backend": ("balance",), "listen": ("balance",)}
 _MILLISECONDS = {"us": 0.001, "ms": 1, "": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 
 
@@ -182,7 +185,7 @@ def _of_line(line: _Line, heading: str) -> Option:
 def _of_proxy(section: _Section, heading: str, main_defaults: Sequence[_Line]) -> Iterator[Option]:
     inherited = section.inherited
     if inherited is main_defaults:
-        needed = _OWN_OF_DATABASE[section.kind] if heading == DATABASE else ()
+        needed = _OWN_OF_DATABASE[section.kind] if heading == DATABASE else _OWN_OF_APIS[section.kind]
         inherited = [line for line in main_defaults if line.name in needed]
     own_names = {line.name for line in section.lines}
     for line in (*(line for line in inherited if line.name not in own_names), *section.lines):

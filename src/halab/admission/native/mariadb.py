@@ -13,6 +13,11 @@ from halab.components.own.node.ini import PROVIDER, SERVER_GROUPS, mariadb_name,
 
 _SERVER = re.compile(rf"({'|'.join(SERVER_GROUPS)})(-[0-9.]+)?")
 _LINE = re.compile(r"\s*([A-Za-z][\w.-]*)\s*(?:=(.*))?")
+#: MariaDB reads a name in any case, and lists these so.
+_WITH_CAPITALS = {
+    name.lower(): name
+    for name in ("wsrep_certify_nonPK", "wsrep_convert_LOCK_to_trx", "wsrep_OSU_method", "wsrep_SR_store")
+}
 _RULES: Rules = (
     (r"wsrep_(on|provider|cluster_\w+|new_cluster|recover|start_position|sst_method|gtid_\w+)", Why.LAYOUT),
     (r"skip_(networking|grant_tables|name_resolve)|plugin_\w+|server_id|\w*encrypt\w*|proxy_protocol_\w+", Why.LAYOUT),
@@ -62,6 +67,7 @@ def options(source: Source) -> Iterator[Option]:
         if match is None or not section:
             raise source.refusal(number, "an option like name = value, below a heading like [mysqld], is needed")
         name = mariadb_name(match[1].lower())
+        name = _WITH_CAPITALS.get(name, name)
         value = None if match[2] is None else unquoted(match[2])
         if not _SERVER.fullmatch(section.lower()):
             yield source.option(number, section, name, None, Why.CLIENT)

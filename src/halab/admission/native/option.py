@@ -25,6 +25,7 @@ class Why(StrEnum):
     ADDRESS = "an address or a name"
     PATH = "a path or a command"
     TEXT = "a text that could be an address, a name or a secret"
+    VALUE = "its value is none that the lab can take"
     TLS = "the lab has its own certificates"
     SIZE = "the lab's nodes have other sizes"
     LOGGING = "halab reads the logs, so they keep their form"

@@ -27,7 +27,7 @@ _WORDS = {
 }
 #: Those that both formats spell alike.
 _TERMS = ("cluster_partition_handling", "net_ticktime", "heartbeat", "handshake_timeout", "consumer_timeout")
-_TERM = re.compile(rf"\{{\s*({'|'.join(_TERMS)})\s*,\s*(\{{|[^{{}}]*\}})")
+_TERM = re.compile(rf"\{{\s*({'|'.join(_TERMS)})\s*,([^{{}}]{{0,200}}+[{{}}])")
 
 
 def options(source: Source) -> Iterator[Option]:
@@ -44,7 +44,9 @@ def _of_lines(source: Source) -> Iterator[Option]:
 
 def _of_terms(source: Source) -> Iterator[Option]:
     text = "\n".join(without_comment(line, "%") for line in source.text.split("\n"))
+    number, position = 1, 0
     for term in _TERM.finditer(text):
-        number, value = text.count("\n", 0, term.start()) + 1, unquoted(term[2].removesuffix("}"))
+        number, position = number + text.count("\n", position, term.start()), term.start()
+        value = unquoted(term[2].removesuffix("}"))
         yield screened(source.option(number, "", term[1], typed(value)), _RULES, _WORDS)
     yield source.option(0, "", "all other terms", None, f"of Erlang's terms halab reads {', '.join(_TERMS)}")

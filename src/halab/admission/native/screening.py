@@ -51,10 +51,9 @@ def _objection(name: str, value: object, words: Mapping[str, str]) -> str:
         return Why.TLS
     if value is None or _SWITCH.fullmatch(text):
         return ""
-    if any(
-        re.fullmatch(options, name) and re.fullmatch(texts, text, re.IGNORECASE) for options, texts in words.items()
-    ):
-        return ""
+    texts = reason(name, tuple(words.items()))
+    if texts and not is_number(text):
+        return "" if re.fullmatch(texts, text, re.IGNORECASE) else Why.VALUE
     by_name = reason(re.split(r"[._-]", name.rstrip("0123456789._"))[-1], _NAMES)
     if is_number(text):
         return "" if _COUNTS.fullmatch(name) else by_name

@@ -1,4 +1,4 @@
-"""From a failed trial to a finding: confirm it, reduce it, measure its rate, and name the setting. Pure."""
+"""From a failed trial to a finding: confirm it, reduce it, name the setting, and measure its rate. Pure."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ class Stage(IntEnum):
 
     CONFIRM = auto()
     REDUCE = auto()
-    MEASURE = auto()
     BLAME = auto()
+    MEASURE = auto()
     DONE = auto()
     UNCONFIRMED = auto()
 
@@ -47,7 +47,12 @@ class Finding:
     @property
     def symptoms(self) -> set[str]:
         """The checks that failed. Lost service counts only if nothing worse has happened."""
-        return symptoms(self.shown)
+        return {check for check in self.shown.failed if not is_outage(check)} or set(self.shown.failed)
+
+    @property
+    def needs_changes(self) -> bool:
+        """Whether it was seen to pass, and never to fail, without the user's changes."""
+        return not self.count(self.controls) and any(trial.outcome is Outcome.PASS for trial in self.controls)
 
     def recurs(self, trial: Trial) -> bool:
         return bool(self.symptoms & trial.failed.keys())
@@ -65,10 +70,6 @@ class Finding:
         return is_related and not worse and self.recurs(trial)
 
 
-def symptoms(trial: Trial) -> set[str]:
-    return {check for check in trial.failed if not is_outage(check)} or set(trial.failed)
-
-
 def examine(failed: Trial, changes: Sequence[Change], run: Try) -> Iterator[Finding]:
     """Yields the finding whenever more is known of it, since any trial may be the last for which there is time."""
     yield (finding := Finding(failed))
@@ -80,10 +81,16 @@ def examine(failed: Trial, changes: Sequence[Change], run: Try) -> Iterator[Find
     yield (finding := replace(finding, stage=Stage.REDUCE))
     while shorter := _reduced(finding, run):
         yield (finding := replace(finding, shown=shorter, replays=()))
+    yield (finding := replace(finding, stage=Stage.BLAME))
+    yield (finding := replace(finding, controls=tuple(_control(finding, (), run)) if changes else ()))
+    suspects = changes if finding.needs_changes else None
+    while suspects:
+        yield (finding := replace(finding, culprits=tuple(suspects)))
+        suspects = _failing_half(finding, run)
     yield (finding := replace(finding, stage=Stage.MEASURE))
     while len(finding.replays) < REPLAYS:
         yield (finding := _replayed(finding, run))
-    yield from _blame(replace(finding, stage=Stage.BLAME), changes, run)
+    yield replace(finding, stage=Stage.DONE)
 
 
 def _replayed(finding: Finding, run: Try) -> Finding:
@@ -129,21 +136,14 @@ def _reduced(finding: Finding, run: Try) -> Trial | None:
     return None
 
 
-def _blame(finding: Finding, changes: Sequence[Change], run: Try) -> Iterator[Finding]:
-    """Halves the suspects for as long as one half fails by itself."""
+def _control(finding: Finding, kept: Sequence[Change], run: Try) -> list[Trial]:
+    return _until_it_fails(finding, Attempt(finding.schedule, only=tuple(change.key for change in kept)), run)
 
-    def tried(kept: Sequence[Change]) -> list[Trial]:
-        return _until_it_fails(finding, Attempt(finding.schedule, only=tuple(change.key for change in kept)), run)
 
-    yield finding
-    controls = tried(()) if changes else []
-    finding = replace(finding, controls=tuple(controls))
-    is_the_users = not finding.count(controls) and any(trial.outcome is Outcome.PASS for trial in controls)
-    suspects = changes if is_the_users else None
-    while suspects:
-        yield (finding := replace(finding, culprits=tuple(suspects)))
-        suspects = next((half for half in _halves(suspects, finding.schedule) if finding.count(tried(half))), None)
-    yield replace(finding, stage=Stage.DONE)
+def _failing_half(finding: Finding, run: Try) -> Sequence[Change] | None:
+    """The half of its culprits that fails by itself, if there is one."""
+    halves = _halves(finding.culprits, finding.schedule)
+    return next((half for half in halves if finding.count(_control(finding, half, run))), None)
 
 
 def _halves(suspects: Sequence[Change], schedule: Schedule) -> list[Sequence[Change]]:

@@ -42,7 +42,8 @@ class Results:
             test = self.test_of(finding)
             yield f"finding {number}: {described(finding.schedule)}"
             yield from (f"  {line}" for line in telling.finding_lines(finding, search.changes))
-            yield from (f"  chart: {chart}" for chart in [test.with_suffix(".html")] if chart.exists())
+            if (chart := test.with_suffix(".html")).exists():
+                yield f"  chart: {chart}"
             yield from (f"  replay: {_pytest(test)}", "")
         yield from telling.other_lines(search)
 

@@ -18,8 +18,8 @@ _LONGEST_LINE = 300
 _STILL_TO_DO = {
     Stage.CONFIRM: "it was not replayed to the end",
     Stage.REDUCE: "it is not yet reduced to its fewest steps",
-    Stage.MEASURE: "its rate is not yet measured, and no setting is named",
     Stage.BLAME: "the search for its setting is not finished",
+    Stage.MEASURE: "some of its replays are still to run",
 }
 
 
@@ -59,7 +59,7 @@ def cause(finding: Finding, changes: Sequence[Change]) -> str:
     keys = listed(f"{change.key} = {json.dumps(change.value)}" for change in finding.culprits)
     if len(finding.culprits) == 1:
         return f"At fault: {keys}. {without}."
-    if finding.stage is Stage.DONE:
+    if finding.stage > Stage.BLAME:
         return f"At fault together, since neither half of them failed alone: {keys}. {without}."
     return f"At fault is among: {keys}. {without}."
 
@@ -69,7 +69,7 @@ def finding_lines(finding: Finding, changes: Sequence[Change]) -> Iterator[str]:
     yield rate(finding)
     yield cause(finding, changes)
     if finding.stage in _STILL_TO_DO:
-        yield f"The time ran out: {_STILL_TO_DO[finding.stage]}."
+        yield f"The search ended early: {_STILL_TO_DO[finding.stage]}."
     yield from (f"the same after: {described(schedule)}" for schedule in finding.also)
     yield "course:"
     yield from (f"  {_short(line)}" for line in finding.shown.course)

@@ -104,5 +104,7 @@ def _worst_outage(history: History, failed: Mapping[str, str]) -> list[str]:
     for phase in totals(phases(history, worst)):
         governed = f" ({phase.setting} = {phase.value})" if phase.setting else ""
         lines += [f"{worst} lost {phase.seconds:.1f} s: {phase.name}{governed}"] if phase.seconds >= 1 else []
-    errors = (operation.error for operation in history[worst].operations if operation.error)
-    return [*lines, *(f"the first error of {worst}: {error}" for error in [next(errors, "")] if error)]
+    errors = [
+        request.error for request in history[worst].operations if request.error and request.end > history.injected
+    ]
+    return [*lines, *(f"the first error of {worst}: {error}" for error in errors[:1])]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import re
 import textwrap
@@ -20,22 +21,29 @@ from halab.fault.explore.schedule import (
 )
 
 _INDENT = "    "
+_LONGEST_NAME = 80
 _IMPORTS = "import pytest\n\nfrom halab import Cloud\nfrom halab.fault import Scenario, faults, standard, targets"
 
 
 def test_name(schedule: Schedule) -> str:
-    """Also the name of its file."""
+    """Also the name of its file. A long one is cut, and ends with a digest that keeps it apart from others."""
     words = re.sub(r"[^a-z0-9]+", "_", described(schedule).lower().replace("'s", ""))
-    return f"test_{words}"[:100].rstrip("_")
+    if len(words) > _LONGEST_NAME:
+        words = f"{words[:_LONGEST_NAME].rpartition('_')[0]}_{hashlib.sha256(words.encode()).hexdigest()[:6]}"
+    return f"test_{words}"
 
 
 def test_file(stack: str, plan: Plan, seed: int, remarks: Sequence[str]) -> str:
     """`remarks` are the paragraphs of its docstring. They may contain any text."""
-    paragraphs = (textwrap.fill(remark.replace("\\", "\\\\").replace('"', '\\"'), 116) for remark in remarks)
-    docstring = '"""' + "\n\n".join(paragraphs) + '\n"""'
+    docstring = '"""' + "\n\n".join(map(_paragraph, remarks)) + '\n"""'
     heading = f'@pytest.mark.halab("{stack}")\ndef {test_name(plan.schedule)}(cloud: Cloud) -> None:'
     body = textwrap.indent("\n".join(_body(plan, seed)), _INDENT)
     return f"{docstring}\n\n{_IMPORTS}\n\n\n{heading}\n{body}\n"
+
+
+def _paragraph(remark: str) -> str:
+    printable = "".join(character if character.isprintable() else " " for character in remark)
+    return textwrap.fill(printable, 110).replace("\\", "\\\\").replace('"', '\\"')
 
 
 def _body(plan: Plan, seed: int) -> Iterator[str]:

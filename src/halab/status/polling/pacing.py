@@ -41,8 +41,9 @@ async def rounds(ask: Ask, timeout: float) -> AsyncIterator[Round]:
     while True:
         began = wait.elapsed
         answers, report = await ask()
-        # A request that timed out says nothing about the speed of the nodes.
-        took = max(one.seconds for one in answers.values()) if _timed_out(report) else wait.elapsed - began
+        # The wait for an answer or a message that never came says nothing about the speed of the nodes.
+        in_vain = _timed_out(report) or any(cause.reason is Reason.SPLIT for cause in report.causes)
+        took = max(one.seconds for one in answers.values()) if in_vain else wait.elapsed - began
         timeout = patience(timeout, took, answers.values())
         yield Round(report, began, timeout)
         await wait.again_async("; ".join(report.troubles), pause=pause(took, answers.values()))

@@ -1,0 +1,119 @@
+"""`fault explore` finds misconfigurations of which it knows nothing. docs/guides/explore.md has their sources.
+
+A case counts if its cloud comes up, its written test fails three of five replays, and the unchanged stack passes five.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from halab import children
+from tests.lab.cli import Cli
+from tests.lab.cloud import described, shipped
+from tests.lab.support.own_changes import change
+
+HOUR = 3600
+pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * HOUR)]
+FLUSH = "galera.mariadbd.innodb_flush_log_at_trx_commit"
+PLANTED = {
+    "unflushed-log": (FLUSH, 0),
+    "ignored-quorum": ("galera.mariadbd.wsrep_provider_options", "pc.ignore_quorum=true"),
+    "lasting-sessions": ("haproxy.listen galera.default-server", False),
+    "failback": ("haproxy.listen galera.stick on", False),
+    "ignored-partition": ("rabbitmq.cluster_partition_handling", "ignore"),
+    "long-cache": ("keystone.cache.expiration_time", 600),
+}
+HARMLESS = """
+galera:
+  mariadbd: {max_connections: 800, max_allowed_packet: 32M, wait_timeout: 7200, thread_cache_size: 16,
+    table_open_cache: 1000, wsrep_retry_autocommit: 3}
+rabbitmq: {channel_max: 1024, collect_statistics_interval: 10000, consumer_timeout: 3600000}
+haproxy:
+  defaults: {timeout http-keep-alive: 10s}
+  listen glance: {timeout server: 1h}
+memcached: {conn-limit: 2048}
+keystone:
+  DEFAULT: {list_limit: 1000}
+  token: {expiration: 7200}
+  database: {max_overflow: 20, pool_timeout: 40}
+glance:
+  DEFAULT: {image_member_quota: 256, api_limit_max: 2000}
+placement:
+  placement: {randomize_allocation_candidates: true}
+pacemaker: {pe-input-series-max: 1000}
+"""
+#: Of the five passes on the unchanged stack, the search's own control has two.
+REPLAYS, FURTHER_PASSES = 5, 3
+CONFTEST = """
+import pytest
+
+def pytest_itemcollected(item):
+    item.add_marker(pytest.mark.halab(overcommit=True, fence_proof=False, {}), append=False)
+"""
+
+
+def stack_with(key: str, value: object, others: str = "{}") -> str:
+    settings = branch = yaml.safe_load(others)
+    *sections, option = key.split(".")
+    for section in sections:
+        branch = branch.setdefault(section, {})
+    branch[option] = value
+    tree = yaml.safe_load(shipped("collapsed"))
+    tree["config"]["halab:stack"]["settings"] = settings
+    return yaml.safe_dump(tree)
+
+
+def first_finding(lab: Cli, span: str) -> dict[str, Any]:
+    """Goes on with an earlier search."""
+    arguments = ("fault", "explore", "--for", span, "--first", "--output", str(lab.folder / "findings"), "--json")
+    said = Cli(lab.stack, lab.folder, timeout=2 * HOUR).run(*arguments, code=1)
+    document, end = json.JSONDecoder().raw_decode(said)
+    print(said[end:], Path(document["report"]).read_text())
+    return dict(document["findings"][0])
+
+
+def replayed(lab: Cli, test: Path, times: int, options: str = "") -> tuple[int, int]:
+    """How often the test failed by one of its checks, and how often it passed."""
+    (test.parent / "conftest.py").write_text(CONFTEST.format(options))
+    command = [sys.executable, "-m", "pytest", "-p", "halab.pytest_plugin", "--keep-duplicates", "-rA", "--tb=line"]
+    done = children.ask([*command, *[str(test)] * times], env=lab.environment, cwd=test.parent, timeout=HOUR)
+    outcomes = re.findall(r"^(?:FAILED|PASSED|ERROR) .*|^.*AssertionError: .*|^fail: .*", done.stdout, re.MULTILINE)
+    print(*(line[:300] for line in outcomes), done.stdout[-300:], sep="\n")
+    failed = len(re.findall(r"^FAILED .* - Assert", done.stdout, re.MULTILINE))
+    return failed, len(re.findall(r"^PASSED ", done.stdout, re.MULTILINE))
+
+
+@pytest.mark.parametrize("case", PLANTED)
+def test_a_planted_case_is_found_and_its_written_test_fails_only_with_it(case: str) -> None:
+    key, value = PLANTED[case]
+    with described("planted", stack_with(key, value)) as lab:
+        lab = Cli(lab.stack, lab.folder, {"COLUMNS": "400"})
+        lab.run("up", "--no-fence-proof", "--overcommit")
+        finding = first_finding(lab, "20m")
+        if not finding["finished"]:
+            finding = first_finding(lab, "30m")
+        assert finding["settings"] == {f"settings.{key}": value}
+        lab.run("down")
+
+        test = Path(finding["test"])
+        print(test.read_text())
+        failed, _ = replayed(lab, test, REPLAYS)
+        change(lab, "settings: null")
+        _, passed = replayed(lab, test, FURTHER_PASSES, "restore=False, golden=False")
+        print(f"[lab] {case}: failed {failed} of {REPLAYS}; unchanged passed {passed} of {FURTHER_PASSES}")
+        assert failed >= 3
+        assert (passed, finding["failed_controls"]) == (FURTHER_PASSES, 0)
+
+
+def test_a_case_that_is_hidden_among_twenty_harmless_settings_is_named() -> None:
+    with described("hidden", stack_with(FLUSH, 0, HARMLESS)) as lab:
+        lab.run("up", "--no-fence-proof", "--overcommit")
+        assert len(lab.workspace.topology.stack.settings) == 21
+        assert first_finding(lab, "90m")["settings"] == {f"settings.{FLUSH}": 0}
