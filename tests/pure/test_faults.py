@@ -735,3 +735,20 @@ def test_a_fault_that_lands_after_its_phase_has_ended_is_not_reached(
 def test_an_unknown_event_is_refused_with_those_that_there_are(cloud: StandIn) -> None:
     with pytest.raises(RefusedError, match=r"kind: 'sst': no such event; there are .*galera-joiner"):
         Scenario(cloud).wait_event("sst")
+
+
+def test_faults_at_once_do_not_wait_for_each_other_and_are_all_undone_if_one_fails(cloud: StandIn) -> None:
+    nodes = [cloud.node(name) for name in core(cloud.topology)]
+    all_begun = threading.Barrier(len(nodes), timeout=30)
+
+    def answer(node: str, script: str) -> None:
+        if script.endswith("signal_process STOP mariadbd"):
+            all_begun.wait()
+            if node == nodes[0].name:
+                raise RemoteError(node, "no answer")
+
+    cloud.hypervisor.answer = answer
+    hangs = faults.Together([faults.Hang(node, process="mariadbd") for node in nodes], at_once=True)
+    with Scenario(cloud) as run, pytest.raises(RemoteError), run.inject(hangs):
+        pass
+    assert sum(line.endswith("continue_process mariadbd") for line in cloud.hypervisor.done) == len(nodes)

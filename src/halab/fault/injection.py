@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
@@ -37,17 +38,25 @@ class Fault:
 
 
 class Together(Fault):
-    """Several faults, injected in this order and undone in reverse."""
+    """Several faults, injected in this order and undone in reverse.
 
-    def __init__(self, faults: Iterable[Fault], description: str = "") -> None:
-        self._faults = tuple(faults)
+    With `at_once`, none waits for another, so that a cluster has no time to notice the first.
+    """
+
+    def __init__(self, faults: Iterable[Fault], description: str = "", *, at_once: bool = False) -> None:
+        self._faults, self._at_once = tuple(faults), at_once
         nodes = (node for fault in self._faults for node in fault.nodes)
         super().__init__(nodes, description or "; ".join(map(str, self._faults)))
         self.may_reboot = any(fault.may_reboot for fault in self._faults)
 
     def inject(self, injection: Injection) -> None:
-        for fault in self._faults:
-            fault.inject(injection)
+        if not self._at_once:
+            for fault in self._faults:
+                fault.inject(injection)
+            return
+        with ThreadPoolExecutor(max(1, len(self._faults))) as pool:
+            for injecting in [pool.submit(fault.inject, injection) for fault in self._faults]:
+                injecting.result()
 
 
 class Injection:

@@ -203,6 +203,25 @@ PARTS = (
         (Selection("soak", minutes=60),),
         quiet=True,
     ),
+    *(
+        Part(name, f"explore finds {cases}", (Selection("planted", minutes=minutes, only=only),), quiet=True)
+        for name, cases, minutes, only in (
+            ("planted-galera", "two planted settings of Galera", 90, ("[unflushed-log]", "[ignored-quorum]")),
+            ("planted-haproxy", "two planted settings of HAProxy", 75, ("[lasting-sessions]", "[failback]")),
+            (
+                "planted-others",
+                "planted settings of RabbitMQ and keystone",
+                85,
+                ("[ignored-partition]", "[long-cache]"),
+            ),
+            ("planted-hidden", "one planted setting among twenty harmless ones", 50, ("is_hidden",)),
+        )
+    ),
+    Part(
+        "imports",
+        "clouds from three deployers' files; oslo.messaging's lost casts",
+        (Selection("imported", minutes=12), Selection("lost_casts", minutes=13)),
+    ),
     Part(
         "alarms-collapsed",
         "no false alarm with Pacemaker",

@@ -39,9 +39,6 @@ class Casts(Workload):
     def final_read(self) -> list[int]:
         return list(map(int, self._ask("drain", 300).split()))
 
-    def log(self) -> str:
-        return self._node.run(f"journalctl --unit={_NAME} --output=cat").stdout
-
     def teardown(self) -> None:
         self._run("stop")
 

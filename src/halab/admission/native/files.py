@@ -134,5 +134,5 @@ def _text(path: Path, name: str) -> str:
 def _unrendered(source: Source) -> RefusedError | None:
     for number, line in source.lines(comments="#;%"):
         if _TEMPLATE.search(line[:1000]):
-            return source.refusal(number, "an unrendered template; take the file from a node of the cloud instead")
+            return source.refusal(number, "an unrendered template; write the value there, or take the file from a node")
     return None

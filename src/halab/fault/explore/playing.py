@@ -52,4 +52,4 @@ def _fault(step: Step, nodes: list[Node]) -> Fault:
     each: list[Fault] = (
         [make(*nodes)] if step.role is Role.PAIR else [make(node, *call.arguments, **call.options) for node in nodes]
     )
-    return each[0] if len(each) == 1 else faults.Together(each)
+    return each[0] if len(each) == 1 else faults.Together(each, at_once=True)

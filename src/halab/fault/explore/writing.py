@@ -87,7 +87,7 @@ def _fault(step: Step) -> str:
     if step.role is Role.PAIR:
         return f"faults.{_call(step.fault, '*' + _variable(step))}"
     if step.hits_several:
-        return f"faults.Together(faults.{_call(step.fault, 'node')} for node in {_variable(step)})"
+        return f"faults.Together([faults.{_call(step.fault, 'node')} for node in {_variable(step)}], at_once=True)"
     return f"faults.{_call(step.fault, _variable(step))}"
 
 
