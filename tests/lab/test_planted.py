@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-import sys
+import shlex
 from pathlib import Path
 from typing import Any
 
@@ -79,13 +79,14 @@ def first_finding(lab: Cli, span: str) -> dict[str, Any]:
     return dict(document["findings"][0])
 
 
-def replayed(lab: Cli, test: Path, times: int, options: str = "") -> tuple[int, int]:
+def replayed(lab: Cli, finding: dict[str, Any], times: int, options: str = "") -> tuple[int, int]:
     """How often the test failed by one of its checks, and how often it passed."""
+    test = Path(finding["test"])
     (test.parent / "conftest.py").write_text(CONFTEST.format(options))
-    command = [sys.executable, "-m", "pytest", "-p", "halab.pytest_plugin", "--keep-duplicates", "-rA", "--tb=line"]
-    done = children.ask([*command, *[str(test)] * times], env=lab.environment, cwd=test.parent, timeout=HOUR)
+    command = [*shlex.split(finding["replay"]), "--keep-duplicates", "-rA", "--tb=line"]
+    done = children.ask([*command, *[str(test)] * (times - 1)], env=lab.environment, cwd=test.parent, timeout=HOUR)
     outcomes = re.findall(r"^(?:FAILED|PASSED|ERROR) .*|^.*AssertionError: .*|^fail: .*", done.stdout, re.MULTILINE)
-    print(*(line[:300] for line in outcomes), done.stdout[-300:], sep="\n")
+    print(*(line[:300] for line in outcomes), done.stdout[-300:], done.stderr, sep="\n")
     failed = len(re.findall(r"^FAILED .* - Assert", done.stdout, re.MULTILINE))
     return failed, len(re.findall(r"^PASSED ", done.stdout, re.MULTILINE))
 
@@ -102,11 +103,10 @@ def test_a_planted_case_is_found_and_its_written_test_fails_only_with_it(case: s
         assert finding["settings"] == {f"settings.{key}": value}
         lab.run("down")
 
-        test = Path(finding["test"])
-        print(test.read_text())
-        failed, _ = replayed(lab, test, REPLAYS)
+        print(Path(finding["test"]).read_text())
+        failed, _ = replayed(lab, finding, REPLAYS)
         change(lab, "settings: null")
-        _, passed = replayed(lab, test, FURTHER_PASSES, "restore=False, golden=False")
+        _, passed = replayed(lab, finding, FURTHER_PASSES, "restore=False, golden=False")
         print(f"[lab] {case}: failed {failed} of {REPLAYS}; unchanged passed {passed} of {FURTHER_PASSES}")
         assert failed >= 3
         assert (passed, finding["failed_controls"]) == (FURTHER_PASSES, 0)

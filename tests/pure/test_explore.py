@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
-from itertools import islice
+from itertools import cycle, islice
 from pathlib import Path
 
 import pytest
@@ -185,7 +185,7 @@ def test_a_schedule_is_reduced_to_the_step_that_matters_and_loses_a_needless_eve
     reset = Step(NODE, Harm.RESET, Role.BYSTANDER)
 
     def weakness(schedule: Schedule, keys: set[str]) -> list[str]:
-        is_hit = any(step.harm is Harm.RESET and step.role in (Role.WITNESS, Role.BYSTANDER) for step in schedule)
+        is_hit = any(step.harm is Harm.RESET and step.role in (Role.REPORTER, Role.BYSTANDER) for step in schedule)
         return [LOST] * is_hit
 
     (finding,) = explored(Imagined(topology_with(PLANTED), weakness)).findings
@@ -208,13 +208,19 @@ def test_a_failure_that_does_not_recur_is_listed_and_is_no_finding() -> None:
     assert next(telling.other_lines(search)).startswith("not confirmed, since it did not recur in 3 replays: ")
 
 
+def test_a_failure_recurs_also_if_another_check_of_the_same_service_shows_it() -> None:
+    checks = cycle([LOST, *["galera: no member has lost an update"] * 3])
+    search = explored(Imagined(topology_with({}), lambda steps, _: [next(checks)] if steps == (KILL_ALL,) else []))
+    assert telling.rate(search.findings[0]) == "It failed in 3 of 3 replays on a restored cloud."
+
+
 def test_equal_failures_are_one_finding_and_a_worse_one_is_another() -> None:
     def weakness(schedule: Schedule, keys: set[str]) -> list[str]:
         is_slow = schedule[0].part == "database"
         return [SLOW] * is_slow + [LOST] * (schedule[0] == Step("database", Harm.HANG, Role.ALL))
 
     slow, lossy = explored(Imagined(topology_with(PLANTED), weakness, budget=45)).findings
-    assert (slow.symptoms, lossy.symptoms) == ({SLOW}, {LOST})
+    assert (slow.symptoms, lossy.symptoms) == ({"lost service"}, {"galera"})
     assert len(slow.also) >= 5
 
 
@@ -304,7 +310,7 @@ def test_a_control_has_only_the_kept_settings_and_timers() -> None:
     [
         ("collapsed", (KILL_WRITER,), 15, False),
         ("collapsed", (KILL_WRITER, KILL_WRITER), 30, False),
-        ("collapsed", (KILL_WRITER, Step(NODE, Harm.RESET, Role.WITNESS, "galera-donor")), None, False),
+        ("collapsed", (KILL_WRITER, Step(NODE, Harm.RESET, Role.REPORTER, "galera-donor")), None, False),
         ("collapsed", (KILL_ALL,), None, False),
         ("keepalived", (KILL_ALL,), None, True),
         ("trial", (KILL_WRITER,), None, False),

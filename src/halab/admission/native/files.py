@@ -128,7 +128,7 @@ def _text(path: Path, name: str) -> str:
     if "\0" in text:
         raise RefusedError(f"--config: {shown(name, 200)}: it is no text; save it as UTF-8")
     plain = unicodedata.normalize("NFKC", text).translate(_INVISIBLE)
-    return textwrap.dedent(re.sub(r"\r+\n?", "\n", plain))
+    return textwrap.dedent(re.sub(r"\r{0,2}\n|\r", "\n", plain))
 
 
 def _unrendered(source: Source) -> RefusedError | None:

@@ -112,7 +112,7 @@ def _journal_file(workspace: Workspace, options: Options) -> Path:
 def _tell(search: Search, results: Results, journal: Journal, reporter: Reporter, *, as_json: bool) -> None:
     report = results.folder / REPORT
     if as_json:
-        findings = [telling.finding_document(one) | {"test": str(results.test_of(one))} for one in search.findings]
+        findings = [results.document(finding) for finding in search.findings]
         head = {"stack": results.stack, "seed": results.seed, "report": str(report), "findings": findings}
         print(json.dumps(head | telling.document(search, journal.trials), indent=1))
     else:

@@ -12,6 +12,7 @@ from halab.fault.explore.trial import Attempt, Outcome, Trial, Try, is_outage
 
 #: The replays on a restored cloud. As many tries miss a fault that shows half of the time once in eight.
 REPLAYS = 3
+_OUTAGE = "lost service"
 
 
 class Stage(IntEnum):
@@ -46,8 +47,8 @@ class Finding:
 
     @property
     def symptoms(self) -> set[str]:
-        """The checks that failed. Lost service counts only if nothing worse has happened."""
-        return {check for check in self.shown.failed if not is_outage(check)} or set(self.shown.failed)
+        """Lost service counts only if nothing worse has happened."""
+        return _symptoms(self.shown) - {_OUTAGE} or {_OUTAGE}
 
     @property
     def needs_changes(self) -> bool:
@@ -55,7 +56,7 @@ class Finding:
         return not self.count(self.controls) and any(trial.outcome is Outcome.PASS for trial in self.controls)
 
     def recurs(self, trial: Trial) -> bool:
-        return bool(self.symptoms & trial.failed.keys())
+        return bool(self.symptoms & _symptoms(trial))
 
     def count(self, trials: Sequence[Trial]) -> int:
         """How many of them show this finding."""
@@ -66,8 +67,13 @@ class Finding:
         harmed = {step.part for step in trial.attempt.schedule}
         own = {step.part for step in self.schedule}
         is_related = bool(harmed & own) or bool({NODE, "corosync"} & (harmed | own))
-        worse = {check for check in trial.failed if not is_outage(check)} - self.symptoms
+        worse = _symptoms(trial) - {_OUTAGE} - self.symptoms
         return is_related and not worse and self.recurs(trial)
+
+
+def _symptoms(trial: Trial) -> set[str]:
+    """One weakness shows now in this check of a service and now in that, and costs now this probe and now that."""
+    return {_OUTAGE if is_outage(check) else check.partition(":")[0] for check in trial.failed}
 
 
 def examine(failed: Trial, changes: Sequence[Change], run: Try) -> Iterator[Finding]:
@@ -109,7 +115,7 @@ def simpler(schedule: Schedule) -> Iterator[Schedule]:
 
 def _without_event(schedule: Schedule, index: int) -> Schedule:
     step = schedule[index]
-    role = Role.BYSTANDER if step.role is Role.WITNESS else step.role
+    role = Role.BYSTANDER if step.role is Role.REPORTER else step.role
     untimed = replace(step, event="", role=role, overlaps=step.overlaps and index > 0)
     return (*schedule[:index], untimed, *schedule[index + 1 :])
 

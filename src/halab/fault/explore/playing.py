@@ -18,7 +18,7 @@ def prepare(cloud: Cloud, plan: Plan) -> dict[Step, list[Node]]:
     """The victims of the steps that have a role. Roles are looked up first, since a broken cloud cannot tell them."""
     victims = {}
     for step in plan.schedule:
-        if step.role is not Role.WITNESS:
+        if step.role is not Role.REPORTER:
             chosen = getattr(targets, step.target.name)(cloud, *step.target.arguments)
             victims[step] = list(chosen) if step.hits_several else [chosen]
     return victims
@@ -34,7 +34,7 @@ def play(run: Scenario, plan: Plan, victims: dict[Step, list[Node]]) -> Report:
     with run, ExitStack() as in_place:
         for index, step in enumerate(plan.schedule):
             event = run.wait_event(step.event, timeout=PATIENCE) if step.event else None
-            nodes = [run.cloud.node(event.node)] if event and step.role is Role.WITNESS else victims[step]
+            nodes = [run.cloud.node(event.node)] if event and step.role is Role.REPORTER else victims[step]
             in_place.enter_context(run.inject(_fault(step, nodes)))
             if is_last_of_its_block(plan.schedule, index):
                 run.sleep(step.seconds)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from halab import debug, project
 from halab.errors import HalabError
@@ -37,6 +39,10 @@ class Results:
     def test_of(self, finding: Finding) -> Path:
         return self.folder / f"{writing.test_name(finding.schedule)}.py"
 
+    def document(self, finding: Finding) -> dict[str, Any]:
+        test = self.test_of(finding)
+        return telling.finding_document(finding) | {"test": str(test), "replay": replay_command(test)}
+
     def lines(self, search: Search) -> Iterator[str]:
         for number, finding in enumerate(search.findings, start=1):
             test = self.test_of(finding)
@@ -44,7 +50,7 @@ class Results:
             yield from (f"  {line}" for line in telling.finding_lines(finding, search.changes))
             if (chart := test.with_suffix(".html")).exists():
                 yield f"  chart: {chart}"
-            yield from (f"  replay: {_pytest(test)}", "")
+            yield from (f"  replay: {replay_command(test)}", "")
         yield from telling.other_lines(search)
 
     def write(self, search: Search, trials: Sequence[Trial]) -> None:
@@ -71,8 +77,10 @@ class Results:
             owner.write(test.with_suffix(".html"), page.run_page(store.load(finding.shown.history)))
 
 
-def _pytest(test: Path) -> str:
-    """In a checkout, pytest does not find the plugin by itself."""
-    if project.INSTALLED:
-        return shlex.join((sys.executable, "-m", "pytest", str(test)))
-    return shlex.join((".venv/bin/python", "-m", "pytest", "-p", "halab.pytest_plugin", str(test)))
+def replay_command(test: Path) -> str:
+    """For a shell. A checkout is not installed, and its own tests have a time limit."""
+    command = [sys.executable, "-m", "pytest"]
+    if not project.INSTALLED:
+        path = os.pathsep.join(map(str, project.MODULES))
+        command = ["env", f"PYTHONPATH={path}", *command, "-p", "halab.pytest_plugin", "--timeout=0"]
+    return shlex.join((*command, str(test)))

@@ -55,13 +55,13 @@ class Harm(StrEnum):
 
 
 class Role(StrEnum):
-    """`witness`: the node that logged the step's event. `pair`: the writer and the bystander."""
+    """`reporter`: the node that logged the step's event. `pair`: the writer and the bystander."""
 
     WRITER = auto()
     OWNER = auto()
     MASTER = auto()
     BYSTANDER = auto()
-    WITNESS = auto()
+    REPORTER = auto()
     PAIR = auto()
     MAJORITY = auto()
     ALL = auto()
@@ -89,7 +89,7 @@ _ROLE_WORDS = {
     Role.OWNER: "the VIP's owner",
     Role.MASTER: "the master",
     Role.BYSTANDER: "a bystander",
-    Role.WITNESS: "that node",
+    Role.REPORTER: "that node",
     Role.PAIR: "the writer and a bystander",
     Role.MAJORITY: "a majority",
     Role.ALL: "every member",
@@ -140,7 +140,7 @@ class Step:
 
     @property
     def target(self) -> Call:
-        """Not for a witness, which only its event tells."""
+        """Not for a reporter, which only its event tells."""
         if self.role in _SINGLE_TARGETS:
             return Call(_SINGLE_TARGETS[self.role])
         name = {Role.BYSTANDER: "bystander", Role.PAIR: "pair", Role.MAJORITY: "majority", Role.ALL: "running"}
@@ -175,7 +175,7 @@ def spares_majority(schedule: Schedule) -> bool:
     """Whether every cluster surely keeps its majority: all steps hit the same node, or one link is cut."""
     if len(schedule) == 1:
         return schedule[0].role not in (Role.MAJORITY, Role.ALL)
-    if any(step.hits_several or step.role is Role.WITNESS for step in schedule):
+    if any(step.hits_several or step.role is Role.REPORTER for step in schedule):
         return False
     return all(step.target == schedule[0].target for step in schedule)
 

@@ -75,10 +75,10 @@ def extensions(schedule: Schedule, moments: Iterable[tuple[str, bool]]) -> Itera
         return
     for event, overlaps in moments:
         part = MOMENTS[event]
-        yield (*schedule, Step(NODE, Harm.RESET, Role.WITNESS, event, overlaps))
+        yield (*schedule, Step(NODE, Harm.RESET, Role.REPORTER, event, overlaps))
         harms = {NODE: [Harm.FREEZE], "proxy": [Harm.KILL]}.get(part, [Harm.KILL, Harm.HANG, Harm.PORT_CUT])
         for harm in harms:
-            yield (*schedule, Step(part, harm, Role.WITNESS, event, overlaps))
+            yield (*schedule, Step(part, harm, Role.REPORTER, event, overlaps))
 
 
 class Agenda:

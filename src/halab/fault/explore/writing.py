@@ -47,7 +47,7 @@ def _paragraph(remark: str) -> str:
 
 
 def _body(plan: Plan, seed: int) -> Iterator[str]:
-    with_role = {_variable(step): step for step in plan.schedule if step.role is not Role.WITNESS}
+    with_role = {_variable(step): step for step in plan.schedule if step.role is not Role.REPORTER}
     for variable, step in with_role.items():
         yield f"{variable} = targets.{_call(step.target, 'cloud')}"
     victims = ", ".join("*" * step.hits_several + variable for variable, step in with_role.items())
@@ -64,7 +64,9 @@ def _scenario(plan: Plan) -> Iterator[str]:
         margin = _INDENT * depth
         if step.event:
             awaited = f'run.wait_event("{step.event}", timeout={PATIENCE})'
-            yield margin + (f"witness = cloud.node({awaited}.node)" if step.role is Role.WITNESS else awaited)
+            yield margin + (f"reporter = cloud.node({awaited}.node)" if step.role is Role.REPORTER else awaited)
+        if step.hits_several and step.role is not Role.PAIR:
+            yield f"{margin}each = [faults.{_call(step.fault, 'node')} for node in {_variable(step)}]"
         yield f"{margin}with run.inject({_fault(step)}):"
         depth += 1
         if is_last_of_its_block(plan.schedule, index):
@@ -77,7 +79,7 @@ def _scenario(plan: Plan) -> Iterator[str]:
 
 
 def _variable(step: Step) -> str:
-    if step.role is Role.WITNESS or not step.target.arguments:
+    if step.role is Role.REPORTER or not step.target.arguments:
         return str(step.role)
     service = str(step.target.arguments[0]).replace("-", "_")
     return f"{service}_{'members' if step.role is Role.ALL else step.role}"
@@ -87,7 +89,7 @@ def _fault(step: Step) -> str:
     if step.role is Role.PAIR:
         return f"faults.{_call(step.fault, '*' + _variable(step))}"
     if step.hits_several:
-        return f"faults.Together([faults.{_call(step.fault, 'node')} for node in {_variable(step)}], at_once=True)"
+        return "faults.Together(each, at_once=True)"
     return f"faults.{_call(step.fault, _variable(step))}"
 
 
