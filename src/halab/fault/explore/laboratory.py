@@ -127,6 +127,8 @@ class Laboratory:
             # A later step fails if an earlier one has removed its victim.
             is_later_step = run.path.exists() and len(run.history.of(Kind.INJECT)) > 1
             missed = isinstance(error, NotReachedError) or is_later_step
+            # Its earlier steps have passed by themselves, and the next trial begins with a health check.
+            self._is_sound = isinstance(error, NotReachedError)
             outcome = Trial(attempt, Outcome.NOT_REACHED if missed else Outcome.UNKNOWN, remark=_line(error))
         else:
             outcome = trial.judged(attempt, run.history, report)
