@@ -406,3 +406,14 @@ def test_a_named_fault_ends_with_the_health_check_that_goes_a_user_s_way(trouble
     cloud = SimpleNamespace(connection=SimpleNamespace(kind=NodeKind.CONTAINERS), wait_healthy=wait_healthy)
     served = standard.serves_users(cloud)
     assert (served.ok, served.evidence) == (not trouble, trouble)
+
+
+def test_the_standard_report_begins_with_what_failed_and_judges_lost_service_only_if_asked() -> None:
+    planted = history(events(Kind.INJECT, Kind.TIMEOUT))
+    run = SimpleNamespace(history=planted, victims={"a", "b"}, check=lambda *checks: judge(planted, checks))
+    plain, limited = standard.report(run), standard.report(run, outage=15)
+    states = [verdict.state for verdict in plain.verdicts]
+    assert states == sorted(states, key=["fail", "unknown", "pass"].index)
+    assert {"fail", "pass"} <= set(states)
+    added = {verdict.name for verdict in limited.verdicts} - {verdict.name for verdict in plain.verdicts}
+    assert "database: its clients are served" in added

@@ -20,6 +20,8 @@ __all__ = ["clients", "operate", "report"]
 
 #: Seconds between two attempts at `recover`, and for a cloud to be healthy after its failure records were cleared.
 _RECOVER, _CLEARED = 10.0, 60.0
+#: pytest's summary shows only a report's first line.
+_WORST_FIRST = ("fail", "unknown", "pass")
 MESSAGES = "rabbitmq: every message sent once is delivered once"
 ONE_OWNER = "no VIP has two owners"
 NO_CRASH = "no daemon crashes"
@@ -96,7 +98,7 @@ def report(run: Scenario, *, outage: float | None = None, majority: bool = True)
     verdicts = run.check(*chosen).verdicts
     if history.of(Kind.RECOVERED):
         verdicts += (*verified(run.cloud), serves_users(run.cloud))
-    return Report(verdicts)
+    return Report(tuple(sorted(verdicts, key=lambda verdict: _WORST_FIRST.index(verdict.state))))
 
 
 def operate(run: Scenario, timeout: float) -> None:

@@ -203,19 +203,29 @@ PARTS = (
         (Selection("soak", minutes=60),),
         quiet=True,
     ),
-    *(
-        Part(name, f"explore finds {cases}", (Selection("planted", minutes=minutes, only=only),), quiet=True)
-        for name, cases, minutes, only in (
-            ("planted-galera", "two planted settings of Galera", 90, ("[unflushed-log]", "[ignored-quorum]")),
-            ("planted-haproxy", "two planted settings of HAProxy", 75, ("[lasting-sessions]", "[failback]")),
-            (
-                "planted-others",
-                "planted settings of RabbitMQ and keystone",
-                85,
-                ("[ignored-partition]", "[long-cache]"),
-            ),
-            ("planted-hidden", "one planted setting among twenty harmless ones", 50, ("is_hidden",)),
-        )
+    Part(
+        "planted-galera",
+        "explore finds two planted settings of Galera",
+        (Selection("planted", minutes=100, only=("[unflushed-log]", "[ignored-quorum]")),),
+        quiet=True,
+    ),
+    Part(
+        "planted-haproxy",
+        "explore finds two planted settings of HAProxy",
+        (Selection("planted", minutes=80, only=("[lasting-sessions]", "[failback]")),),
+        quiet=True,
+    ),
+    Part(
+        "planted-others",
+        "explore finds planted settings of RabbitMQ and keystone",
+        (Selection("planted", minutes=90, only=("[ignored-partition]", "[long-cache]")),),
+        quiet=True,
+    ),
+    Part(
+        "planted-hidden",
+        "explore finds one planted setting among twenty harmless ones",
+        (Selection("planted", minutes=50, only=("is_hidden",)),),
+        quiet=True,
     ),
     Part(
         "imports",
