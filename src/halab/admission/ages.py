@@ -13,20 +13,25 @@ _AGE = re.compile(r"([0-9]+)([mhdw])")
 _SECONDS = {"m": 60, "h": 3600, "d": 86400, "w": 7 * 86400}
 
 
+def _seconds(text: str) -> int | None:
+    match = _AGE.fullmatch(text.strip())
+    return int(match[1]) * _SECONDS[match[2]] if match else None
+
+
 def older_than(text: str) -> int:
     """Seconds of the option --older-than, an age like 90m, 12h, 7d, 2w. Raises RefusedError for anything else."""
-    found = _AGE.fullmatch(text.strip())
-    if found is None:
+    seconds = _seconds(text)
+    if seconds is None:
         raise RefusedError(f"--older-than: {text!r}: an age like 90m, 12h, 7d or 2w is needed")
-    return int(found[1]) * _SECONDS[found[2]]
+    return seconds
 
 
 def duration(option: str, text: str) -> int:
     """Seconds of an option like 20m or 2h. Raises RefusedError for anything else, and for no time at all."""
-    match = _AGE.fullmatch(text.strip()) if len(text) < 10 else None
-    if match is None or not int(match[1]):
+    seconds = _seconds(text) if len(text) < 10 else None
+    if not seconds:
         raise RefusedError(f"{option}: {shown(text)}: a time like 20m, 2h or 1d is needed")
-    return int(match[1]) * _SECONDS[match[2]]
+    return seconds
 
 
 def told(seconds: float | None) -> str:
