@@ -24,5 +24,10 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """The stock host uses one core for ten minutes. At the end of the lab, it would leave the other core idle."""
-    items.sort(key=lambda item: item.path.name != "test_stock_host.py")
+    """Two files of the lab run first, and therefore beside each other.
+
+    The stock host uses one core for ten minutes. At the end of the lab, it would leave the other core idle. Restoring
+    VMs can halt a virtual host for seconds, which costs a cloud of containers its database. The stock host's clock
+    counts instructions, so it does not notice.
+    """
+    items.sort(key=lambda item: item.path.name not in ("test_stock_host.py", "test_system_libvirtd.py"))
