@@ -103,6 +103,13 @@ def as_read(files: Iterable[File]) -> Iterator[File]:
     return (replace(file, path=keepalived.CONFIG) if file.path == keepalived.TEMPLATE else file for file in files)
 
 
+def of_each_role(topology: Topology, steps: Mapping[str, Step]) -> Iterator[Program]:
+    """The programs of each role's first node."""
+    for node in topology.nodes:
+        if node.ordinal == 1:
+            yield from programs(topology, steps, node)
+
+
 def programs(topology: Topology, steps: Mapping[str, Step], node: Node) -> Iterator[Program]:
     if client := steps.get(f"rbd.configure@{node.name}"):
         yield Program(str(Service.CEPH), tuple(file for file in client.files if file.path == rbd.CONFIG), ())

@@ -7,6 +7,7 @@ are anchors, tags and doubled keys. Below `settings`, words like ON and 0.50 sta
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -232,3 +233,14 @@ def _plain(text: str) -> object:
     if tag != "str":
         return Odd(text, "write it in quotes: some YAML parsers do not read this as a string")
     return text
+
+
+def nested(values: Iterable[tuple[Sequence[str], Any]]) -> dict[str, Any]:
+    """The mappings in which each value stands at its path."""
+    root: dict[str, Any] = {}
+    for path, value in values:
+        branch = root
+        for name in path[:-1]:
+            branch = branch.setdefault(name, {})
+        branch[path[-1]] = value
+    return root

@@ -92,8 +92,13 @@ class Setting:
         return json.loads(self.encoded)
 
     @property
+    def path(self) -> tuple[str, ...]:
+        """Of its key in the stack file."""
+        return tuple(filter(None, ("settings", self.service, self.section, self.option)))
+
+    @property
     def key(self) -> str:
-        return ".".join(part for part in ("settings", self.service, self.section, self.option) if part)
+        return ".".join(self.path)
 
 
 @dataclass(frozen=True, slots=True, order=True)

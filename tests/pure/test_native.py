@@ -145,6 +145,13 @@ def test_timers_that_no_file_sets_get_upstream_s_defaults_and_a_set_key_outranks
     assert imported["rabbitmq"]["heartbeat"] == 9
 
 
+def test_an_example_s_timer_outranks_upstream_s_default_but_not_the_files(new: New) -> None:
+    imported = new({"global.conf": "[cache]\nmemcache_dead_retry = 7\n"}, "--example", "kolla-ansible")
+    assert imported["openstack"]["database"]["connection_recycle_time"] == 10
+    imported = new({"global.conf": "[database]\nconnection_recycle_time = 20\n"}, "--example", "kolla-ansible")
+    assert imported["openstack"]["database"]["connection_recycle_time"] == 20
+
+
 #: Timers in halab's files under `upstream` that an import keeps: they have upstream's value, or the lab needs them.
 KEPT_TIMERS = {"net_ticktime", "memcache_socket_timeout", "memcache_pool_socket_timeout"}
 

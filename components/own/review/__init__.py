@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from halab.components.model.topology import Topology
-from halab.components.own.programs import programs
+from halab.components.own.programs import of_each_role
 from halab.components.own.review import haproxy, keepalived, options, timers
 from halab.components.own.review.target import Target
 from halab.components.plan import plan
@@ -42,10 +42,8 @@ def _targets(topology: Topology) -> Iterator[Target]:
     """The programs with settings, on the first node of each role."""
     if not topology.stack.settings:
         return
-    steps = plan(topology).by_name
-    for node in topology.nodes:
-        for program in programs(topology, steps, node) if node.ordinal == 1 else ():
-            settings = dict.fromkeys(setting for _, setting in program.settings(topology.stack.settings))
-            if settings:
-                text = "".join(file.content for file in program.files)
-                yield Target(program.syntax, text, tuple(settings))
+    for program in of_each_role(topology, plan(topology).by_name):
+        settings = dict.fromkeys(setting for _, setting in program.settings(topology.stack.settings))
+        if settings:
+            text = "".join(file.content for file in program.files)
+            yield Target(program.syntax, text, tuple(settings))

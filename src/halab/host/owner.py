@@ -20,11 +20,12 @@ def require_writable(path: Path) -> None:
 
 
 def write(path: Path, text: str, mode: str = "w") -> None:
-    """A file, and its folder where that is missing. `mode` is open()'s."""
-    folder = path.parent.resolve()
-    if not folder.exists():
-        folder.mkdir(exist_ok=True)
-        hand_back(folder)
+    """A file, and those of its folders that are missing. `mode` is open()'s."""
+    parent = path.parent.resolve()
+    for folder in (*reversed(parent.parents), parent):
+        if not folder.exists():
+            folder.mkdir(exist_ok=True)
+            hand_back(folder)
     with path.open(mode, encoding="utf-8") as file:
         file.write(text)
     hand_back(path)

@@ -12,8 +12,9 @@ from halab.admission.native.option import TIMERS, Option, Source, Why
 from halab.admission.native.screening import is_plain_name
 from halab.components.model.topology import Topology
 from halab.components.own.node import ini
-from halab.components.own.programs import Program, programs
+from halab.components.own.programs import Program, of_each_role
 from halab.components.plan import plan
+from halab.components.variant import document
 from halab.components.variant.own import OPENSTACK
 from halab.components.variant.timers import Profile
 
@@ -42,11 +43,11 @@ def options(sources: Sequence[Source]) -> list[Option]:
 
 
 def chosen(given: Sequence[Option], topology: Topology) -> list[Option]:
-    """All options, each taken or with its reason, and then the defaults for the timers that none of them sets."""
-    steps = plan(topology).by_name
-    present = [program for node in topology.nodes if node.ordinal == 1 for program in programs(topology, steps, node)]
+    """All options, each taken or with its reason, then defaults for the timers that they and the stack leave unset."""
+    present = list(of_each_role(topology, plan(topology).by_name))
     fitted = _without_doubles([_fitted(option, present) for option in given])
     taken = {option.path for option in fitted if not option.why}
+    taken |= {setting.path for setting in topology.stack.settings}
     defaults = dict.fromkeys(_defaults(topology, present))
     return [*fitted, *(default for path in defaults if (default := _default(*path)).path not in taken)]
 
@@ -105,12 +106,7 @@ def _default(service: str, section: str, name: str) -> Option:
 
 def stack_keys(all_options: Iterable[Option]) -> dict[str, Any]:
     """The keys `settings` and `timers` of the options that are taken."""
-    tree: dict[str, Any] = {}
-    for option in (option for option in all_options if not option.why):
-        branch = tree
-        for name in option.path[:-1]:
-            branch = branch.setdefault(name, {})
-        branch[option.name] = option.value
+    tree = document.nested((option.path, option.value) for option in all_options if not option.why)
     galera = tree.get("settings", {}).get("galera", {})
     if provider := galera.pop(ini.PROVIDER, None):
         joined = ";".join(f"{name}={value}" for name, value in provider.items())

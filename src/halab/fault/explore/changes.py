@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, fields
 from typing import Any
 
-from halab.components.variant import Stack
+from halab.components.variant import Stack, document
 from halab.components.variant.own import Setting
 from halab.components.variant.timers import Profile
 from halab.fault.explore.schedule import NODE
@@ -56,17 +56,11 @@ def of(stack: Stack) -> tuple[Change, ...]:
 
 
 def _of_setting(setting: Setting) -> Change:
-    path = tuple(filter(None, ("settings", setting.service, setting.section, setting.option)))
     name = f"{setting.service}.{setting.section}.{setting.option}"
-    return Change(path, setting.value, next(parts for pattern, parts in _CONCERNS if re.match(pattern, name)))
+    concerned = next(parts for pattern, parts in _CONCERNS if re.match(pattern, name))
+    return Change(setting.path, setting.value, concerned)
 
 
 def stack_keys(kept: Iterable[Change]) -> dict[str, Any]:
     """The keys `settings` and `timers` of a stack that has only these changes."""
-    tree: dict[str, Any] = {"settings": {}, "timers": {}}
-    for change in kept:
-        branch = tree
-        for name in change.path[:-1]:
-            branch = branch.setdefault(name, {})
-        branch[change.path[-1]] = change.value
-    return tree
+    return {"settings": {}, "timers": {}} | document.nested((change.path, change.value) for change in kept)

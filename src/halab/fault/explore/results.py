@@ -55,10 +55,6 @@ class Results:
 
     def write(self, search: Search, trials: Sequence[Trial]) -> None:
         """Raises OSError."""
-        for folder in (*reversed(self.folder.parents), self.folder):
-            if not folder.exists():
-                folder.mkdir()
-                owner.hand_back(folder)
         for finding in search.findings:
             self._write_test(finding, search)
         lines = (*self.lines(search), "", "tried:", *telling.tried_lines(search), "", telling.summary(search, trials))
