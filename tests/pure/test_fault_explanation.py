@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterable
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -208,3 +209,24 @@ def test_the_rpc_probe_takes_nova_s_settings_for_messaging_but_keeps_its_own_que
     assert not [line for line in lines if line.startswith(("debug", "kombu_reconnect_delay = 0"))]
     timer = in_force(with_settings(settings))["reconnect"]
     assert (timer.key, timer.value) == ("settings.openstack.oslo_messaging_rabbit.kombu_reconnect_delay", "4")
+
+
+@pytest.mark.parametrize(
+    ("line", "errors", "is_sent"),
+    [
+        ("2030-01-01 00:00:00.1 9 ERROR oslo.messaging [-] AMQP server on a:5671 is unreachable", False, True),
+        (
+            "2030-01-01 00:00:00.1 9 ERROR oslo.messaging     log('AMQP server on %s is unreachable')",
+            False,
+            False,
+        ),
+        ("2030-01-01 00:00:00 0 [Note] WSREP: Shifting PRIMARY -> JOINER", False, True),
+        ("first line\nServer startup complete", False, True),
+        ("Started ssh.service - OpenBSD Secure Shell server.", False, True),
+        ("Not Started ssh.service", False, False),
+        ("2030-01-01 00:00:00.1 9 CRITICAL keystone [None req-1] Unhandled error", True, True),
+        ("2030-01-01 00:00:00.1 9 ERROR keystone   File '[error]', line 1", True, False),
+    ],
+)
+def test_a_node_sends_the_known_lines_but_searches_no_traceback(line: str, errors: bool, is_sent: bool) -> None:
+    assert bool(re.search(patterns.any_of(errors=errors), line)) == is_sent

@@ -109,6 +109,9 @@ PATTERNS = (
     # The lines of a traceback follow that of its error.
     Pattern(ERROR, Topic.ERROR, _ANY, r" (?:ERROR|CRITICAL) \S+ \[|\[(?:ERROR|error)\]|^ *(?:error|crit): "),
 )
+#: A further line of an OpenStack record has no request in brackets. Five minutes without a database give 200,000 of
+#: them, and journalctl would need a minute to try every pattern at every position.
+_TRACEBACK = r"\S+ \S+ \d+ [A-Z]+ \S+(?: (?!\[)|$)"
 TOPICS = {pattern.kind: pattern.topic for pattern in PATTERNS}
 _COMPILED = tuple((pattern, re.compile(pattern.message)) for pattern in PATTERNS)
 
@@ -133,4 +136,5 @@ def of_kind(kind: str) -> str:
 
 def any_of(*, errors: bool) -> str:
     """One expression for the nodes to filter their logs by: for the unknown errors, or for all other patterns."""
-    return "|".join(f"(?:{pattern.message})" for pattern in PATTERNS if (pattern.kind == ERROR) == errors)
+    messages = "|".join(f"(?:{pattern.message})" for pattern in PATTERNS if (pattern.kind == ERROR) == errors)
+    return f"^(?!{_TRACEBACK})(?s:.*?)(?:{messages})"
