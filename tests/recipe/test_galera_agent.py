@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import socket
 import subprocess
 from pathlib import Path
 
@@ -67,3 +68,46 @@ def test_a_member_is_not_promoted_into_a_cluster_of_which_nobody_runs(
         done = promote(tmp_path, programs, **env)
     assert (done.returncode == 0) == promoted
     assert ("no cluster to join" in done.stderr) != promoted
+
+
+#: As the agent starts the server: in a session of its own, below `runuser`. It then waits for a pid file.
+STARTING = """
+echo "WSREP: New COMPONENT: $COMPONENT" >>"$OCF_RESKEY_log"
+setsid --fork --wait flock "$OCF_ROOT/lock" sleep 60 &>/dev/null &
+while ((SECONDS < 4)); do sleep 2; done
+pkill --session "$(pgrep --parent $!)"
+"""
+
+
+@pytest.mark.parametrize(
+    ("own_component", "peer_says", "attribute_status", "gives_up"),
+    [
+        pytest.param("primary = no", "no primary component", 105, True, id="the peer has lost its majority"),
+        pytest.param("primary = no", "OperationalError", 105, True, id="the peer waits too, or has died"),
+        pytest.param("primary = no", "synced", 105, False, id="the peer serves"),
+        pytest.param("primary = no", "cannot write", 105, False, id="the peer is a donor"),
+        pytest.param("primary = yes", "OperationalError", 105, False, id="its donor is too busy to answer"),
+        pytest.param("primary = no", "OperationalError", 0, False, id="the founder starts slowly"),
+    ],
+)
+def test_a_joiner_gives_up_and_ends_its_server_if_no_member_is_in_a_primary_component(
+    tmp_path: Path, own_component: str, peer_says: str, attribute_status: int, gives_up: bool
+) -> None:
+    def answer(client: socket.socket) -> None:
+        client.recv(100)
+        client.sendall(f"HTTP/1.0 503\r\n\r\n{peer_says}".encode())
+
+    (log := tmp_path / "error.log").write_text("WSREP: New COMPONENT: primary = yes, before this promotion\n")
+    with answering(answer) as port:
+        env = {
+            "COMPONENT": own_component,
+            "HALAB_GALERA_PATIENCE": "2",
+            "HALAB_GALERA_PORT": str(port),
+            "OCF_RESKEY_log": str(log),
+            "OCF_RESKEY_state_port": str(port),
+            "OCF_RESKEY_wsrep_cluster_address": "gcomm://127.0.0.1",
+        }
+        done = promote(tmp_path, {AGENT: STARTING, "crm_attribute": f"exit {attribute_status}"}, **env)
+    assert done.returncode == gives_up, done.stderr
+    assert ("ocf-exit-reason:no member is in a primary component" in done.stderr) == gives_up
+    subprocess.run(["flock", "--timeout", "20", tmp_path / "lock", "true"], check=True)

@@ -229,8 +229,8 @@ PARTS = (
     ),
     Part(
         "imports",
-        "clouds from three deployers' files; oslo.messaging's lost casts",
-        (Selection("imported", minutes=12), Selection("lost_casts", minutes=13)),
+        "clouds from three deployers' files; lost casts; what explore found",
+        (Selection("imported", minutes=12), Selection("lost_casts", minutes=13), Selection("weaknesses", minutes=6)),
     ),
     Part(
         "alarms-collapsed",
