@@ -18,6 +18,7 @@ from halab.components.variant.own import Settings
 from halab.components.variant.timers import Profile, Timers
 from halab.errors import NewerError
 from halab.fault import standard
+from halab.fault.explain import patterns
 from halab.fault.explore import changes, journal, telling
 from halab.fault.explore.examining import Stage
 from halab.fault.explore.journal import Journal
@@ -353,3 +354,11 @@ def test_a_trial_passes_only_if_it_reached_its_moment_and_a_starved_host_excuses
     trial = judged(Attempt((KILL_WRITER,)), history, Report((verdict,)))
     assert trial.outcome is outcome
     assert trial.moments == (("galera-joiner", False), ("galera-suspected", True)) * (outcome is Outcome.PASS)
+
+
+def test_the_course_of_a_failure_names_an_operation_that_pacemaker_keeps_failing_once() -> None:
+    line = "notice: Result of start operation for galera on a: Error occurred (Unable to detect last known write)"
+    pattern, subject = patterns.recognise("pacemaker-controld", line)
+    history = replace(history_of(), logs=Logs(tuple(NodeEvent(at, "a", pattern.kind, line, subject) for at in (7, 9))))
+    trial = judged(Attempt((KILL_WRITER,)), history, Report((Verdict(False, "", LOST),)))
+    assert [told for told in trial.course if line in told] == [f"{7 - history.injected:5.1f} s  {line}"]

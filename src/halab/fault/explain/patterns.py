@@ -70,6 +70,12 @@ PATTERNS = (
         _CONTROLLER,
         r"Result of (?:start|promote) operation for (\S+) on \S+ (?:OK|ok)",
     ),
+    Pattern(
+        "resource-failed",
+        Topic.DAEMON,
+        _CONTROLLER,
+        r"Result of (?:start|promote|demote|stop) operation for (\S+) on \S+ (?!OK|ok|Cancelled)",
+    ),
     Pattern("galera-suspected", Topic.SUSPICION, _ANY, r"WSREP: .*suspecting node", _GALERA),
     Pattern("galera-contact", Topic.MEMBERSHIP, _ANY, r"WSREP: .*connection established to", _GALERA),
     Pattern("galera-primary", Topic.MEMBERSHIP, _ANY, r"WSREP: New COMPONENT: primary = yes", _GALERA),

@@ -89,9 +89,15 @@ def moments(history: History) -> tuple[tuple[str, bool], ...]:
 
 
 def _course(history: History) -> list[str]:
+    """The scenario's own events, and each of Pacemaker's failed operations the first time that it was logged."""
     told = (Kind.INJECT, Kind.MOMENT, Kind.UNDO, Kind.RESTART, Kind.OPERATOR, Kind.RECOVERED, Kind.TIMEOUT)
-    events = sorted(history.of(*told), key=lambda event: event.at)
-    return [f"{event.at - history.injected:5.1f} s  {event.text}" for event in events]
+    lines = [(event.at, event.text) for event in history.of(*told)]
+    failures: dict[str, float] = {}
+    for logged in history.logs.events if history.logs else ():
+        if logged.kind == "resource-failed":
+            failures.setdefault(logged.text, logged.at)
+    lines += [(at, text) for text, at in failures.items()]
+    return [f"{at - history.injected:5.1f} s  {text}" for at, text in sorted(lines, key=lambda line: line[0])]
 
 
 def _worst_outage(history: History, failed: Mapping[str, str]) -> list[str]:
