@@ -26,3 +26,20 @@ def test_the_database_returns_when_a_joiner_dies_while_the_cluster_is_founded_ag
         run.wait_recovered(timeout=300)
     report = standard.report(run, majority=False)
     assert report.ok, report
+
+
+def test_a_joiner_that_aborts_because_its_donor_hangs_is_started_again(cloud: Cloud) -> None:
+    """The donor is suspected just as the files have arrived. Without its state file, the joiner needs all of them."""
+    joiner = targets.bystander(cloud, "galera")
+    standard.clear_failures(cloud)
+    with Scenario(cloud, standard.clients(cloud, [joiner])) as run:
+        joiner.run("rm /var/lib/mysql/grastate.dat")
+        with run.inject(faults.Kill(joiner, process="mariadbd")):
+            pass
+        donor = cloud.node(run.wait_event("galera-donor", timeout=60).node)
+        run.sleep(2)
+        with run.inject(faults.Hang(donor, process="mariadbd")):
+            run.sleep(15)
+        run.wait_recovered(timeout=300)
+    report = standard.report(run, majority=False)
+    assert report.ok, report

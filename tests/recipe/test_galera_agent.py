@@ -46,6 +46,17 @@ def test_a_promotion_waits_only_for_a_member_that_can_still_join(
 
 
 @pytest.mark.parametrize(
+    ("server", "has_ended"), [("true & wait", True), ("tail -f /dev/null --pid=$$ &>/dev/null &", False)]
+)
+def test_a_promotion_waits_for_a_server_that_does_not_answer_but_not_for_one_that_has_died(
+    tmp_path: Path, server: str, has_ended: bool
+) -> None:
+    done = promote(tmp_path, {AGENT: f"{server}\nsleep 1", "mysql": "exit 1"})
+    assert done.returncode == has_ended
+    assert ("ocf-exit-reason:its server has ended" in done.stderr) == has_ended
+
+
+@pytest.mark.parametrize(
     ("members", "peer_listens", "attribute_status", "promoted"),
     [
         pytest.param("own,127.0.0.1", False, 105, False, id="a joiner whose peers are dead"),
