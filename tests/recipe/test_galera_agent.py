@@ -97,6 +97,7 @@ pkill --session "$(pgrep --parent $!)"
         pytest.param("primary = no", "OperationalError", 105, True, id="the peer waits too, or has died"),
         pytest.param("primary = no", "synced", 105, False, id="the peer serves"),
         pytest.param("primary = no", "cannot write", 105, False, id="the peer is a donor"),
+        pytest.param("primary = no", "", 105, False, id="the peer is silent"),
         pytest.param("primary = yes", "OperationalError", 105, False, id="its donor is too busy to answer"),
         pytest.param("primary = no", "OperationalError", 0, False, id="the founder starts slowly"),
     ],
@@ -106,7 +107,7 @@ def test_a_joiner_gives_up_and_ends_its_server_if_no_member_is_in_a_primary_comp
 ) -> None:
     def answer(client: socket.socket) -> None:
         client.recv(100)
-        client.sendall(f"HTTP/1.0 503\r\n\r\n{peer_says}".encode())
+        client.sendall(f"HTTP/1.0 503\r\n\r\n{peer_says}".encode() if peer_says else b"")
 
     (log := tmp_path / "error.log").write_text("WSREP: New COMPONENT: primary = yes, before this promotion\n")
     with answering(answer) as port:
