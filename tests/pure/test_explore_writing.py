@@ -104,7 +104,10 @@ def test_no_two_schedules_share_a_file(state: Path) -> None:
     assert len({writing.test_name(schedule) for schedule in distinct}) == len(distinct)
 
 
-@pytest.mark.parametrize("value", ['"""; import os; """', "ends with \\", "\\N{x} \\" * 40, 'a"' * 200, "ä\x00\r"])
+QUOTES = [f"a{quotes}; import os; {quotes}" for quotes in ('"' * count for count in range(1, 8))]
+
+
+@pytest.mark.parametrize("value", [*QUOTES, '""a', "ends with \\", "\\N{x} \\" * 40, 'a"' * 200, "ä\x00\r"])
 def test_a_setting_s_value_stays_text_in_the_written_test(value: str) -> None:
     plan = Plan((Step("database", Harm.KILL, Role.ALL),), 100, None, majority=False, operator=False)
     module = ast.parse(writing.test_file("mine", plan, 0, [value]))

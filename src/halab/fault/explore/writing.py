@@ -43,7 +43,7 @@ def test_file(stack: str, plan: Plan, seed: int, remarks: Sequence[str]) -> str:
 
 def _paragraph(remark: str) -> str:
     printable = "".join(character if character.isprintable() else " " for character in remark)
-    return textwrap.fill(printable, 110).replace("\\", "\\\\").replace('"', '\\"')
+    return textwrap.fill(printable, 110).replace("\\", "\\\\").replace('"""', r"\"\"\"")
 
 
 def _body(plan: Plan, seed: int) -> Iterator[str]:
