@@ -397,6 +397,14 @@ def test_the_writer_is_the_member_with_the_sessions_and_only_other_members_lose_
     )
 
 
+def test_sessions_that_are_all_on_a_member_to_which_the_vip_no_longer_leads_are_a_second_writer(
+    connect: Connect,
+) -> None:
+    moved = Prints("PROCESSLIST", ALL, "", (THIRD,)), Prints("PROCESSLIST", r"\A", "glance\n", (FIRST,))
+    found = failure(connect, database.one_writer, *moved)
+    assert found.evidence == "controller-1 has 1 session of glance; the VIP leads to controller-3"
+
+
 @pytest.mark.parametrize(("question", "kind"), [(replication.schemas, "table"), (replication.accounts, "loaded")])
 def test_ddl_that_is_under_way_during_every_reading_is_no_difference(
     question: Check, kind: str, connect: Connect

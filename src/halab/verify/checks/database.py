@@ -108,7 +108,7 @@ def _writer(context: Context) -> str:
 
 @converging
 async def one_writer(context: Context) -> list[Finding]:
-    """The services have their database sessions on one member."""
+    """The services have their database sessions on one member, and their next session arrives there too."""
     check, services = "galera: the services use one writer", galera.databases(context.topology)
     answers = await context.everywhere(tuple(node.name for node in context.topology.running(Service.GALERA)), _SESSIONS)
     sessions = {node: Counter(user for user in text.split() if user in services) for node, text in answers.items()}
@@ -116,10 +116,14 @@ async def one_writer(context: Context) -> list[Finding]:
     evidence = "; ".join(
         f"{node} has {counted(users.total(), 'session')} of {', '.join(sorted(users))}" for node, users in used.items()
     )
-    if len(used) <= 1:
-        return [Finding(check, True, evidence or "no service has a session at the moment")]
-    if not (writer := await aside(lambda: _writer(context))):
-        return [Finding(check, False, f"{evidence}; no member answers through the VIP")]
+    if not used:
+        return [Finding(check, True, "no service has a session at the moment")]
+    writer = await aside(lambda: _writer(context))
+    if not writer:
+        # `row` is the check that fails for a silent VIP.
+        return [Finding(check, len(used) == 1, f"{evidence}; no member answers through the VIP")]
+    if set(used) == {writer}:
+        return [Finding(check, True, evidence)]
     kills = (
         f"{ssh(context, node)} \"mariadb --no-defaults -e '{'; '.join(f'KILL USER {u}' for u in sorted(users))}'\""
         for node, users in used.items()
