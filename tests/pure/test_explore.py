@@ -362,3 +362,20 @@ def test_the_course_of_a_failure_names_an_operation_that_pacemaker_keeps_failing
     history = replace(history_of(), logs=Logs(tuple(NodeEvent(at, "a", pattern.kind, line, subject) for at in (7, 9))))
     trial = judged(Attempt((KILL_WRITER,)), history, Report((Verdict(False, "", LOST),)))
     assert [told for told in trial.course if line in told] == [f"{7 - history.injected:5.1f} s  {line}"]
+
+
+@pytest.mark.parametrize(("broken", "replays"), [(LOST, 3), ("galera: the services use one writer", 0)])
+def test_a_finding_says_if_its_check_had_failed_on_the_restored_cloud_before_any_fault(
+    broken: str, replays: int, tmp_path: Path
+) -> None:
+    cloud = Imagined(topology_with(PLANTED), loses_rows)
+    stored = Journal(tmp_path / "trials")
+
+    def run(attempt: Attempt) -> Trial:
+        stored.add(replace(cloud(attempt), failed_before=(broken,) if attempt.restored else ()))
+        return stored.trials[-1]
+
+    (finding,) = explored(cloud, run=run).findings
+    assert telling.finding_document(finding)["failed_before"] == replays
+    assert ("had failed before the first fault in 3 replays" in telling.rate(finding)) is bool(replays)
+    assert journal.read(stored.path) == stored.trials

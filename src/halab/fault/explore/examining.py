@@ -55,6 +55,11 @@ class Finding:
         """Whether it was seen to pass, and never to fail, without the user's changes."""
         return not self.count(self.controls) and any(trial.outcome is Outcome.PASS for trial in self.controls)
 
+    @property
+    def failed_before(self) -> int:
+        """The replays in which one of its checks had failed before the first fault."""
+        return sum(bool(set(trial.failed_before) & set(self.shown.failed)) for trial in self.replays)
+
     def recurs(self, trial: Trial) -> bool:
         return bool(self.symptoms & _symptoms(trial))
 

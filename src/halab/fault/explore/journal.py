@@ -59,5 +59,6 @@ def _trial(stored: dict[str, Any]) -> Trial:
         "outcome": Outcome(stored["outcome"]),
         "moments": tuple((kind, overlaps) for kind, overlaps in stored["moments"]),
         "course": tuple(stored["course"]),
+        "failed_before": tuple(stored.get("failed_before", ())),
     }
     return Trial(**stored | typed)

@@ -49,7 +49,8 @@ class Laboratory:
                 raise
             outcome = Trial(attempt, Outcome.UNKNOWN, remark=f"the control did not come up: {_line(error)}")
         else:
-            outcome = self._play(cloud, attempt)
+            failed_before = _failed_checks(cloud) if attempt.restored else ()
+            outcome = replace(self._play(cloud, attempt), failed_before=failed_before)
         return replace(outcome, seconds=round(time.monotonic() - began, 1))
 
     def restore(self) -> None:
@@ -136,6 +137,11 @@ class Laboratory:
         if self._is_sound:
             standard.clear_failures(cloud)
         return replace(outcome, history=str(run.path))
+
+
+def _failed_checks(cloud: Cloud) -> tuple[str, ...]:
+    """A restore starts the services anew, which can be enough for a weakness to show."""
+    return tuple(verdict.name for verdict in standard.verified(cloud) if verdict.state == "fail")
 
 
 def _line(error: HalabError) -> str:

@@ -41,7 +41,11 @@ def rate(finding: Finding) -> str:
     if not finding.replays:
         return "This schedule has not been replayed on a restored cloud."
     failed, replays = finding.count(finding.replays), counted(len(finding.replays), "replay")
-    return f"It failed in {failed} of {replays} on a restored cloud."
+    measured = f"It failed in {failed} of {replays} on a restored cloud."
+    if not finding.failed_before:
+        return measured
+    before = f"That check had failed before the first fault in {counted(finding.failed_before, 'replay')}"
+    return f"{measured} {before}, so a restore is enough for it, and the schedule may be needless."
 
 
 def cause(finding: Finding, changes: Sequence[Change]) -> str:
@@ -109,6 +113,7 @@ def finding_document(finding: Finding) -> dict[str, Any]:
         "failed": dict(finding.shown.failed),
         "replays": len(finding.replays),
         "failed_replays": finding.count(finding.replays),
+        "failed_before": finding.failed_before,
         "controls": len(finding.controls),
         "failed_controls": finding.count(finding.controls),
         "settings": {change.key: change.value for change in finding.culprits},

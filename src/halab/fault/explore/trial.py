@@ -38,6 +38,7 @@ class Trial:
     """`failed`: the evidence of each check that failed. `remark`: why it is neither a pass nor a failure.
 
     `moments`: as `space.extensions` takes them. `course`: what happened, a line each. `history`: its file.
+    `failed_before`: the checks that a replay's restored cloud had failed before the first fault.
     """
 
     attempt: Attempt
@@ -48,6 +49,7 @@ class Trial:
     course: tuple[str, ...] = ()
     history: str = ""
     seconds: float = 0.0
+    failed_before: tuple[str, ...] = ()
 
 
 #: Runs a trial, or recalls it from an earlier exploration. Raises TimeUpError.
