@@ -22,11 +22,12 @@ from tests.lab.support.own_changes import change
 HOUR = 3600
 pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * HOUR)]
 FLUSH = "galera.mariadbd.innodb_flush_log_at_trx_commit"
+PROVIDER = "galera.mariadbd.wsrep_provider_options"
 PLANTED = {
     "unflushed-log": (FLUSH, 0),
-    "ignored-quorum": ("galera.mariadbd.wsrep_provider_options", "pc.ignore_quorum=true"),
+    "ignored-quorum": (PROVIDER, "pc.ignore_quorum=true"),
+    "wan-timeouts": (PROVIDER, "evs.suspect_timeout=PT30S;evs.inactive_timeout=PT1M;evs.install_timeout=PT1M"),
     "lasting-sessions": ("haproxy.listen galera.default-server", False),
-    "failback": ("haproxy.listen galera.stick on", False),
     "ignored-partition": ("rabbitmq.cluster_partition_handling", "ignore"),
     "long-cache": ("keystone.cache.expiration_time", 600),
 }

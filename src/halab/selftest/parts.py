@@ -210,9 +210,9 @@ PARTS = (
         quiet=True,
     ),
     Part(
-        "planted-haproxy",
-        "explore finds two planted settings of HAProxy",
-        (Selection("planted", minutes=80, only=("[lasting-sessions]", "[failback]")),),
+        "planted-writer",
+        "explore finds two planted settings that a lost writer shows",
+        (Selection("planted", minutes=80, only=("[lasting-sessions]", "[wan-timeouts]")),),
         quiet=True,
     ),
     Part(
@@ -223,8 +223,8 @@ PARTS = (
     ),
     Part(
         "planted-hidden",
-        "explore finds one planted setting among twenty harmless ones",
-        (Selection("planted", minutes=50, only=("is_hidden",)),),
+        "explore finds one planted setting among twenty; it reduces and merges",
+        (Selection("planted", minutes=50, only=("is_hidden",)), Selection("search", minutes=22)),
         quiet=True,
     ),
     Part(
