@@ -1,4 +1,4 @@
-"""What the search does with failed trials, on a live cloud. Its schedules are given, since chance takes hours to them."""
+"""What the search does with failed trials, live. Its schedules are given, since chance takes hours to them."""
 
 from __future__ import annotations
 
