@@ -212,13 +212,13 @@ PARTS = (
     Part(
         "planted-writer",
         "explore finds two planted settings that a lost writer shows",
-        (Selection("planted", minutes=80, only=("[lasting-sessions]", "[wan-timeouts]")),),
+        (Selection("planted", minutes=76, only=("[lasting-sessions]", "[wan-timeouts]")),),
         quiet=True,
     ),
     Part(
         "planted-others",
         "explore finds planted settings of RabbitMQ and keystone",
-        (Selection("planted", minutes=90, only=("[ignored-partition]", "[long-cache]")),),
+        (Selection("planted", minutes=104, only=("[ignored-partition]", "[long-cache]")),),
         quiet=True,
     ),
     Part(
