@@ -224,7 +224,7 @@ PARTS = (
     Part(
         "planted-hidden",
         "explore finds one planted setting among twenty; it reduces and merges",
-        (Selection("planted", minutes=50, only=("is_hidden",)), Selection("search", minutes=22)),
+        (Selection("planted", minutes=50, only=("is_hidden",)), Selection("search", minutes=15)),
         quiet=True,
     ),
     Part(
