@@ -15,6 +15,7 @@ from halab.components.variant import Role, load
 from halab.components.variant.timers import PROFILES, Profile
 from tests.released import (
     FIRST_RELEASES,
+    FIXED_VCPUS,
     LATER_RELEASES,
     RELEASES,
     inputs,
@@ -61,10 +62,11 @@ def test_every_released_stack_file_key_takes_its_released_values(commit: str) ->
     if commit in FIRST_RELEASES:
         for name in ("token", "stonith", "recheck", "remote_monitor", "haproxy_check", "galera_suspect"):
             keys[f"timers.{name}"]["default"] = getattr(PROFILES[Profile.PATIENT], name)
-    # Their clouds have no recorded vCPUs, and keep those of a stack file that is only read.
-    (vcpus,) = {node.vcpus for node in derive(load(PROJECT, "collapsed")).nodes}
-    for role in Role:
-        keys[f"roles.{role}.vcpus"]["default"] = vcpus
+    if commit in FIXED_VCPUS:
+        # Their clouds have no recorded vCPUs, and keep those of a stack file that is only read.
+        (vcpus,) = {node.vcpus for node in derive(load(PROJECT, "collapsed")).nodes}
+        for role in Role:
+            keys[f"roles.{role}.vcpus"]["default"] = vcpus
     assert breaks(surface(commit)["stack_file"], keys) == []
 
 
@@ -146,6 +148,8 @@ def documented_keys() -> dict[str, set[str]]:
 
 
 def command_of(document: str) -> str:
+    if document == "upgrade --back":
+        return "snapshot save"
     return re.sub(r" (A B|--model|--drift)$", "", document)
 
 

@@ -1,7 +1,7 @@
 """What released versions of halab offered, and the files that they wrote. See record.py for how these are made.
 
-Some formats have their fixed samples beside their own tests in tests/pure: the history (test_fault_checkers.py), the
-undo journal (test_faults.py), the export and drift (fixtures/), and the note of own changes (test_own_files.py).
+The undo journal, the export, drift and the note of own changes have their fixed samples beside their own tests in
+tests/pure, as has version 1 of the history.
 """
 
 from __future__ import annotations
@@ -17,10 +17,14 @@ from tests.released import json_keys
 
 HERE = Path(__file__).parent
 #: The releases, oldest first, each with the kinds of node that it has a sample of.
-RELEASES = {"3a86c31": ("qemu",), "0709f2e": ("qemu", "lxc"), "960653e": ("qemu", "lxc")}
+RELEASES = {"3a86c31": ("qemu",), "0709f2e": ("qemu", "lxc"), "960653e": ("qemu", "lxc"), "1c9eb354": ("qemu", "lxc")}
 #: These have no Python API and no timer profiles, and only their top-level JSON keys are recorded.
 FIRST_RELEASES = ("3a86c31", "0709f2e")
 LATER_RELEASES = tuple(commit for commit in RELEASES if commit not in FIRST_RELEASES)
+#: In these, the default of a role's vCPUs is 1 on every host.
+FIXED_VCPUS = (*FIRST_RELEASES, "960653e")
+#: These have a sample of what formats.py writes.
+UPGRADING_RELEASES = tuple(commit for commit in RELEASES if commit not in FIXED_VCPUS)
 #: Where the samples were made. Their checkpoints hold paths below it.
 ORIGIN = Path("/tmp/halab-released")
 STACK, SNAPSHOT, PASSPHRASE = "collapsed", "sample", "correct horse"
@@ -53,8 +57,11 @@ def missing_keys(command: str, document: Mapping[str, object] | Sequence[Mapping
     return top_level or {path for path in paths if json_keys.lacks(document, path.split("."))}
 
 
-def unpack(commit: str, domain_type: str, folder: Path) -> None:
-    """Put a sample into `folder`: state/ ($HALAB_STATE), cache/ ($HALAB_CACHE, with fake images) and expected.json."""
-    with tarfile.open(HERE / commit / f"{domain_type}.tar.xz") as archive:
+def unpack(commit: str, sample: str, folder: Path, releases: Path = HERE) -> None:
+    """Put a sample into `folder`: state/ ($HALAB_STATE), cache/ ($HALAB_CACHE) and expected.json.
+
+    `sample` is a domain type, whose cache has fake images, or "formats".
+    """
+    with tarfile.open(releases / commit / f"{sample}.tar.xz") as archive:
         archive.extraction_filter = getattr(tarfile, "tar_filter", None)
         archive.extractall(folder)

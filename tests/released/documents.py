@@ -4,18 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
 import halab
+from halab.backend.kinds import NodeKind
 from halab.bench import figures
 from halab.cli.app import run
 from halab.compare.comparison import Comparison
 from halab.compare.pair import Pair
 from halab.embedded.engine.events import Change, Failure, Summary
 from halab.fault import Event, History, Operation, Outcome, Report, Track, Verdict, experiment, result
+from halab.fault.explain.phases import Phase
+from halab.fault.explore import trial
 from halab.fault.history import Kind
+from halab.fault.measure.pressure import Pressure
 from halab.host.doctor import Check
 from halab.snapshot import store
 from halab.stack import provenance
@@ -24,6 +29,7 @@ from halab.stack.workspace import Workspace
 from halab.status.drift import Drift
 from halab.up import own_diff
 from halab.up.report import Accepted, Built
+from halab.upgrade import Rehearsal
 from tests.released import SNAPSHOT, STACK, observe
 from tests.released.examples import example
 from tests.released.json_keys import EACH_VALUE
@@ -32,7 +38,7 @@ _URN = "urn:pulumi:collapsed::halab::command:remote:Command::galera.start@contro
 _NODE_VERBS = ("off", "on", "reboot", "freeze", "thaw", "cut", "join")
 _WITHOUT_ARGUMENTS = (
     *("list", "prune", "preview", "preview --model", "doctor", "status", "status --drift", "verify", "down"),
-    *("snapshot list", "fault list", "image list", "up", "stop", "recover"),
+    *("snapshot list", "fault list", "image list", "release list", "up", "stop", "recover"),
 )
 _COMMAND_LINES = {
     **{command: f"{command} --json" for command in _WITHOUT_ARGUMENTS},
@@ -46,6 +52,9 @@ _COMMAND_LINES = {
     "fault run": "fault run proxy-kill --json",
     "fault run A B": "fault run proxy-kill api-kill --json",
     "fault watch": "fault watch --json -- true",
+    "fault explore": "fault explore --first --output {folder}/findings --json",
+    "upgrade": "upgrade 2026.1 --json",
+    "upgrade --back": "upgrade --back --json",
     "compare": f"compare --stack {STACK} --json",
     "compare A B": f"compare {STACK} {observe.IDLE} --json",
     "bench": "bench graph --json",
@@ -55,7 +64,8 @@ _COMMAND_LINES = {
 def printed(project: Path, folder: Path) -> dict[str, Any]:
     """The documents by command. `folder` holds an unpacked sample, which this uses up."""
     with observe.without_clouds(project, folder) as workspace, _stand_ins(workspace):
-        return {command: observe.printed(run, line.split()) for command, line in _COMMAND_LINES.items()}
+        lines = {command: line.format(folder=folder) for command, line in _COMMAND_LINES.items()}
+        return {command: observe.printed(run, line.split()) for command, line in lines.items()}
 
 
 def fault_result(**given: object) -> result.Result:
@@ -69,7 +79,25 @@ def fault_result(**given: object) -> result.Result:
     history = History(tracks, tuple(Event(second, kind, str(kind)) for kind, second in times.items()))
     report = Report((Verdict(True, "25 samples", "single_vip_owner"),))
     measured = result.timeline(history) | experiment.findings(history, report)
+    measured |= {"phases": {EACH_VALUE: [asdict(example(Phase))]}, "pressure": asdict(example(Pressure))}
     return example(result.Result, goals={"ping": 20}, host=provenance.host(), **measured, **given)
+
+
+def rehearsal_result(**given: object) -> Rehearsal:
+    return example(Rehearsal, verdict="pass", checks=fault_result().checks, host=provenance.host(), **given)
+
+
+def _laboratory() -> mock.Mock:
+    """The first schedule fails once and never again. All others always fail."""
+    attempts: list[trial.Attempt] = []
+
+    def run(attempt: trial.Attempt) -> trial.Trial:
+        attempts.append(attempt)
+        if attempt.restored and attempt.schedule == attempts[0].schedule:
+            return trial.Trial(attempt, trial.Outcome.PASS)
+        return trial.Trial(attempt, trial.Outcome.FAIL, {EACH_VALUE: "its evidence"})
+
+    return mock.Mock(run=run)
 
 
 @contextmanager
@@ -84,8 +112,11 @@ def _stand_ins(workspace: Workspace) -> Iterator[None]:
         "admission.admission.under_fault": ExitStack(),
         "bench.command._take": [example(figures.Result)],
         "compare.command._found": example(Comparison),
+        "compare.command.pair_page": "",
         "compare.pair.compare": example(Pair),
         "fault.experiment.applicable": None,
+        "fault.explore.command.Cloud": cloud,
+        "fault.explore.command.Laboratory": _laboratory(),
         "host.doctor.examine": [example(Check)],
         "snapshot.archive.header": None,
         "snapshot.passphrase.obtain": "a passphrase",
@@ -95,6 +126,8 @@ def _stand_ins(workspace: Workspace) -> Iterator[None]:
         "up.own_diff.differences": [example(own_diff.Difference)],
         "up.preview.changes": summary,
         "up.report.show": None,
+        "upgrade.go_back": cloud.restore(),
+        "upgrade.rehearsal.rehearse": rehearsal_result(),
         **{f"fault.verbs.Verbs.{verb}": None for verb in _NODE_VERBS},
     }
     with ExitStack() as patches:
@@ -111,6 +144,7 @@ def _cloud(workspace: Workspace, summary: Summary) -> mock.MagicMock:
     built = example(Built, summary=summary, times=times)
     up = example(halab.UpResult, built=built, accepted=example(Accepted, kept=snapshot), restored=snapshot)
     cloud = mock.MagicMock(workspace=workspace, source=saved)
+    cloud.connection.kind = NodeKind.EMULATED
     results = {
         "__enter__": cloud,
         "connection.power.vms": {"controller-1": example(halab.PowerState)},

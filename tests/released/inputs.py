@@ -11,8 +11,9 @@ from types import UnionType
 from typing import Any, Literal, Required, Union, get_args, get_origin, get_type_hints, is_typeddict
 from unittest import mock
 
+from halab.pytest_plugin import marker
 from tests.released.compatibility import Facts
-from tests.released.observe import facts, module
+from tests.released.observe import facts
 
 _VARIABLE = r"(HALAB_[A-Z_]+|PULUMI_CONFIG_PASSPHRASE)"
 
@@ -22,7 +23,7 @@ def pytest_plugin(project: Path) -> dict[str, Facts]:
     package = tomllib.loads((project / "pyproject.toml").read_text())["project"]
     plugin = importlib.import_module(package["entry-points"]["pytest11"]["halab"])
     offered = dict(_options(plugin)) | dict(_markers(plugin))
-    for keyword, (annotation, _) in module("pytest_plugin.marker")._TYPES.items():
+    for keyword, (annotation, _) in marker._TYPES.items():
         offered[f"marker keyword {keyword}"] = _accepted(annotation)
     for name, value in vars(plugin).items():
         if fixture := getattr(value, "_fixture_function_marker", None):
@@ -74,7 +75,7 @@ def _parts(annotation: Any) -> Iterator[Any]:
 
 def environment_variables(project: Path) -> dict[str, Facts]:
     """Those that the manual names and that the code or the launcher uses."""
-    manual = "".join(page.read_text() for page in project.glob("docs/*.md"))
+    manual = "".join(page.read_text() for page in project.glob("docs/**/*.md"))
     code = "".join(file.read_text() for file in project.glob("src/halab/**/*.py"))
     used = set(re.findall(f'"{_VARIABLE}"', code))
     used.update(re.findall(rf"\$\{{?{_VARIABLE}", (project / "halab").read_text()))

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import hashlib
-import importlib
-import importlib.util
 import io
 import json
 import os
 import shutil
 from collections.abc import Iterable, Iterator
-from contextlib import ExitStack, contextmanager, redirect_stdout
-from dataclasses import asdict
+from contextlib import contextmanager, redirect_stdout
 from enum import Enum
 from ipaddress import IPv4Address
 from pathlib import Path
@@ -20,39 +17,19 @@ from unittest import mock
 
 import typer.main
 
-from tests.released import SNAPSHOT, STACK
+from halab.cli.app import app
+from halab.components.variant import Role, keys
+from halab.stack import hypervisors
+from halab.stack.workspace import Workspace
+from tests.released import STACK
 
-#: The names that modules had in 0.1.0.
-_FORMER = {
-    "bench.command": "actions.bench",
-    "fault.command": "actions.fault",
-    "fault.recover.command": "actions.recover",
-    "snapshot.command": "actions.snapshot",
-    "snapshot.fork": "actions.fork",
-    "stack.hypervisors": "hypervisors",
-    "stack.intent": "snapshot.intent",
-    "stack.keys": "keys",
-    "stack.timing": "timing",
-    "stack.workspace": "workspace",
-    "status.command": "actions.status",
-    "up.preview": "actions.preview",
-    "up.report": "actions.up_report",
-    "up.up": "actions.up",
-    "verify.command": "actions.verify",
-}
 #: A stack that is never up, so that `down` has nothing to delete.
 IDLE = "released-surface"
 
 
-def module(name: str) -> Any:
-    """A module of halab by its present name."""
-    former = importlib.util.find_spec("halab.workspace") is not None
-    return importlib.import_module(f"halab.{_FORMER.get(name, name) if former else name}")
-
-
 def commands() -> dict[str, dict[str, dict[str, Any]]]:
     """Every command, also the hidden ones, with its options by each spelling and its arguments by position."""
-    return dict(_commands("halab", typer.main.get_command(module("cli.app").app)))
+    return dict(_commands("halab", typer.main.get_command(app)))
 
 
 def _commands(path: str, command: Any) -> Iterator[tuple[str, dict[str, dict[str, Any]]]]:
@@ -82,9 +59,8 @@ def _parameter(param: Any) -> dict[str, Any]:
 
 def stack_file_keys() -> dict[str, dict[str, Any]]:
     """Every key below `halab:stack` by its dotted path, with its default and the values that it accepts."""
-    keys, model = (importlib.import_module(f"components.variant.{name}") for name in ("keys", "model"))
     sections = {"": keys.TOP, **{f"{name}.": found for name, found in keys.SECTIONS.items()}}
-    sections |= {f"roles.{role}.": keys.role_keys(role) for role in model.Role}
+    sections |= {f"roles.{role}.": keys.role_keys(role) for role in Role}
     return {
         prefix + key.name: facts(
             default=sorted(key.default) if isinstance(key.default, frozenset | tuple) else key.default,
@@ -116,7 +92,7 @@ def secret_digests(secrets: Any, names: Iterable[str]) -> dict[str, str]:
 
 
 @contextmanager
-def without_clouds(project: Path, folder: Path) -> Iterator[Any]:
+def without_clouds(project: Path, folder: Path) -> Iterator[Workspace]:
     """Point halab at the sample in `folder`, with its cloud deleted. Gives the workspace of the sample's stack."""
     own = folder / "project"
     (own / "stacks").mkdir(parents=True, exist_ok=True)
@@ -134,59 +110,8 @@ def without_clouds(project: Path, folder: Path) -> Iterator[Any]:
         "HALAB_DOMAIN_TYPE": "qemu",
         "HALAB_STACK": IDLE,
     }
-    with mock.patch.dict(os.environ, environment), mock.patch.object(module("stack.hypervisors"), "SOCKETS", ()):
-        yield module("stack.workspace").Workspace.load(own, STACK)
-
-
-def first_documents(project: Path, folder: Path) -> dict[str, Any]:
-    """The `--json` documents of the first releases that need no cloud. documents.py has those of later code."""
-    summary = mock.Mock(steps=(), failures=(), counts={}, ok=True)
-    status = module("status").Report(IDLE, (), (), (), (), (), ())
-    findings = module("verify.report").Report(IDLE, ())
-    with ExitStack() as patches:
-        workspace = patches.enter_context(without_clouds(project, folder))
-        for name, function, answer in (
-            ("host.doctor", "examine", []),
-            ("up.preview", "changes", summary),
-            ("bench.command", "_take", []),
-        ):
-            patches.enter_context(mock.patch.object(module(name), function, return_value=answer))
-        verify = module("verify.command")
-        patches.enter_context(mock.patch.object(module("status.command"), "look", return_value=status))
-        patches.enter_context(mock.patch.object(verify, "ask", return_value=findings))
-        patches.enter_context(mock.patch.object(getattr(verify, "hypervisors", None) or verify.cloud, "reach"))
-        lines = {
-            name: name
-            for name in (
-                *("list", "prune", "preview", "preview --model", "doctor", "status", "verify", "down"),
-                *("snapshot list", "fault list", "image list"),
-            )
-        }
-        lines |= {
-            "compare": f"compare --stack {STACK}",
-            "snapshot show": f"snapshot show {SNAPSHOT} --stack {STACK}",
-            "bench": "bench graph",
-        }
-        found = {name: printed(module("cli.app").run, [*line.split(), "--json"]) for name, line in lines.items()}
-        return found | _built(workspace, summary)
-
-
-def _built(workspace: Any, summary: object) -> dict[str, Any]:
-    """Documents of commands that change a cloud, from the functions that build them."""
-    report, store, result = module("up.report"), module("snapshot.store"), module("fault.result")
-    place = store.find(workspace.state, STACK, SNAPSHOT)
-    built, accepted = report.Built(summary, None, None), mock.Mock(ok=True, proof={}, checks=())
-    told = (workspace, place, store.read(place), "saved", 0.0, mock.Mock(seconds={}), True)
-    snapshot = printed(module("snapshot.command")._told, *told)
-    up = report.document(workspace, mock.Mock(outputs=dict), built, accepted, report.Parts())
-    (fault,) = map(asdict, result.read_all(workspace.state, [STACK]))
-    return {
-        "up without golden": up,
-        "snapshot save": snapshot,
-        "snapshot restore": snapshot,
-        "fault run": fault,
-        "fault watch": fault,
-    }
+    with mock.patch.dict(os.environ, environment), mock.patch.object(hypervisors, "SOCKETS", ()):
+        yield Workspace.load(own, STACK)
 
 
 def printed(function: Any, *arguments: object) -> Any:

@@ -5,9 +5,9 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
-from halab.stack.own import bundles, wheels
-from tests.pure.test_own_files import put, wheel
-from tests.pure.test_own_settings import DEBUG
+from halab.overlay import bundles, wheels
+from tests.pure.support.own_files import put, wheel
+from tests.pure.support.own_settings import DEBUG
 from tests.recipe.test_own_node import Node
 
 _BEFORE = {
