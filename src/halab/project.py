@@ -11,7 +11,7 @@ from pathlib import Path
 
 from halab.debug import ignoring
 
-VERSION = "0.4.0"
+VERSION = "0.5.0"
 #: The Pulumi project under which halab's commands keep their states.
 NAME = "halab"
 _PACKAGE = Path(__file__).resolve().parent
