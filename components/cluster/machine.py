@@ -10,7 +10,8 @@ from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step, on
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
-_KEEP_TIME = "/usr/local/lib/halab/keep-time.sh"
+KEEP_TIME = Path(__file__).parent / "files" / "keep_time.py"
+_KEEP_TIME_ON_NODES = "/usr/local/lib/halab/keep-time.py"
 _BUTTONS = "/usr/local/lib/halab/acpi"
 _UNIT = """[Unit]
 Description={description}
@@ -31,8 +32,8 @@ def _unit(name: str, description: str, *commands: str) -> File:
     )
 
 
-#: Only VMs start these units. The image loads no driver by itself, and runs no logind that would watch the button.
-_HARDWARE = (
+#: Only VMs start it. The image loads no driver by itself, and runs no logind that would watch the button.
+_POWER_BUTTON = (
     _unit(
         "halab-power-button",
         "Shut down when the power button is pressed",
@@ -44,9 +45,14 @@ _HARDWARE = (
         "#!/bin/sh\nexec systemctl --no-block start --job-mode=replace-irreversibly poweroff.target\n",
         mode=0o755,
     ),
-    _unit("halab-time", "Keep the time of day with the host's", f"ExecStart={_KEEP_TIME}"),
-    File(_KEEP_TIME, (Path(__file__).parent / "files" / "keep_time.sh").read_text(), mode=0o755),
 )
+
+
+def _timekeeping(topology: Topology) -> tuple[File, File]:
+    """Only VMs start it."""
+    command = f"ExecStart=/usr/bin/python3 -IS {_KEEP_TIME_ON_NODES} {topology.cloud.host.ip}"
+    unit = _unit("halab-time", "Keep the time of day with the host's", command)
+    return unit, File(_KEEP_TIME_ON_NODES, KEEP_TIME.read_text())
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
@@ -55,9 +61,9 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     /etc/hosts comes with a step: with the seed, every node that joins would rebuild all others.
     """
     found: list[Step] = []
-    names = File("/etc/hosts", hosts(topology))
+    files = (File("/etc/hosts", hosts(topology)), *_POWER_BUTTON, *_timekeeping(topology))
     for node in topology.nodes:
-        ready = Step(on(RECIPE, "ready", node.name), node.name, RECIPE, "ready", files=(names, *_HARDWARE), timeout=900)
+        ready = Step(on(RECIPE, "ready", node.name), node.name, RECIPE, "ready", files=files, timeout=900)
         secrets = Step(
             on(RECIPE, "secrets", node.name), node.name, RECIPE, "secrets", after=frozenset({ready.name}), timeout=120
         )

@@ -23,7 +23,7 @@ hardware() {
     # systemd reads a new unit by itself.
     if has_started halab-time.service; then reload_units; fi
     converge_unit halab-power-button.service /etc/systemd/system/halab-power-button.service
-    converge_unit halab-time.service /etc/systemd/system/halab-time.service /usr/local/lib/halab/keep-time.sh
+    converge_unit halab-time.service /etc/systemd/system/halab-time.service /usr/local/lib/halab/keep-time.py
 }
 
 ready() {

@@ -5,8 +5,10 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Collection
+from pathlib import Path
 
 from halab import debug
+from halab.components.cluster.machine import KEEP_TIME
 from halab.components.model.topology import Cluster
 from halab.components.variant import Service
 from halab.errors import HalabError
@@ -14,6 +16,7 @@ from halab.host.waiting import Wait
 from halab.stack.connection import Connection
 from halab.stack.connection.remote import Remote, RemoteError
 from halab.status.assessment import crm
+from halab.verify.context import script
 
 #: Seconds for one answer of a node that runs.
 _ANSWER = 45.0
@@ -23,6 +26,7 @@ _RETURN, _EACH = 60.0, 20.0
 #: A statement that makes every member record its position. After a CREATE TABLE ... SELECT the member that ran it has
 #: not: booted from those files it would run it again, and leave the cluster as inconsistent.
 _CHECKPOINT = "mysql -e 'DROP DATABASE IF EXISTS halab_checkpoint; FLUSH ENGINE LOGS'\n"
+_SET_CLOCK = Path(__file__).with_name("set_clock.sh")
 
 
 def _timeout(nodes: int) -> float:
@@ -96,10 +100,12 @@ async def set_clocks(connection: Connection, nodes: Collection[str]) -> list[str
     queue measure, went on from where they stopped; certificates, tokens and logs go by the time of day.
     """
     timeout, remote = _timeout(len(nodes)), connection.remote
+    host = str(connection.topology.cloud.host.ip)
 
     async def set_clock(node: str) -> None:
         await remote.dial(node, timeout=timeout)  # a login takes seconds, so the time is read after it
-        await remote.run(node, f"date -u -s @{time.time():.3f} >/dev/null", timeout=timeout)
+        text = script(_SET_CLOCK.read_text(), PROGRAM=KEEP_TIME.read_text(), HOST=host, NOW=f"{time.time():.3f}")
+        await remote.run(node, text, timeout=timeout)
 
     # The stack file may have lost some of the nodes, and with them their addresses.
     known = [node.name for node in connection.topology.nodes if node.name in nodes]
