@@ -184,6 +184,7 @@ def test_a_failed_unit_is_reset_before_its_start(agent: Agent) -> None:
 def test_a_start_or_stop_that_systemd_refuses_is_an_error(agent: Agent) -> None:
     (agent.root / "broken").touch()
     assert agent("start") == GENERIC
+    agent.unit("active")
     assert agent("stop") == GENERIC
 
 

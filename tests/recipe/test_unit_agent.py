@@ -20,11 +20,18 @@ cd "$(dirname "$0")/.." || exit 1
 [ "$1" != stop ] || [ ! -e cancelled ] || { rm cancelled; exit 1; }
 case $1 in
     is-active) cat state; [ "$(cat state)" = active ] ;;
-    show) case $* in *LoadState*) cat load ;; *ConsistsOf*) echo worker.service ;; *) echo exit-code ;; esac ;;
+    show) case $* in
+        *LoadState*) cat load ;;
+        *ActiveState*) cat state ;;
+        *ConsistsOf*) echo worker.service ;;
+        *Job*) cat job 2>/dev/null ;;
+        *) echo exit-code ;;
+    esac ;;
     start) [ ! -e broken ] || exit 1; echo active >state ;;
     stop) [ ! -e broken ] || exit 1; echo "$*" >stopped; echo inactive >state ;;
 esac
 """
+both_agents = pytest.mark.parametrize("command", [("sh", AGENT), ("bash", COMPONENTS / "services/files/rabbitmq.ocf")])
 
 
 @dataclass
@@ -105,13 +112,39 @@ def test_a_stop_does_not_wait_for_pacemaker_s_own_and_includes_the_unit_s_worker
     ).read_text() == "stop --job-mode=ignore-dependencies haproxy.service worker.service\n"
 
 
-@pytest.mark.parametrize("command", [("sh", AGENT), ("bash", COMPONENTS / "services" / "files" / "rabbitmq.ocf")])
+@both_agents
 def test_a_stop_that_an_operator_s_restart_cancels_is_repeated(agent: Agent, command: tuple[str, Path]) -> None:
     agent.command = command
     agent.unit("active")
     (agent.root / "cancelled").touch()
     assert agent("stop") == SUCCESS
     assert (agent.root / "state").read_text() == "inactive\n"
+    agent.unit("active")
+    (agent.root / "broken").touch()
+    assert agent("stop") == GENERIC
+
+
+@both_agents
+@pytest.mark.parametrize("load_state", ["bad-setting", "not-found"])
+def test_a_unit_that_systemd_cannot_load_does_not_start_and_counts_as_stopped(
+    agent: Agent, command: tuple[str, Path], load_state: str
+) -> None:
+    agent.command = command
+    (agent.root / "load").write_text(f"{load_state}\n")
+    (agent.root / "broken").touch()
+    assert agent("start") == INSTALLED
+    assert f"ocf-exit-reason:systemd cannot load haproxy.service: {load_state}; see systemctl status" in agent.said
+    assert agent("stop") == SUCCESS
+
+
+@both_agents
+@pytest.mark.parametrize(("state", "job"), [("", ""), ("deactivating", ""), ("inactive", "77")])
+def test_a_refused_stop_fails_unless_the_unit_is_known_to_stay_down(
+    agent: Agent, command: tuple[str, Path], state: str, job: str
+) -> None:
+    agent.command = command
+    agent.unit(state)
+    (agent.root / "job").write_text(job)
     (agent.root / "broken").touch()
     assert agent("stop") == GENERIC
 
@@ -120,6 +153,7 @@ def test_what_systemd_refuses_is_an_error_that_says_where_to_look(agent: Agent) 
     (agent.root / "broken").touch()
     assert agent("start") == GENERIC
     assert "ocf-exit-reason:haproxy.service did not start: exit-code; see journalctl -u haproxy.service" in agent.said
+    agent.unit("active")
     assert agent("stop") == GENERIC
 
 
