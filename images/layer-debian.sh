@@ -6,9 +6,13 @@ set -eu
 umask 022
 export DEBS
 printf '%s\n' "$SOURCES" >"$WORK/sources.list"
+# Without gpg, mmdebstrap does not find Debian's keys on another distribution. Newer packages have them as .pgp.
+keyring=/usr/share/keyrings/debian-archive-keyring.gpg
+[ -e $keyring ] || keyring=${keyring%.gpg}.pgp
 # Hooks run with the tree as $1; packages are hard links between the tree's archives and $DEBS.
 # shellcheck disable=SC2016
 exec mmdebstrap --mode=root --variant=apt --format=directory --include=ca-certificates,eatmydata \
+	--keyring="$keyring" \
 	--skip=download/empty --skip=essential/unlink --skip=cleanup/apt \
 	--aptopt='APT::Install-Recommends "false"' \
 	--aptopt='Acquire::Languages "none"' \
