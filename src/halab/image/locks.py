@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import os
 import re
-import sys
 import tempfile
 from pathlib import Path
 
@@ -14,6 +12,7 @@ from halab.components.variant.problems import shown
 from halab.components.variant.releases import Build, Release
 from halab.errors import HalabError, RefusedError
 from halab.host.files import write_text
+from halab.image import index
 from halab.project import cache_root
 
 #: Tells uv what the nodes are.
@@ -68,7 +67,7 @@ def for_install(build: Build) -> dict[str, str]:
         raise RefusedError(
             f"release {build.name}: this host lacks that lock; name it by release_lock, or rebuild the cloud"
         )
-    return {**_index(), "UV": _uv(), "FOR_NODES": " ".join(_FOR_NODES), "LOCK": str(path(build))}
+    return {**index.environment(), "UV": _uv(), "FOR_NODES": " ".join(_FOR_NODES), "LOCK": str(path(build))}
 
 
 def _uv() -> str:
@@ -76,15 +75,6 @@ def _uv() -> str:
     from uv import find_uv_bin
 
     return find_uv_bin()
-
-
-def _index() -> dict[str, str]:
-    """The variables that send uv where this host's pip goes. They may hold a password, so they are no arguments."""
-    configured = children.ask([sys.executable, "-m", "pip", "config", "list"]).stdout
-    options = dict(re.findall(r"(?m)^[^.]+\.(index-url|cert)='(.*)'$", configured))
-    variables = {"UV_DEFAULT_INDEX": options.get("index-url"), "SSL_CERT_FILE": options.get("cert")}
-    given = {name: value for name, value in variables.items() if value and name not in os.environ}
-    return {**given, "UV_SYSTEM_CERTS": "1", "UV_NO_CACHE": "1", "UV_PYTHON": sys.executable}
 
 
 def resolve(release: Release, pins: tuple[str, ...] = ()) -> str:
@@ -103,7 +93,7 @@ def resolve(release: Release, pins: tuple[str, ...] = ()) -> str:
         command = [_uv(), "pip", "compile", "--quiet", "--no-header", "--no-annotate", "--generate-hashes", *_FOR_NODES]
         command += ["--excludes", str(left_out), "--exclude-newer", f"{release.libraries_of}T23:59:59Z"]
         command += [f"--exclude-newer-package={name}=false" for name in wanted]
-        reply = children.ask([*command, asked], env=children.environment(**_index()), cwd=scratch)
+        reply = children.ask([*command, asked], env=children.environment(**index.environment()), cwd=scratch)
     if reply.returncode:
         raise HalabError(f"no lock for {release.name} was written: {' '.join(reply.stderr.split())}")
     return _HEAD.format(name=release.name) + reply.stdout
