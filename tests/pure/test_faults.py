@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 import random
+import re
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -674,7 +675,7 @@ class Journals:
         time.sleep(0.005)
         if node in self.silent:
             raise RemoteError(node, "no answer")
-        skipped = int(script.partition("SKIP=")[2].split()[0])
+        skipped = sum(map(int, re.findall(r"SEEN=b=(\d+)", script)))
         return "".join(self._lines.get(node, [])[skipped:])
 
 

@@ -58,18 +58,22 @@ class Collector:
         during = sorted((event for event in events if 0 <= event.at <= ended), key=lambda event: event.at)
         return Logs(tuple(during), self._unread, in_force(topology), dict(sorted(retries.items())))
 
-    def read(self, origin: float, kind: str, since: float, node: Node, skip: int) -> tuple[int, list[NodeEvent]]:
-        """Wait briefly for lines that may be events of that kind, after the first `skip` since the scenario's `since`.
+    def read(
+        self, origin: float, kind: str, since: float, node: Node, seen: Counter[str]
+    ) -> tuple[Counter[str], list[NodeEvent]]:
+        """Wait briefly for lines that may be events of that kind, since the scenario's `since`.
 
-        Returns the number of those lines, and their events. Raises HalabError if the node does not answer.
+        It skips as many lines of each boot as were `seen`. Returns the numbers of the further ones, and their events.
+        Raises HalabError if the node does not answer.
         """
         before = self._before.get(node.name, _NEW_NODE)
         before = replace(before, offset=before.offset + origin)
-        variables = {"SINCE": f"{before.offset + since:.6f}", "EVENTS": patterns.of_kind(kind), "SKIP": str(skip)}
+        variables = {"SINCE": f"{before.offset + since:.6f}", "EVENTS": patterns.of_kind(kind)}
+        variables["SEEN"] = " ".join(f"{boot}={count}" for boot, count in seen.items())
         text = script(f"{_SCRIPT.read_text()}\nfollow\n", WAIT=f"{_FOLLOW:g}", **variables)
         answer = Answer(node.run(text, timeout=_FOLLOW + self._timeout / 10).stdout, before.offset)
         events = reading.events(self._cloud.topology, node.name, before, answer, self._mask)
-        return len(answer.values("journal")), list(events)
+        return reading.lines_by_boot(answer), list(events)
 
     def close(self) -> None:
         """Ends what runs on the nodes, if `collect` has not."""

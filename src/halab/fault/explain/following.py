@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from queue import Empty, SimpleQueue
@@ -14,8 +15,8 @@ from halab.fault.history import NodeEvent
 
 #: Seconds between two attempts to reach a node that is off or boots.
 _AGAIN = 0.25
-#: Waits a few seconds for a node's log lines after the first so many. Returns their number and their events.
-Read = Callable[[Node, int], tuple[int, list[NodeEvent]]]
+#: Waits a few seconds for a node's log lines after the first so many of each boot. Returns their numbers and events.
+Read = Callable[[Node, Counter[str]], tuple[Counter[str], list[NodeEvent]]]
 
 
 @contextmanager
@@ -28,7 +29,8 @@ def followed(nodes: Iterable[Node], read: Read) -> Iterator[SimpleQueue[NodeEven
     events, ended = SimpleQueue[NodeEvent](), threading.Event()
 
     def follow(node: Node) -> None:
-        lines = 0
+        # By boot, because a power cut takes the last lines of a journal with it.
+        lines = Counter[str]()
         while not ended.is_set():
             try:
                 further, its_events = read(node, lines)

@@ -38,15 +38,23 @@ begin() {
     start_forwarder
 }
 
-# The lines since SINCE that match EVENTS, without the first SKIP. It waits up to WAIT seconds for one.
+# The lines since SINCE that match EVENTS. It waits up to WAIT seconds for one. SEEN has words BOOT=COUNT: the first
+# so many lines of that boot are left out.
 follow() {
-    local line count=0 patience=$WAIT
+    local line word boot patience=$WAIT boot_id='"_BOOT_ID" ?: ?"([[:alnum:]]+)"'
+    local -A skipped=()
+    for word in $SEEN; do skipped[${word%=*}]=${word#*=}; done
     # A restart has ended the forwarder.
     systemctl is-active --quiet "$FORWARDER" || start_forwarder
     exec 3< <(exec timeout "$WAIT" journalctl --quiet --all --output=json --output-fields="$FIELDS" --merge --follow \
         --no-tail --since="@$SINCE" --grep="$EVENTS" --case-sensitive=true 2>/dev/null </dev/null)
     while read -r -t "$patience" -u 3 line; do
-        ((count++ >= SKIP)) || continue
+        boot=torn
+        if [[ $line =~ $boot_id ]]; then boot=${BASH_REMATCH[1]}; fi
+        if ((${skipped[$boot]:-0} > 0)); then
+            skipped[$boot]=$((${skipped[$boot]} - 1))
+            continue
+        fi
         echo "journal $line"
         patience=0.002
     done

@@ -19,6 +19,7 @@ _LONGEST_TEXT = 400
 _ESCAPES = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x1f\x7f-\x9f]")
 #: The stamps in the files of MariaDB and of corosync. Nodes keep UTC.
 _MARIADB_STAMP = re.compile(r"\d{4}-\d\d-\d\d +\d+:\d\d:\d\d")
+_BOOT_ID = re.compile(r'"_BOOT_ID" ?: ?"(\w+)"')
 _COROSYNC_STAMP = re.compile(r"[A-Z][a-z]{2} \d\d \d\d:\d\d:\d\d")
 
 
@@ -69,6 +70,12 @@ def events(
         kind = ERROR if pattern.kind == "unit-failed" and subject not in daemons else pattern.kind
         services = _services(topology, pattern, subject)
         yield NodeEvent(round(at, 3), node, kind, message[:_LONGEST_TEXT], subject, services)
+
+
+def lines_by_boot(answer: Answer) -> Counter[str]:
+    """The number of its journal's lines, as `follow` in logs.sh counts them."""
+    boots = (_BOOT_ID.search(line) for line in answer.values("journal"))
+    return Counter(boot[1] if boot else "torn" for boot in boots)
 
 
 def _entries(answer: Answer) -> Iterator[_Entry]:
