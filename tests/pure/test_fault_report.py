@@ -14,6 +14,7 @@ import pytest
 from halab.backend.kinds import NodeKind
 from halab.cli.app import run as halab
 from halab.fault import experiment, result, store
+from halab.fault.report import charts
 from halab.fault.result import Result
 from halab.project import ROOT
 from halab.stack import values
@@ -94,6 +95,17 @@ def test_the_reports_are_drawn_in_a_browser_without_a_network_and_log_lines_stay
     draw(browser, rivals / "pair.html")
     assert browser.run("document.body.dataset.drawn") == "4"
     assert "timers.token" in browser.run("document.querySelector('#files').textContent")
+
+
+def test_requests_before_a_probe_s_first_answer_are_drawn_as_warm_up_and_later_ones_as_failures() -> None:
+    history = store.load(RECORDED)
+    sent: dict[str, list[float]] = {"warm-up": [], "failed": []}
+    for trace in charts.timeline(history)["data"]:
+        sent.get(trace["name"], []).extend(trace["x"])
+    failures = [operation for track in history.tracks.values() for operation in track.operations if not operation.ok]
+    starting = [operation for operation in failures if "is starting" in operation.error]
+    assert len(sent["warm-up"]) >= len(starting) > 0
+    assert max(sent["warm-up"]) < -1 < min(sent["failed"])
 
 
 def test_a_report_has_none_of_the_stack_s_secrets(rivals: Path, state: Path) -> None:

@@ -183,9 +183,10 @@ def _band(interval: Interval, zero: float, row: str, colour: str, opacity: float
 
 def _requests(track: Track, zero: float, axis: str) -> Iterator[Figure]:
     by_fate: dict[tuple[str, str], list[Operation]] = {}
+    first_answer = min((operation.end for operation in track.ok), default=zero)
     for operation in track.operations:
-        answered = ("stalled", _STALLED) if stalled(operation, track.usual) else ("served", _SERVED)
-        by_fate.setdefault(answered if operation.ok else ("failed", _FAILED), []).append(operation)
+        is_warming_up = operation.start < min(first_answer, zero)
+        by_fate.setdefault(_fate(operation, track.usual, is_warming_up=is_warming_up), []).append(operation)
     for (fate, colour), operations in by_fate.items():
         milliseconds = [round(max(1000 * (operation.end - operation.start), 0.1), 1) for operation in operations]
         yield {
@@ -196,9 +197,18 @@ def _requests(track: Track, zero: float, axis: str) -> Iterator[Figure]:
             "x": [round(operation.start - zero, 3) for operation in operations],
             "y": milliseconds,
             "text": [literal(operation.error) for operation in operations],
-            "marker": {"color": colour, "size": 3 if fate == "served" else 5},
+            "marker": {"color": colour, "size": 5 if colour in (_FAILED, _STALLED) else 3},
             "hovertemplate": "sent at %{x} s, " + fate + " after %{y} ms<br>%{text}<extra></extra>",
         }
+
+
+def _fate(operation: Operation, usual: float, *, is_warming_up: bool) -> tuple[str, str]:
+    """Its name and colour. Until a probe's first answer, a failure or a stall is the probe's, and not the cloud's."""
+    if operation.ok and not stalled(operation, usual):
+        return "served", _SERVED
+    if is_warming_up:
+        return "warm-up", _UNEXPLAINED
+    return ("stalled", _STALLED) if operation.ok else ("failed", _FAILED)
 
 
 def _pressure(history: History, axis: str) -> Figure:
