@@ -109,6 +109,17 @@ def test_a_checker_s_message_does_not_become_markdown() -> None:
     assert "The last one said: `a 'b' | c | <img>`\n" in text
 
 
+def test_of_a_long_piece_of_a_log_only_the_check_is_named() -> None:
+    text = written(loses("collapsed", "freeze", ok=False, problem="no daemon crashes: " + "got signal 11, " * 20))
+    assert "The last one failed the check `no daemon crashes`;" in text
+    assert "signal" not in text
+
+
+def test_above_the_table_it_says_that_starved_runs_are_left_out() -> None:
+    before_the_table = written(loses("collapsed", "freeze")).partition("| fault |")[0]
+    assert "host are left out, unless they fail" in before_the_table
+
+
 def test_a_failure_on_a_starved_host_is_published_without_its_seconds(rivals: Path) -> None:
     store(rivals, "collapsed", FAST, ok=False, problem="a write was lost", starved="saturated")
     assert halab(["compare", "--write"]) == 0

@@ -45,7 +45,7 @@ class Series:
     halab: tuple[str, ...]
     machines: tuple[str, ...]
     confirmed: NonNegativeInt | None = None
-    #: The keys of the golden clouds, abbreviated.
+    #: The keys of the golden snapshots, abbreviated.
     clouds: tuple[str, ...] = ()
     #: Why runs failed, by their start time.
     problems: Mapping[str, str] = field(default_factory=dict)

@@ -1,4 +1,4 @@
-"""The README's chart: the worst probe's figure after the loss of any one node, by architecture and timer profile."""
+"""The manual's chart: the worst probe's figure after the loss of any one node, by architecture and timer profile."""
 
 from __future__ import annotations
 

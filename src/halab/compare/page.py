@@ -24,7 +24,10 @@ _PAGE = """# The architectures compared
 ## The scoreboard
 
 A figure is the [lost service](guides/faults.md#what-is-measured) of the worst probe in the worst run, so less is
-better. 
+better. **Runs on a {starved} host are left out, unless they fail.** On a small
+host those are the slowest runs, so yours may be slower. For a lost node,
+[Measured](reference/measured.md#a-lost-node) has the range of all runs.
+
 {table}
 
 {legend}
@@ -43,6 +46,7 @@ _RECOVER = "[`./halab recover`](reference/architectures.md#after-a-full-stop)"
 _STARVED = "[starved](guides/results.md#a-starved-host)"
 _SUPERSCRIPTS = str.maketrans("0123456789", "⁰¹²³⁴⁵⁶⁷⁸⁹")
 _WIDTH = 120
+_LONGEST_EVIDENCE = 120
 
 
 def markdown(comparison: Comparison) -> str:
@@ -51,6 +55,7 @@ def markdown(comparison: Comparison) -> str:
     return _PAGE.format(
         choice=_wrapped(" ".join(_choice(comparison, lines))),
         failures=_bullets(_failures(lines)) or "No run has failed, and none needed `./halab recover`.",
+        starved=_STARVED,
         table=_table(["fault", "what happens", *comparison.stacks], [*_rows(lines, sources), *_costs(comparison)]),
         legend=_bullets(_legend(comparison, lines, sources)),
     )
@@ -78,10 +83,18 @@ def _failures(lines: Sequence[Line]) -> Iterator[str]:
             subject, runs = f"`{line.name}` on `{stack}`", counted(series.count, "run")
             if series.problems:
                 last_problem = series.problems[max(series.problems)].removeprefix("fail: ")
-                yield f"{subject} failed in {len(series.problems)} of {runs}. The last one said: {_code(last_problem)}"
+                yield f"{subject} failed in {len(series.problems)} of {runs}. {_quoted(last_problem)}"
             if series.needed_recover:
                 share = f"{series.needed_recover} of {runs}"
                 yield f"{subject}: in {share}, clients failed until an operator ran {_RECOVER}."
+
+
+def _quoted(problem: str) -> str:
+    """A long one is a piece of a log, of which only the check's name helps a reader."""
+    check, _, evidence = problem.partition(": ")
+    if len(evidence) <= _LONGEST_EVIDENCE:
+        return f"The last one said: {_code(problem)}"
+    return f"The last one failed the check {_code(check)}; [the figures](comparison.json) have its evidence."
 
 
 def _rows(lines: Sequence[Line], sources: Sequence[str]) -> Iterator[list[str]]:
@@ -124,7 +137,7 @@ def _legend(comparison: Comparison, lines: Sequence[Line], sources: Sequence[str
     if builders := sorted({cost.machine for cost in comparison.costs if cost.machine}):
         yield f"The build times are from {' and from '.join(builders)}."
     yield from _numbers_of_runs(lines, comparison.usual_runs)
-    yield f"A run on a {_STARVED} host counts only if it fails. A cell without a run that counts is not measured."
+    yield "A cell without a run that counts is not measured."
     totals = comparison.totals
     runs = counted(totals.runs, "run")
     yield f"In {runs}, the database confirmed {totals.confirmed:,} writes and lost {totals.lost:,}."
