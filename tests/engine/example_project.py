@@ -28,6 +28,7 @@ class Example:
         shutil.copytree(ROOT / "examples/pulumi", self.project)
         (self.project / "components").mkdir()
         (self.project / "components/__init__.py").write_text("raise ImportError('the package of the user')\n")
+        (self.project / ".venv").symlink_to(self.venv)
         (self.folder / "b").mkdir()
         home.make(self.folder / "h", python=self.venv / "bin/python")
         self.pulumi("stack init dev")

@@ -13,6 +13,7 @@ from halab.components.variant import load
 from halab.engines.cli import PulumiCli
 from halab.image import cache, spec
 from halab.stack.workspace import Workspace
+from tests.engine.cli import home
 from tests.engine.harness import ReadableEngine
 from tests.engine.notes import NOTES, Note, Notes, NotesFile
 
@@ -27,6 +28,7 @@ class Stack:
         self.project = folder / "project"
         (self.project / "stacks").mkdir(parents=True)
         self.runs(program)
+        home.share_environment(self.project)
         self.file.write_text((ROOT / "stacks" / self.file.name).read_text())
         for name in {node.image for node in self.topology.nodes}:
             image = folder / "cache" / "images" / f"{name}-{spec.image_key(name)[:12]}"

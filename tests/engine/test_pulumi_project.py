@@ -84,6 +84,7 @@ def checkout(tmp_path: Path) -> Path:
     author = ["-c", "user.name=a", "-c", "user.email=a@example.org"]
     for command in (["init", "--quiet"], ["add", "--all"], [*author, "commit", "--quiet", "--message=all"]):
         subprocess.run(["git", *command], cwd=folder, check=True)
+    home.share_environment(folder)
     return folder
 
 
@@ -116,8 +117,16 @@ def test_pulumi_new_makes_a_project_whose_stacks_can_be_brought_up(run: Run, che
         # without a stack, for which it would install a Python environment
         said = run(f"pulumi new {checkout} --generate-only --yes --name {name} --dir {folder}", tmp_path)
         assert "pulumi stack init NAME && pulumi up" in said
-        assert "to create" in run("pulumi stack init collapsed; pulumi preview", folder)
+        assert "to create" in run("./halab --version; pulumi stack init collapsed; pulumi preview", folder)
     assert "collapsed" in run("./halab preview --model", tmp_path / "halab")
+
+
+def test_a_venv_that_an_early_pulumi_up_has_left_fails_the_cli_until_halab_has_run(run: Run, checkout: Path) -> None:
+    (checkout / ".venv").unlink()
+    subprocess.run([sys._base_executable, "-m", "venv", "--without-pip", checkout / ".venv"], check=True)
+    with pytest.raises(AssertionError, match="No module named pip"):
+        run("pulumi stack init collapsed; pulumi preview", checkout)
+    assert "to create" in run("./halab --version; pulumi preview", checkout)
 
 
 def test_pulumi_tells_what_a_stack_is_and_whose(run: Run, checkout: Path, state: Path) -> None:

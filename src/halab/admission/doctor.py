@@ -16,7 +16,7 @@ from halab.admission import admission, hosts, needs, sharing, starved
 from halab.backend.interface import Backend
 from halab.debug import ignoring
 from halab.errors import DONE, REFUSED, RefusedError
-from halab.host import budget, pulumi_cli
+from halab.host import budget, pulumi_cli, virtualenv
 from halab.host import doctor as host
 from halab.host.doctor import Check, Demand, Verdict
 from halab.host.packages import install as installer
@@ -35,14 +35,17 @@ _STYLES = {Verdict.OK: "green", Verdict.WARN: "yellow", Verdict.FAIL: "bold red"
 
 def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int:
     console = text.console(error=as_json)
+    has_fetched_cli = False
     if install or yes:
         packages((Need.ALWAYS, Need.EMBEDDED, Need.EGRESS), workspace.state, yes, console)
-        _pulumi(yes, console)
+        has_fetched_cli = _fetch_pulumi(yes, console)
     about_host = host.examine(demand(_backend(workspace)))
     supported = not host.failed(about_host[:1])
     danger = starved.check(workspace.topology)
     about_stack = [*needs.rows(workspace), *_beside_others(workspace), *filter(None, [danger])] if supported else []
-    about_stack += hosts.checks(workspace) if supported else []
+    if supported:
+        about_stack += hosts.checks(workspace)
+        about_stack += _virtualenv(workspace.project, is_asked_for=install or yes)
     bad = host.failed([*about_host, *about_stack])
     if as_json:
         rows = [
@@ -57,7 +60,20 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
             console.print(findings(checks))
             console.print()
         console.print(f"{text.counted(len(bad), 'check')} failed" if bad else f"this host can run {workspace.stack}")
+    if has_fetched_cli:
+        console.print(f'if your shell does not find pulumi: export PATH="{pulumi_cli.home() / "bin"}:$PATH"')
     return REFUSED if bad else DONE
+
+
+def _virtualenv(project: Path, *, is_asked_for: bool) -> list[Check]:
+    """A row if the Pulumi CLI could not run the program. That fails a user who has asked for the CLI's set-up."""
+    folder = virtualenv.of(project)
+    if folder is None or virtualenv.is_unmade(folder) or not pulumi_cli.cli():
+        return []
+    problem = virtualenv.problem(folder)
+    if not problem:
+        return []
+    return [Check("Pulumi's Python", Verdict.FAIL if is_asked_for else Verdict.WARN, problem, virtualenv.cure(folder))]
 
 
 def _row(about: str, check: Check) -> dict[str, str]:
@@ -102,7 +118,7 @@ def _beside_others(workspace: Workspace) -> list[Check]:
         return [Check("other stacks", Verdict.FAIL, str(error), "see above")]
     bad = [Check("networks and names", Verdict.FAIL, clash.text, "./halab list") for clash in found.clashes]
     bad += [Check("room", Verdict.FAIL, line, "./halab prune, or up --overcommit") for line in found.shortages]
-    shared = sharing.checks(backend, engines.choose("auto", backend.kind).name)
+    shared = sharing.checks(backend, engines.choose("auto", workspace.project, backend.kind).name)
     return [*shared, *(bad or [Check("other stacks", Verdict.OK, "there is no conflict")])]
 
 
@@ -153,15 +169,18 @@ def packages(needs: Sequence[Need], state: Path, yes: bool, console: Console) ->
         installer.install(lacking, release, log, console.print)
 
 
-def _pulumi(yes: bool, console: Console) -> None:
+def _fetch_pulumi(yes: bool, console: Console) -> bool:
+    """Returns whether anything was fetched."""
     lacking = pulumi_cli.lacking()
     if not lacking:
-        return
+        return False
     if not pulumi_cli.reachable():
         console.print("the Pulumi CLI cannot be fetched from here; the embedded engine is used")
-    elif _agreed(f"fetch the Pulumi CLI into {pulumi_cli.home()} ({'; '.join(lacking)})?", yes):
-        pulumi_cli.install(console.print)
-        console.print(f'if your shell does not find pulumi: export PATH="{pulumi_cli.home() / "bin"}:$PATH"')
+        return False
+    if not _agreed(f"fetch the Pulumi CLI into {pulumi_cli.home()} ({'; '.join(lacking)})?", yes):
+        return False
+    pulumi_cli.install(console.print)
+    return True
 
 
 def _agreed(prompt: str, yes: bool) -> bool:

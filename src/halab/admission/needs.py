@@ -34,7 +34,7 @@ def rows(workspace: Workspace) -> list[Check]:
     of_images = list(images(topology, cache.cache_root(), kind.images))
     return [
         _described(workspace),
-        Check("engine", Verdict.OK, str(engines.choose("auto", kind))),
+        Check("engine", Verdict.OK, str(engines.choose("auto", workspace.project, kind))),
         _kind(workspace),
         _hypervisor(workspace),
         _vms(topology),

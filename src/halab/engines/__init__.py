@@ -16,7 +16,7 @@ from halab.debug import ignoring
 from halab.engines.interface import PARALLEL as PARALLEL
 from halab.engines.interface import Runner as Runner
 from halab.errors import RefusedError
-from halab.host import pulumi_cli
+from halab.host import pulumi_cli, virtualenv
 from halab.stack import settings
 from halab.stack.workspace import Workspace
 
@@ -52,18 +52,26 @@ def provide_plugins(project_folder: Path, halab_command: str) -> None:
         plugins.install(pulumi_cli.home(), project_folder, halab_command)
 
 
-def choose(asked: Asked, kind: NodeKind = NodeKind.KVM) -> Engine:
-    """The engine for nodes of that kind. Raises RefusedError if the CLI is asked for and is not complete."""
+def choose(asked: Asked, project_folder: Path, kind: NodeKind = NodeKind.KVM) -> Engine:
+    """The engine for nodes of that kind. Raises RefusedError if the CLI is asked for and cannot run the program."""
     if asked == "embedded":
         return Engine("embedded", "as asked")
     if asked == "auto" and not kind.has_pulumi_provider:
         return Engine("embedded", "containers use halab's providers under either engine")
-    lacking = "; ".join(pulumi_cli.lacking(plugins=kind.has_pulumi_provider))
-    if not lacking:
-        return Engine("cli", "as asked" if asked == "cli" else "installed with its plugins")
+    if lacking := "; ".join(pulumi_cli.lacking(plugins=kind.has_pulumi_provider)):
+        return _without_cli(asked, lacking, "run ./halab doctor --install")
+    folder = virtualenv.of(project_folder)
+    if folder and asked == "cli" and virtualenv.is_unmade(folder):
+        return Engine("cli", "as asked")
+    if folder and (problem := virtualenv.problem(folder)):
+        return _without_cli(asked, problem, virtualenv.cure(folder))
+    return Engine("cli", "as asked" if asked == "cli" else "installed with its plugins")
+
+
+def _without_cli(asked: Asked, problem: str, cure: str) -> Engine:
     if asked == "cli":
-        raise RefusedError(f"--engine cli: {lacking}; run ./halab doctor --install, or leave --engine out")
-    return Engine("embedded", lacking)
+        raise RefusedError(f"--engine cli: {problem}; {cure}, or leave --engine out")
+    return Engine("embedded", problem)
 
 
 def runner(workspace: Workspace, engine: Engine, backend: Backend, parallel: int = PARALLEL) -> Runner:

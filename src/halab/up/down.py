@@ -181,7 +181,8 @@ class _Down:
         workspace = self._workspace
         stack = workspace.stack
         built_by_cli = (workspace.record() or Record()).engine == "cli"
-        runner = engines.runner(workspace, engines.choose("auto" if built_by_cli else "embedded"), self._backend)
+        engine = engines.choose("auto" if built_by_cli else "embedded", workspace.project)
+        runner = engines.runner(workspace, engine, self._backend)
         urns = [resource["urn"] for resource in workspace.resources().resources]
         progress = Progress(time.time(), frozenset(filter(is_work, urns)))
         display = RunDisplay(

@@ -35,7 +35,7 @@ def run(workspace: Workspace, options: UpOptions, reporter: Reporter) -> Setting
     releases.require(workspace)
     choice = _choose_backend(workspace, options, reporter)
     kind = choice.backend.kind
-    engine = engines.choose(options.engine, kind)
+    engine = engines.choose(options.engine, workspace.project, kind)
     workspace = workspace.timed(kind).sized(kind)
     backend = replace(choice.backend, topology=workspace.topology)
     for line in ineffective.warnings(workspace.topology):
@@ -69,7 +69,7 @@ def _choose_backend(workspace: Workspace, options: UpOptions, reporter: Reporter
 
 def _refuse_early(workspace: Workspace, backend: Backend, options: UpOptions, reporter: Reporter) -> None:
     """Raises RefusedError for what no installation would mend."""
-    engines.choose(options.engine, backend.kind)
+    engines.choose(options.engine, workspace.project, backend.kind)
     consistency.require(workspace, backend)
     moves.require(workspace)
     hosts.require(workspace, overcommit=options.overcommit)

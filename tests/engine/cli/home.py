@@ -34,6 +34,11 @@ def make(folder: Path, python: Path | None = None, *, portable: bool = False) ->
     return folder
 
 
+def share_environment(project: Path) -> None:
+    """Make this Python's environment the project's `virtualenv`. Without one, Pulumi would install it."""
+    (project / ".venv").symlink_to(sys.prefix)
+
+
 def settings(folder: Path) -> dict[str, str]:
     """The environment for `pulumi` in a lab cloud's folder, with halab's own backend."""
     (backend := folder / "s/pulumi").mkdir(parents=True)
