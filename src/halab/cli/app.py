@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 import time
+from functools import cache
 from importlib import import_module
 from typing import Annotated, Any
 
@@ -88,6 +89,7 @@ def _options(
         debug.join_parent()
 
 
+@cache
 def command_tree() -> Any:
     """The root command, with all commands below it as the help shows them."""
     root: Any = typer.main.get_command(app)

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import base64
 import binascii
-import hashlib
 import os
 import threading
 from functools import cached_property
 
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from cryptography.hazmat.primitives.hashes import SHA256
+from cryptography.hazmat.primitives.kdf.pbkdf2 import PBKDF2HMAC
 
 from halab import debug
 from halab.embedded.engine.errors import PassphraseError
@@ -30,7 +31,8 @@ _keys_lock = threading.Lock()
 def _key(passphrase: str, salt: bytes) -> bytes:
     with _keys_lock:
         if (passphrase, salt) not in _keys:
-            _keys[passphrase, salt] = hashlib.pbkdf2_hmac("sha256", passphrase.encode(), salt, ITERATIONS, 32)
+            # With the OpenSSL of Debian 12, hashlib takes twice as long.
+            _keys[passphrase, salt] = PBKDF2HMAC(SHA256(), 32, salt, ITERATIONS).derive(passphrase.encode())
         return _keys[passphrase, salt]
 
 
