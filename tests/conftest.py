@@ -1,5 +1,6 @@
-"""The levels of `./halab test`. A test without a marker runs at every level that has its tier."""
+"""What all tiers share. pyproject.toml has the markers; a test without one runs at every level that has its tier."""
 
+import gc
 import os
 
 import pytest
@@ -17,17 +18,11 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
         pluginmanager.register(pytest_plugin, "halab")
 
 
-def pytest_configure(config: pytest.Config) -> None:
+def pytest_configure() -> None:
     os.environ.pop("HALAB_STACK", None)
-    config.addinivalue_line("markers", "thorough: slow, or needs the Pulumi CLI; runs under --all and --long")
-    config.addinivalue_line("markers", "long: runs under --long only")
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Two files of the lab run first, and therefore beside each other.
-
-    The stock host uses one core for ten minutes. At the end of the lab, it would leave the other core idle. Restoring
-    VMs can halt a virtual host for seconds, which costs a cloud of containers its database. The stock host's clock
-    counts instructions, so it does not notice.
-    """
-    items.sort(key=lambda item: item.path.name not in ("test_stock_host.py", "test_system_libvirtd.py"))
+def pytest_collection_finish() -> None:
+    """The collected tests and their modules stay to the end, so searching them for garbage is wasted time."""
+    gc.freeze()
+    gc.set_threshold(20_000, 20, 20)

@@ -23,6 +23,7 @@ from halab.host.files import write_text
 from halab.provider import Secret
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
+from tests.learned import hand_on
 
 ROOT = Path(__file__).parents[2]
 STACK = """
@@ -86,6 +87,7 @@ class Counting:
         (self.project / "stacks" / f"Pulumi.{self.stack}.yaml").write_text(STACK)
         shutil.copy(ROOT / "Pulumi.yaml", self.project)
         workspace = self.workspace
+        hand_on(self.state)
         self.hypervisor.start()
         self._state(workspace, Keys.create(self.stack, self.state))
         workspace.note(hypervisor="embedded", engine="embedded", verified="2026-01-01T00:00:00Z", fenced={"a": 1.0})

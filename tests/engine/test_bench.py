@@ -17,7 +17,7 @@ pytestmark = pytest.mark.thorough
 ROOT = Path(__file__).parents[2]
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 def test_a_bench_prints_and_keeps_the_same_figures_with_the_machine_they_were_taken_on(state: Path) -> None:
     environment = {**os.environ, "HALAB_STATE": str(state)}
     done = subprocess.run(

@@ -25,7 +25,7 @@ from tests.engine.cli import build, home
 from tests.engine.noted_stack import Stack
 from tests.engine.notes import Note
 
-pytestmark = [*build.needed(), pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [*build.needed(), pytest.mark.long("engine"), pytest.mark.timeout(1800)]
 _GONE, _MADE = ("delete",), ("create", "update")
 
 

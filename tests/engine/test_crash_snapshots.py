@@ -76,7 +76,7 @@ def test_a_snapshot_command_in_which_anything_is_killed_loses_no_cloud(tiny: Cou
 FORK = ("fork", "tiny", "mine", "--snapshot", "whole", "--overcommit")
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 def test_a_fork_in_which_halab_is_killed_goes_on_or_goes_and_its_original_lives_on(tiny: Counting) -> None:
     began = time.monotonic()
     code, said, _ = run(tiny, "snapshot", "save", "whole", "--as-it-is", "--stack", "tiny")
@@ -122,7 +122,7 @@ def take_down(tiny: Counting, died: str) -> None:
     assert kept == [], died
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 def test_on_a_full_disk_a_save_leaves_the_cloud_running_and_a_restore_is_done_again() -> None:
     began = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="hs") as folder:

@@ -9,7 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from halab.selftest import command, durations
+from halab.selftest import command, durations, journal
 
 EVERY_PHASE_TAKES_A_SECOND = """
 import pytest
@@ -44,8 +44,8 @@ def test_a_run_under_xdist_counts_every_phase_once_and_still_ends_with_its_count
 
 
 def test_an_interrupted_run_keeps_its_durations(tmp_path: Path) -> None:
-    with suppress(KeyboardInterrupt), durations.recording(tmp_path, "test", "") as journal:
-        durations.append(journal, "test_it.py", 2)
+    with suppress(KeyboardInterrupt), durations.recording(tmp_path, "test", "") as results:
+        journal.append(results, journal.Entry("test_it.py::test_it", 2))
         raise KeyboardInterrupt
     (path,) = tmp_path.iterdir()
     assert json.loads(path.read_text())["seconds"] == {"test_it.py": 2}

@@ -116,7 +116,7 @@ SCENARIOS: dict[str, list[Graph]] = {
 
 
 def long_except(cases: Iterable[Any], *kept: Any) -> list[Any]:
-    return [pytest.param(case, marks=() if case in kept else pytest.mark.long) for case in cases]
+    return [pytest.param(case, marks=() if case in kept else pytest.mark.long("engine", alone=True)) for case in cases]
 
 
 @pytest.fixture

@@ -22,6 +22,7 @@ from halab.host import names
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 from tests.engine.private_libvirt import needs_libvirt
+from tests.learned import hand_on
 
 ROOT = Path(__file__).parents[2]
 APIS = Path(__file__).with_name("addressed_apis.py")
@@ -34,6 +35,7 @@ def cloud(state: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Workspace]:
     monkeypatch.setenv("HALAB_STATE", str(state))
     found = Workspace(ROOT, derive(load(ROOT, "collapsed")), state)
     topology, hypervisor, keys = found.topology, Hypervisor("collapsed", state, kvm=False), Keys.create("collapsed")
+    hand_on(state)
     try:
         hypervisor.start()
         found.note(hypervisor="embedded")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -42,6 +43,7 @@ from tests.engine.support.hypervisor import (
     one,
     with_vm,
 )
+from tests.learned import hand_on
 
 pytestmark = [pytest.mark.thorough, needs_libvirt]
 
@@ -56,6 +58,7 @@ def tmp_path() -> Iterator[Path]:
 @pytest.fixture
 def stack(tmp_path: Path) -> Iterator[Callable[[str], Hypervisor]]:
     """Makes hypervisors that are removed, whatever happened, and leave nothing."""
+    hand_on(tmp_path)
     with ExitStack() as cleanup:
 
         def make(name: str) -> Hypervisor:
@@ -214,12 +217,13 @@ def test_a_libvirtd_that_hangs_is_replaced(stack: Callable[[str], Hypervisor], m
     assert one(hypervisor, "libvirtd").pid != hung
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 def test_a_qemu_that_never_says_what_it_can_do_is_asked_anew(
     stack: Callable[[str], Hypervisor], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("halab.backend.hypervisor.hypervisor.LEARN_LIMIT", 20.0)
     hypervisor = stack("mute")
+    shutil.rmtree(hypervisor.paths.cache)
     frozen: list[Process] = []
 
     def freeze() -> bool:

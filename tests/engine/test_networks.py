@@ -31,6 +31,7 @@ from tests.engine.crash_world import PROJECT, STACK
 from tests.engine.private_libvirt import needs_libvirt
 from tests.engine.support.crash_engine import World, made
 from tests.engine.support.hypervisor import BRIDGE, GUEST, fence_xvm, guest_on_the_bridge, with_vm
+from tests.learned import hand_on
 
 ROOT = Path(__file__).parents[2]
 pytestmark = [pytest.mark.thorough, pytest.mark.timeout(600), needs_libvirt]
@@ -170,6 +171,7 @@ def test_where_bridges_are_out_of_reach_it_is_said_what_puts_the_vms_on_the_netw
 def test_fencing_hears_the_nodes_again_on_a_bridge_that_was_made_anew() -> None:
     with tempfile.TemporaryDirectory(prefix="hn") as folder:
         workspace = Workspace(ROOT, derive(load(ROOT, "collapsed")), Path(folder))
+        hand_on(Path(folder))
         hypervisor = Hypervisor("collapsed", Path(folder), kvm=False)
         try:
             hypervisor.start()

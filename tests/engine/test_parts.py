@@ -3,87 +3,78 @@
 from __future__ import annotations
 
 import re
-import sys
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from halab import children
 from halab.cli.app import run
 from halab.project import ROOT
-from halab.selftest import CHOICE, levels
+from halab.selftest import journal, levels
 from halab.selftest.command import Asked, _level
 from halab.selftest.parts import PARTS
-from halab.selftest.tiers import run_tiers
+from halab.selftest.tiers import Tier, run_tiers
 
-SELECTIONS = [selection for part in PARTS for selection in part.selections]
 STORY = """
-def test_it_comes_up_verified(): ...
+import pytest
 
-def test_a_host_is_lost():
-    raise AssertionError("of another part")
+def test_it_comes_up(): ...
 
+@pytest.mark.long("hosts-faults")
+def test_a_host_is_lost(): ...
+
+@pytest.mark.long("hosts-life")
 def test_a_node_is_replaced(worker_id):
     assert worker_id == "master"
+
+@pytest.mark.long("hosts-faults", "hosts-life")
+def test_it_goes_down(): ...
+"""
+UNRELATED_TESTS = """
+import pytest
+
+def test_short(): ...
+
+@pytest.mark.long("hosts-life", alone=True)
+def test_by_itself(): ...
 """
 
 
-def paths_with_long_tests() -> list[Path]:
-    """Collecting all tests is slow. A helper with the marker stands for its tier, as any file there may import it."""
-    paths: set[Path] = set()
-    for tier in levels.TIERS:
-        folder = ROOT / "tests" / tier
-        marked_files = [file for file in folder.rglob("*.py") if re.search(r"mark\.long\b", file.read_text())]
-        has_marked_helper = any(not file.name.startswith("test_") for file in marked_files)
-        paths.update([folder] if has_marked_helper else marked_files)
-    return sorted(paths)
+def run_lab(folder: Path, level: levels.Level, **files: str) -> Tier:
+    (folder / "tests/lab").mkdir(parents=True)
+    for name, text in files.items():
+        (folder / f"tests/lab/test_{name}.py").write_text(text)
+    (tier,) = run_tiers(folder, ["lab"], replace(level, builds=()), folder / "journal")
+    return tier
 
 
-@pytest.fixture(scope="module")
-def long_tests() -> list[str]:
-    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", "-m", "long", "--assert=plain"]
-    environment = children.environment(**children.modules(), **{CHOICE: ""})
-    collection = children.ask([*command, *paths_with_long_tests()], cwd=ROOT, env=environment)
-    assert collection.returncode == 0, collection.stdout + collection.stderr
-    return re.findall(r"^tests/\S+::.*", collection.stdout, re.MULTILINE)
-
-
-@pytest.mark.thorough
-def test_every_long_test_is_in_exactly_one_part(long_tests: list[str]) -> None:
-    assert long_tests
-    owner_counts = {test: sum(selection.owns(test) for selection in SELECTIONS) for test in long_tests}
-    assert {test: count for test, count in owner_counts.items() if count != 1} == {}
-
-
-@pytest.mark.thorough
-def test_every_name_that_divides_a_file_matches_a_long_test(long_tests: list[str]) -> None:
-    for selection in SELECTIONS:
-        for piece in (*selection.only, *selection.without, *selection.borrows):
-            assert any(selection.matches(test, [piece]) for test in long_tests), f"{selection.path}: {piece}"
-
-
-def test_every_file_of_a_part_exists() -> None:
-    assert [selection.path for selection in SELECTIONS if not (ROOT / selection.path).exists()] == []
-
-
-def test_a_quiet_part_runs_its_own_and_its_borrowed_tests_in_one_process(
+def test_a_quiet_part_runs_its_tests_in_one_process_with_the_short_ones_of_their_story(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("halab.host.capacity.memory", lambda: 64 * 1024)
-    lab = tmp_path / "tests/lab"
-    lab.mkdir(parents=True)
-    (lab / "test_hosts_cloud.py").write_text(STORY)
-    (lab / "test_soak.py").write_text("raise AssertionError('of another part')")
-    level = replace(_level(Asked(parts=("hosts-life",))), builds=())
-    (tier,) = run_tiers(tmp_path, level.tiers, level, tmp_path / "journal")
-    assert (tier.name, tier.passed, tier.failed) == ("lab", 2, 0)
+    level = _level(Asked(parts=("hosts-life",)))
+    tier = run_lab(tmp_path, level, a=STORY, b=UNRELATED_TESTS, c="def test_of_no_part(): ...")
+    ran = [entry.test.partition("::test_")[2] for entry in journal.read(tmp_path / "journal") if entry.outcome]
+    assert ran == ["it_comes_up", "a_node_is_replaced", "it_goes_down", "by_itself"]
+    assert (tier.passed, tier.failed) == (4, 0)
 
 
-@pytest.mark.parametrize(("subject", "expected"), [("collapsed", True), ("architectures", False)])
-def test_a_test_that_is_not_long_runs_unless_the_long_ones_stand_alone(subject: str, expected: bool) -> None:
-    node_id = f"tests/lab/test_{subject}.py::test_it"
-    assert any(selection.runs(node_id, long=False) for selection in SELECTIONS) == expected
+@pytest.mark.parametrize("marker", ["long", "long('nope')"])
+def test_a_long_test_without_a_known_part_fails_even_a_level_that_leaves_it_out(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], marker: str
+) -> None:
+    monkeypatch.setattr("halab.host.capacity.memory", lambda: 1024)
+    assert run_lab(tmp_path, levels.ALL, a=f"import pytest\n@pytest.mark.{marker}\ndef test_it(): ...").failed == 1
+    assert "a part of halab/selftest/parts.py is needed" in capfd.readouterr().err
+
+
+def test_a_part_names_exactly_the_tiers_that_have_its_tests() -> None:
+    tiers: dict[str, set[str]] = {"alarms-collapsed": {"lab"}, "alarms-keepalived": {"lab"}}  # test_false_alarms.py
+    for file in (ROOT / "tests").glob("*/**/*.py"):
+        if file.name not in ("test_parts.py", "test_tiers.py"):
+            for name in re.findall(r'mark\.long\("([\w-]+)"', file.read_text()):
+                tiers.setdefault(name, set()).add(file.relative_to(ROOT).parts[1])
+    assert tiers == {part.name: set(part.tiers) for part in PARTS}
 
 
 def test_a_part_implies_long_and_builds_only_what_it_needs_and_that_once() -> None:

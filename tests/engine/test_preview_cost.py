@@ -33,6 +33,7 @@ def project(tmp_path_factory: pytest.TempPathFactory) -> Path:
         shutil.copytree(ROOT / folder, made / folder, symlinks=True, ignore=shutil.ignore_patterns("__pycache__"))
     for file in ("Pulumi.yaml", "__main__.py", "pyproject.toml"):
         shutil.copy(ROOT / file, made / file)
+    home.share_environment(made)
     for example in (made / "stacks" / "examples").glob("Pulumi.*.yaml"):
         shutil.copy(example, made / "stacks" / example.name)
     document = yaml.safe_load((made / "stacks" / "Pulumi.instances.yaml").read_text())
@@ -80,11 +81,11 @@ def run(project: Path, command: list[str], environment: Mapping[str, str]) -> tu
 @pytest.mark.parametrize(
     ("stack", "nodes", "seconds", "mib"),
     [
-        pytest.param("per-service", 55, 45, 250, marks=pytest.mark.long),
+        pytest.param("per-service", 55, 45, 250, marks=pytest.mark.long("engine", alone=True)),
         ("large", 117, 45, 280),
-        pytest.param("computes-100", 117, 120, 420, marks=pytest.mark.long),
-        pytest.param("ten-hosts", 300, 330, 720, marks=pytest.mark.long),
-        pytest.param("computes-488", 505, 560, 1100, marks=pytest.mark.long),
+        pytest.param("computes-100", 117, 120, 420, marks=pytest.mark.long("engine", alone=True)),
+        pytest.param("ten-hosts", 300, 330, 720, marks=pytest.mark.long("engine", alone=True)),
+        pytest.param("computes-488", 505, 560, 1100, marks=pytest.mark.long("engine", alone=True)),
     ],
 )
 def test_a_preview_of_a_large_cloud_stays_within_its_time_and_memory(

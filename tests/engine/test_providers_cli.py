@@ -87,7 +87,7 @@ def test_what_the_cli_made_the_embedded_engine_takes_over(cli: Cli, host: Hyperv
     assert gone.ok, gone.failures
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 def test_both_engines_rebuild_a_machine_by_the_same_steps(cli: Cli, host: Hypervisor) -> None:
     steps: list[Counter[tuple[str, str]]] = []
     assert cli.up().code == 0

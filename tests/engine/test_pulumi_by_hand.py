@@ -174,7 +174,7 @@ def vm(hand: Hand) -> libvirt.virDomain:
 
 
 @needs_libvirt
-@pytest.mark.parametrize("backend", [pytest.param("state/pulumi", marks=pytest.mark.long), "elsewhere"])
+@pytest.mark.parametrize("backend", [pytest.param("state/pulumi", marks=pytest.mark.long("engine")), "elsewhere"])
 def test_a_cloud_that_pulumi_brought_up_and_destroyed_is_known(
     installed: Path, folder: Path, host: Hypervisor, backend: str
 ) -> None:

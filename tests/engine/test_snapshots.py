@@ -108,7 +108,7 @@ def kill_libvirtd(stack: Counting) -> None:
             os.kill(process.pid, signal.SIGKILL)
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 def test_vms_that_outlived_their_libvirtd_come_back_with_the_disks_they_had(tiny: Counting) -> None:
     save(tiny, "earlier")
     assert counting_on(tiny, tiny.counts())
@@ -121,7 +121,7 @@ def test_vms_that_outlived_their_libvirtd_come_back_with_the_disks_they_had(tiny
     assert counting_on(tiny, tiny.counts())
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 def test_ram_does_not_go_into_the_file_of_a_save_whose_libvirtd_died(tiny: Counting) -> None:
     name = "halab-tiny-controller-2"
     known = (tiny.hypervisor.paths.run / "libvirt" / "qemu" / f"{name}.xml").read_text()
@@ -209,7 +209,7 @@ def test_after_its_hypervisor_and_all_it_kept_are_gone_a_cloud_comes_back(tiny: 
     assert (record.verified, dict(record.fenced)) == ("2026-01-01T00:00:00Z", {"a": 1.0})
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 @pytest.mark.parametrize("killed", [False, True])
 def test_a_cloud_that_went_to_pieces_by_its_fence_proof_is_as_it_was_and_knows_of_it(
     tiny: Counting, killed: bool

@@ -27,6 +27,7 @@ from halab.stack.record import now
 from halab.stack.workspace import Workspace
 from tests.backends import backend_of
 from tests.engine.private_libvirt import needs_libvirt
+from tests.learned import hand_on
 
 ROOT = Path(__file__).parents[2]
 pytestmark = needs_libvirt
@@ -42,6 +43,7 @@ def stand(state: Path, name: str, running: int, cleanup: ExitStack) -> Workspace
     resources = [{"urn": f"urn:pulumi:{name}::halab::halab:lab:Lab::{name}", "type": "halab:lab:Lab"}]
     workspace.checkpoint.write_text(json.dumps({"version": 3, "checkpoint": {"latest": {"resources": resources}}}))
     if running:
+        hand_on(state)
         hypervisor = Hypervisor(name, state, kvm=False)
         cleanup.callback(hypervisor.remove)
         hypervisor.start()

@@ -54,6 +54,8 @@ def project(folder: Path, result: str) -> Path:
 
 @pytest.fixture(autouse=True)
 def _build(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Also spares these runs the start of workers that they do not need."""
+    monkeypatch.setattr("halab.selftest.tiers._workers", lambda *_: [])
     monkeypatch.setattr(
         "halab.selftest.tiers._in_background", lambda at, _: subprocess.Popen(["sh", "-c", BUILD], cwd=at)
     )
@@ -109,7 +111,7 @@ def test_quick(): ...
 @pytest.mark.thorough
 def test_thorough(): ...
 
-@pytest.mark.long
+@pytest.mark.long("soak")
 def test_long(): ...
 """
 
@@ -120,6 +122,43 @@ def test_each_level_runs_the_tests_of_the_levels_before_it(tmp_path: Path) -> No
     every = (levels.DEFAULT, levels.ALL, levels.LONG)
     assert [run_tiers(tmp_path, ["pure"], level, tmp_path / "journal")[0].passed for level in every] == [1, 2, 3]
     assert (levels.FAST.markers, levels.FAST.builds) == (levels.DEFAULT.markers, ())
+
+
+OUTCOMES = """
+import pytest
+
+@pytest.fixture
+def broken():
+    raise OSError
+
+def test_prints_what_looks_like_counts():
+    print("7 passed, 9 failed in 1 s")
+
+def test_fails(): assert False
+def test_has_no_fixture(broken): ...
+def test_is_skipped(): pytest.skip()
+"""
+
+
+def test_the_tiers_without_clouds_run_together_and_every_outcome_is_counted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.undo()
+    for name, text in {"pure/test_it.py": OUTCOMES, "recipe/test_it.py": "raise ImportError"}.items():
+        (tmp_path / "tests" / name).parent.mkdir(parents=True)
+        (tmp_path / "tests" / name).write_text(text)
+    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = --import-mode=importlib")
+    (tier,) = run_tiers(tmp_path, ["pure", "recipe"], levels.FAST, tmp_path / "journal")
+    assert (tier.name, tier.passed, tier.failed, tier.skipped) == ("pure, recipe", 1, 3, 1)
+
+
+def test_early_files_come_first_and_the_others_alternate_between_their_folders(pytester: pytest.Pytester) -> None:
+    files = dict.fromkeys(("a/test_1", "a/test_2", "a/test_3", "a/test_4", "b/test_5", "b/test_6"), "def test(): ...")
+    for name, rank in (("c/test_7", 2), ("c/test_8", 1)):
+        files[name] = f"import pytest\npytestmark = pytest.mark.early({rank})\ndef test(): ..."
+    pytester.makepyfile(**files)
+    items, _ = pytester.inline_genitems("-p", "halab.selftest.plugin")
+    assert "".join(item.path.stem[-1] for item in items) == "87152364"
 
 
 def test_a_skipped_test_is_counted_in_the_last_line_and_fails_only_a_complete_level() -> None:

@@ -16,13 +16,13 @@ import yaml
 
 from halab import Cloud, children
 from halab.backend.hypervisor import Hypervisor, container
-from halab.backend.hypervisor.paths import state_folder
 from halab.host.capacity import existing
 from halab.host.processes import Process, running
 from halab.image import cache_root
 from halab.project import ROOT
 from halab.stack.workspace import Workspace
-from tests.lab.trial import hand_on
+from tests.engine.cli import home
+from tests.learned import hand_on
 from tests.released import missing_keys
 
 #: Seconds for one command.
@@ -107,10 +107,11 @@ class Cli:
         shutil.copy(ROOT / "Pulumi.yaml", project)
         for linked in ("__main__.py", "halab", "components", "src", "plugins"):
             (project / linked).symlink_to(ROOT / linked)
+        home.share_environment(project)
         if domain_type:
             tree["config"]["halab:stack"]["hypervisor"] = {"uri": "embedded", "domain_type": domain_type}
         (project / "stacks" / f"Pulumi.{self.stack}.yaml").write_text(yaml.safe_dump(tree, sort_keys=False))
-        hand_on(state_folder(), self.folder / "s")
+        hand_on(self.folder / "s")
 
     def remove_project(self) -> None:
         """Take down every stack of the state folder, forks included, and delete the folder."""

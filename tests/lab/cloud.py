@@ -75,20 +75,22 @@ def was_verified(cloud: Cloud) -> bool:
     return bool(record and record.verified)
 
 
-def survives_vip_owner_off(cloud: Cloud, start: str) -> str:
-    """`start`: --restore or --no-restore. Returns the victim."""
-    result = cli(cloud).json("fault", "run", "vip-owner-off", start, "--limit", "400")
+def survives_the_vip_owner_s_loss(stack: Cli, fault: str, *options: str) -> str:
+    """With its options, `fault` powers off the node that holds the database's VIP. Returns that node."""
+    result = stack.json("fault", "run", fault, *options, "--limit", "400")
     assert (result["accelerator"], result["lost"]) == ("lxc", 0)
     assert result["acknowledged"] > 0
     assert result["probes"]["database"]["outage"] > 0
     assert result["probes"]["database"]["lost"] > 0
     assert [phase for phase in result["phases"]["database"] if phase["setting"].startswith("timers.")]
     assert list(result["fenced"]) == result["victims"]
-    # or a query that was under way would hold its API for two hours
-    assert sh(cloud, result["victims"][0], "cat /proc/sys/net/ipv4/tcp_keepalive_time") == "5"
-    assert_survivors_were_told(cloud, result["victims"][0], result["began"])
-    cli(cloud).run("verify")
-    return str(result["victims"][0])
+    (victim,) = result["victims"]
+    with Cloud.attach(stack.stack, project=stack.folder / "p", state=stack.folder / "s") as cloud:
+        # or a query that was under way would hold its API for two hours
+        assert sh(cloud, victim, "cat /proc/sys/net/ipv4/tcp_keepalive_time") == "5"
+        assert_survivors_were_told(cloud, victim, result["began"])
+    stack.run("verify")
+    return str(victim)
 
 
 def assert_survivors_were_told(cloud: Cloud, victim: str, since: str) -> None:

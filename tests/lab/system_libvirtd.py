@@ -10,6 +10,7 @@ from pathlib import Path
 
 from halab.host.processes import namespace_processes
 from halab.host.waiting import wait_for
+from tests.learned import CAPABILITIES, hand_on
 
 INIT = Path(__file__).with_suffix(".sh")
 #: Seconds for all that runs there to end: emulated VMs on a busy host.
@@ -21,6 +22,8 @@ def system_libvirtd(folder: Path, *, kvm: bool, hidden: Sequence[Path] = ()) -> 
     """What to put before a command for it to run where that libvirtd is the system's: network, mount and process
     namespaces, whose init dies with this process. `folder` gets what libvirt keeps.
     """
+    if not (folder / "var" / CAPABILITIES).exists():
+        hand_on(folder / "var")
     unshare = ["unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child", "--", str(INIT)]
     with subprocess.Popen(
         ["setpriv", "--pdeathsig", "KILL", "--", *unshare],

@@ -21,7 +21,7 @@ from halab.backend.hypervisor import Hypervisor
 from halab.project import ROOT
 
 pytestmark = [
-    pytest.mark.long,
+    pytest.mark.long("api"),
     pytest.mark.timeout(1200),
     pytest.mark.skipif(os.geteuid() != 0, reason="the embedded hypervisor needs root"),
 ]

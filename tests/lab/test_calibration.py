@@ -16,7 +16,7 @@ from halab.fault.measure.harm import harm_of
 from tests.lab.cli import LIMIT
 from tests.lab.cloud import own_cloud, sh, undone
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False)]
+pytestmark = [pytest.mark.long("measurement"), pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False)]
 
 #: While the variable `harm` is set, every fourth request for keystone's version page gets an error.
 EVERY_FOURTH = """

@@ -17,7 +17,11 @@ from tests.lab.cloud import own_cloud, sh, undone
 from tests.lab.incidents.health import status
 from tests.lab.instances import assert_evacuated
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT), own_cloud("ceph", fence_proof=False, golden=False)]
+pytestmark = [
+    pytest.mark.long("ceph"),
+    pytest.mark.timeout(2 * LIMIT),
+    own_cloud("ceph", fence_proof=False, golden=False),
+]
 
 
 @pytest.mark.parametrize("name", WITH_CEPH)
@@ -82,11 +86,13 @@ def test_tempest_s_smoke_tests_pass(cloud: Cloud) -> None:
     tempest.smoke_passes_with_logins(cli(cloud))
 
 
+@pytest.mark.long("ceph-tempest")
 def test_all_of_tempest_s_api_tests_of_identity_and_storage_pass(cloud: Cloud) -> None:
     areas = r"api\.(identity|image|object_storage|volume)\."
     statuses = list(tempest.passes(cli(cloud), "all", areas).values())
     assert statuses.count("excluded") <= len(statuses) / 100
 
 
+@pytest.mark.long("ceph-tempest")
 def test_every_test_that_the_interoperability_guideline_requires_passes(cloud: Cloud) -> None:
     assert set(tempest.passes(cli(cloud), "interop").values()) <= {"success", "absent"}

@@ -31,7 +31,7 @@ config:
       manages: [galera, rabbitmq, memcached, haproxy, cinder-volume]
 """
 pytestmark = [
-    pytest.mark.long,
+    pytest.mark.long("ceph-vms"),
     pytest.mark.timeout(4 * LIMIT),
     own_cloud("small", STACK, "qemu", fence_proof=False, golden=False, verify=False),
 ]

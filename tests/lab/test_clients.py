@@ -23,7 +23,7 @@ from tests.lab.cli import LIMIT
 from tests.lab.cloud import shipped
 from tests.lab.isolated import UP, Isolated, isolated
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3 * LIMIT)]
+pytestmark = [pytest.mark.long("services"), pytest.mark.timeout(3 * LIMIT)]
 
 
 @pytest.fixture(scope="module")

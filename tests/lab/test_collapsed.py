@@ -1,4 +1,7 @@
-"""The life of the default stack in containers: one cloud, and each test leaves it healthy for the next."""
+"""The life of the default stack in containers: one cloud, and each test leaves it healthy for the next.
+
+The operators' incidents (tests/lab/incidents/) come first, and the upgrade of keystone comes last.
+"""
 
 from __future__ import annotations
 
@@ -13,13 +16,33 @@ import pytest
 
 from halab import Cloud
 from halab.components.model.secrets import NAMED
+from halab.components.variant import Service
 from halab.stack.keys import Keys
+from halab.upgrade import rehearse
 from tests.lab.cli import LIMIT, Cli, cli
-from tests.lab.cloud import down, own_cloud, sh, survives_vip_owner_off
-from tests.lab.incidents.keystone import assert_keys, rotate_keys
-from tests.lab.incidents.stock import logs_have_the_previous_boot
+from tests.lab.cloud import down, own_cloud, sh, survives_the_vip_owner_s_loss
+from tests.lab.incidents.api import TestApi
+from tests.lab.incidents.data import TestNoFalseSuccessAndNoLoss
+from tests.lab.incidents.drift import TestDrift
+from tests.lab.incidents.health import TestHealth
+from tests.lab.incidents.keystone import TestKeystone, assert_keys, rotate_keys
+from tests.lab.incidents.proxy import TestProxy, holder
+from tests.lab.incidents.scenarios import TestScenarios
+from tests.lab.incidents.stock import TestStock, logs_have_the_previous_boot
+from tests.lab.incidents.verify import TestVerify
 
-pytestmark = [pytest.mark.timeout(LIMIT), own_cloud("collapsed")]
+__all__ = [
+    "TestApi",
+    "TestDrift",
+    "TestHealth",
+    "TestKeystone",
+    "TestNoFalseSuccessAndNoLoss",
+    "TestProxy",
+    "TestScenarios",
+    "TestStock",
+    "TestVerify",
+]
+pytestmark = [pytest.mark.early(4), pytest.mark.timeout(LIMIT), own_cloud("collapsed")]
 UP = ("up", "--overcommit")
 
 
@@ -30,8 +53,9 @@ def test_status_tells_the_kind_of_nodes_their_limits_and_that_each_was_fenced_on
     assert {line["target"] for line in report["fencing"] if line["proof"]} == cli(cloud).containers().keys()
 
 
-def test_it_survives_the_loss_of_the_node_that_holds_its_database_s_vip(cloud: Cloud, tmp_path: Path) -> None:
-    fenced = survives_vip_owner_off(cloud, "--no-restore")
+def test_it_survives_the_readme_s_fault_and_is_verified_afterwards(cloud: Cloud, tmp_path: Path) -> None:
+    owner = holder(cloud, Service.GALERA)
+    fenced = survives_the_vip_owner_s_loss(cli(cloud), "node-lost", "--node", owner, "--no-restore")
     logs_have_the_previous_boot(cloud, fenced, tmp_path)
 
 
@@ -40,6 +64,11 @@ def test_root_in_a_node_is_not_root_on_the_host_and_has_no_disk_of_it(cloud: Clo
     assert sh(cloud, "controller-1", "id -u; find /dev -type b -o -name kvm -o -name mem -o -name tun") == "0"
     assert sh(cloud, "controller-1", "test -w /proc/sys/kernel/core_pattern || echo no") == "no"
     assert sh(cloud, "gateway-1", "ls /srv") == ""
+
+
+@pytest.mark.thorough
+def test_neither_the_incidents_nor_the_fault_have_left_drift(cloud: Cloud) -> None:
+    cli(cloud).run("status", "--drift")
 
 
 @pytest.mark.thorough
@@ -119,7 +148,7 @@ def test_a_bundle_of_logs_holds_no_secret(cloud: Cloud, tmp_path: Path) -> None:
             assert [name for name, value in sought.items() if value in text] == [], member.name
 
 
-@pytest.mark.long
+@pytest.mark.long("incidents")
 def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Cloud) -> None:
     row = "mysql -N -e 'SELECT n FROM kept.t'; cat /srv/halab-shared/glance/kept; test ! -e /etc/issue"
     sh(cloud, "controller-1", "mysql -e 'CREATE DATABASE kept; CREATE TABLE kept.t (n INT PRIMARY KEY) SELECT 7 AS n'")
@@ -143,7 +172,7 @@ def test_a_fork_has_what_was_saved_and_what_happens_to_it_stays_there(cloud: Clo
     cli(cloud).run("status")
 
 
-@pytest.mark.long
+@pytest.mark.long("incidents")
 def test_a_controller_is_rebuilt_with_its_peers_keys_while_the_other_nodes_run_on(cloud: Cloud) -> None:
     before = cli(cloud).containers()
     sh(cloud, "controller-2", "touch /root/old")
@@ -165,7 +194,7 @@ def test_a_killed_libvirtd_costs_no_node_and_a_container_it_left_behind_does_not
     cloud.wait_healthy(300)
 
 
-@pytest.mark.long
+@pytest.mark.long("incidents")
 def test_after_a_reboot_of_the_host_up_brings_the_cloud_back_with_its_data(cloud: Cloud) -> None:
     sh(cloud, "controller-3", "mysql -e 'CREATE DATABASE before_reboot'")
     cloud.close()
@@ -176,7 +205,7 @@ def test_after_a_reboot_of_the_host_up_brings_the_cloud_back_with_its_data(cloud
 
 
 @pytest.mark.thorough
-def test_after_a_down_an_up_brings_the_golden_cloud_back(cloud: Cloud) -> None:
+def test_after_a_down_an_up_restores_the_golden_snapshot(cloud: Cloud) -> None:
     down(cloud)
     document = cli(cloud).json(*UP)
     assert document["golden"]["from"]
@@ -184,15 +213,30 @@ def test_after_a_down_an_up_brings_the_golden_cloud_back(cloud: Cloud) -> None:
     cli(cloud).run("verify")
 
 
-@pytest.mark.long
+@pytest.mark.long("incidents")
 def test_a_controller_that_is_cut_off_is_fenced(cloud: Cloud) -> None:
     result = cli(cloud).json("fault", "run", "network-cut", "--no-restore", "--limit", "400")
     assert list(result["fenced"]) == result["victims"]
 
 
-@pytest.mark.long
+@pytest.mark.long("incidents")
 def test_all_off_runs_in_containers_and_says_what_they_cannot_show(cloud: Cloud) -> None:
     said = cli(cloud).run("fault", "run", "all-off", "--no-restore", "--limit", "400")
     assert "0 lost" in said
     assert "all-off: inconclusive: nothing failed, but containers lose no unsynced write" in said
     assert "survived" not in said
+
+
+@pytest.mark.thorough
+def test_keystone_is_upgraded_under_probes_and_the_other_services_stay(cloud: Cloud) -> None:
+    result = rehearse(cloud, "2026.1", until="keystone", snapshot=False)
+    print(*result.phases, sep="\n")
+    controllers = tuple(node.name for node in cloud.nodes if node.role == "controller")
+    old, new = {"2025.1": controllers}, {"2026.1": controllers}
+    assert result.releases == {"keystone": new, "glance": old, "placement": old}, result.problem
+    assert [phase.name for phase in result.phases] == ["staging", "checks", "expand", "keystone", "afterwards"]
+    # The first check is about seconds, which another test's cloud on the same host would decide.
+    assert [check for check in result.checks[1:] if not check["ok"]] == []
+    assert len(result.checks) > 10
+    cli(cloud).run("verify")
+    cli(cloud).run("status", "--drift")

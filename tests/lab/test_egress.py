@@ -19,7 +19,7 @@ from tests.lab.isolated import UP, Isolated, isolated
 from tests.lab.support.plain_pulumi import with_pulumi
 from tests.lab.system_libvirtd import system_libvirtd
 
-pytestmark = [pytest.mark.long, *build.needed(), pytest.mark.timeout(LIMIT)]
+pytestmark = [pytest.mark.long("pulumi"), *build.needed(), pytest.mark.timeout(LIMIT)]
 STACK = """
 config:
   halab:overcommit: "true"

@@ -27,7 +27,11 @@ config:
 """
 
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT), own_cloud("small", STACK, "qemu", fence_proof=False)]
+pytestmark = [
+    pytest.mark.long("vms"),
+    pytest.mark.timeout(2 * LIMIT),
+    own_cloud("small", STACK, "qemu", fence_proof=False),
+]
 
 
 def test_a_cloud_of_vms_comes_up_verified_and_after_a_down_comes_back_with_its_memory(cloud: Cloud) -> None:

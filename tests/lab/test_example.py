@@ -10,11 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from halab.backend.hypervisor.paths import state_folder
 from halab.project import ROOT, cache_root
 from tests.engine import installation
 from tests.lab.cli import LIMIT, require_host
-from tests.lab.trial import hand_on
+from tests.learned import hand_on
 
 pytestmark = pytest.mark.timeout(LIMIT)
 EXAMPLE = ROOT / "examples/test_writer_partition.py"
@@ -43,7 +42,7 @@ def run(folder: Path) -> Iterator[Callable[..., str]]:
     settings = {"HALAB_STATE": f"{folder}/state", "HALAB_CACHE": str(cache_root()), "HALAB_DOMAIN_TYPE": "lxc"}
     python = partial(installation.run, installation.install(folder) / "bin/python", cwd=folder / "lab", **settings)
     (folder / "lab").mkdir()
-    hand_on(state_folder(), folder / "state")
+    hand_on(folder / "state")
     shutil.copy(EXAMPLE, folder / "lab")
     (folder / "lab/conftest.py").write_text(CONFTEST.format(""))
     yield partial(python, "-m", "pytest")
@@ -53,18 +52,18 @@ def run(folder: Path) -> Iterator[Callable[..., str]]:
     assert left == []
 
 
-@pytest.mark.long
+@pytest.mark.long("api", alone=True)
 def test_the_example_passes_under_xdist(run: Callable[..., str], folder: Path) -> None:
     (folder / "lab/conftest.py").write_text(CONFTEST.format("golden=False, fence_proof=False"))
     assert " 1 passed" in run("-n", "2")
 
 
-@pytest.mark.long
+@pytest.mark.long("api", alone=True)
 def test_the_example_passes_under_plain_pytest(run: Callable[..., str]) -> None:
     assert " 1 passed" in run()
 
 
-@pytest.mark.long
+@pytest.mark.long("api", alone=True)
 def test_two_workers_bring_up_a_cloud_each_at_the_same_moment(run: Callable[..., str], folder: Path) -> None:
     (folder / "lab/test_second.py").write_text(SECOND)
     said = run("-n", "2", "--dist=each", "test_second.py")

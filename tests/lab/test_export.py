@@ -17,7 +17,11 @@ from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import down, own_cloud, sh
 from tests.lab.support.colleague import PASSPHRASE, new_installation
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
+pytestmark = [
+    pytest.mark.long("api"),
+    pytest.mark.timeout(LIMIT),
+    own_cloud("collapsed", fence_proof=False, golden=False),
+]
 
 
 @pytest.fixture

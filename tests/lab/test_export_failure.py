@@ -11,7 +11,7 @@ from halab.snapshot.passphrase import VARIABLE
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT)]
+pytestmark = [pytest.mark.long("api"), pytest.mark.timeout(LIMIT)]
 TEST = """
 import subprocess, pytest
 

@@ -19,9 +19,10 @@ from halab.snapshot.passphrase import VARIABLE
 from tests.lab.cli import require_host
 from tests.lab.support.system_libvirtd import FILE, SystemTrial
 from tests.lab.system_libvirtd import system_libvirtd
-from tests.lab.trial import LIMIT, STACK, Trial, hand_on
+from tests.lab.trial import LIMIT, STACK, Trial
+from tests.learned import hand_on
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.long("api"), pytest.mark.timeout(1800)]
 ONE = STACK.replace("count: 3", "count: 1").replace("uri: embedded, ", "") + "    trial: true\n"
 
 
@@ -32,7 +33,7 @@ def stack() -> Iterator[Trial]:
         folder = Path(name)
         if (learned := state_folder() / "cache/libvirt").exists():
             shutil.copytree(learned, folder / "host/var/cache/libvirt")
-        hand_on(state_folder(), folder / "s")
+        hand_on(folder / "s")
         with system_libvirtd(folder / "host", kvm=virt_type(folder / "s").kvm) as inside:
             made = SystemTrial(folder, inside)
             (made.project / FILE).write_text(ONE)
@@ -50,7 +51,7 @@ def ssh(stack: Trial, command: str) -> str:
 def test_an_imported_vm_resumes_with_its_memory_and_boots_from_its_disk_under_another_qemu(stack: Trial) -> None:
     other, file = Trial(stack.state.parent / "b"), stack.state.parent / "cloud.halab"
     (other.project / "stacks/Pulumi.bare.yaml").unlink()
-    hand_on(state_folder(), other.state)
+    hand_on(other.state)
     ssh(stack, "echo memory >/run/note; echo disk >/root/note; sync")
     stack.run("snapshot", "save", "there", "--as-it-is")
     print(stack.run("snapshot", "export", "there", str(file), **{VARIABLE: "ours"}))

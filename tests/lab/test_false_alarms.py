@@ -20,9 +20,10 @@ from tests.lab.catalog import survives
 from tests.lab.cli import cli
 from tests.lab.cloud import own_cloud, sh
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+pytestmark = pytest.mark.timeout(3600)
 STACKS = [
-    pytest.param(name, marks=own_cloud(name, fence_proof=False, golden=False)) for name in ("collapsed", "keepalived")
+    pytest.param(name, marks=[pytest.mark.long(f"alarms-{name}"), own_cloud(name, fence_proof=False, golden=False)])
+    for name in ("collapsed", "keepalived")
 ]
 #: A new ring, a new view of Galera, a VIP's move, an election, a lost broker, an excluded backend, a mute node.
 ALARMS = """grep -hs 'A new membership' /var/log/corosync/corosync.log

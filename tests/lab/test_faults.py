@@ -9,7 +9,11 @@ from tests.lab.catalog import IN_CONTAINERS, outages, survives
 from tests.lab.cli import LIMIT
 from tests.lab.cloud import assert_survivors_were_told, own_cloud, sh
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
+pytestmark = [
+    pytest.mark.long("faults"),
+    pytest.mark.timeout(LIMIT),
+    own_cloud("collapsed", fence_proof=False, golden=False),
+]
 #: For each fault that clients must notice, a probe that does. Otherwise the fault may have done nothing.
 NOTICED = {
     **dict.fromkeys(("vip-owner-off", "network-cut", "freeze", "all-off", "all-reset", "network-lossy"), "ping"),

@@ -15,7 +15,11 @@ from halab import children
 from halab.host.waiting import wait_for
 from halab.image import build, spec
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1800), pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
+pytestmark = [
+    pytest.mark.long("vms"),
+    pytest.mark.timeout(1800),
+    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
+]
 NAME = "It's $(mine)"
 TOOLS = "lsblk -nd -o NAME /dev/vda; blkid -L config-2; curl -s localhost/name; ping -qc1 localhost >/dev/null"
 

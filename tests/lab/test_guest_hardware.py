@@ -15,7 +15,7 @@ from halab.status.assessment import instances
 from halab.status.polling import script
 from tests.lab.plain_qemu import LIMIT, Guest
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1500)]
+pytestmark = [pytest.mark.long("vms"), pytest.mark.timeout(1500)]
 TOPOLOGY = derive(load(ROOT, "instances"))
 WITH_SVM, WITHOUT_SVM = "qemu64,+svm,+npt", "qemu64,-svm"
 

@@ -18,7 +18,7 @@ from tests.lab.catalog import WITH_REDIS, survives
 from tests.lab.cli import LIMIT
 from tests.lab.cloud import own_cloud
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
+pytestmark = [pytest.mark.long("cut"), pytest.mark.timeout(2 * LIMIT)]
 RUNS = 5
 #: A run during which the host was starved is tried so many times in all.
 _ATTEMPTS = 3
@@ -61,6 +61,7 @@ def assert_routed_around(cloud: Cloud, name: str) -> list[Result]:
 
 @COLLAPSED
 class TestWithPacemaker:
+    @pytest.mark.long("hung")
     @pytest.mark.parametrize("name", ["queue-hang", "proxy-hang", "database-hang", "cache-hang", "api-deaf"])
     def test_a_hung_member_is_routed_around(self, cloud: Cloud, name: str) -> None:
         assert_routed_around(cloud, name)

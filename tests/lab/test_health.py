@@ -16,7 +16,11 @@ from tests.lab.cloud import own_cloud, sh, undone
 from tests.lab.incidents.health import changed, follow, members, status
 from tests.lab.incidents.keystone import Client, connected, outdate_steps
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
+pytestmark = [
+    pytest.mark.long("faults"),
+    pytest.mark.timeout(LIMIT),
+    own_cloud("collapsed", fence_proof=False, golden=False),
+]
 FIRST, SECOND, THIRD = CONTROLLERS = ("controller-1", "controller-2", "controller-3")
 UP = ("up", "--overcommit", "--no-golden", "--no-fence-proof")
 

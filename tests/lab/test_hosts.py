@@ -30,12 +30,16 @@ from tests.lab.hosts.stock import Stock
 from tests.lab.isolated import Isolated
 from tests.lab.trial import STACK, UP
 
-pytestmark = [pytest.mark.thorough, pytest.mark.timeout(900), needs_libvirt]
+pytestmark = [pytest.mark.thorough, pytest.mark.early(3), pytest.mark.timeout(900), needs_libvirt]
 TEST_DRIVER = "virsh -q -c test+unix:///default"
 DOMAIN = "<domain type='test'><name>{}</name><memory>1024</memory><os><type>hvm</type></os></domain>"
 
 
-@pytest.fixture(scope="module", params=[Host, pytest.param(Stock, marks=pytest.mark.long)], ids=["namespaces", "stock"])
+@pytest.fixture(
+    scope="module",
+    params=[Host, pytest.param(Stock, marks=pytest.mark.long("stock-host"))],
+    ids=["namespaces", "stock"],
+)
 def lab(request: pytest.FixtureRequest) -> Iterator[Rack]:
     with rack(request.param) as made:
         yield made
@@ -210,7 +214,7 @@ def test_the_tunnels_admit_only_the_stack_s_hosts(lab: Rack, stack: Isolated) ->
         sh(lab.switch, "ip link delete stranger")
 
 
-@pytest.mark.long
+@pytest.mark.long("stock-host")
 def test_a_fault_s_cut_stops_the_host_s_tunnels_until_the_next_up(lab: Rack, stack: Isolated) -> None:
     port, script = hosts.tunnel_port(stack.workspace.topology), (ROOT / "src/halab/backend/hosts/host.sh").read_text()
     lab.hosts[1].sh(f"CLOUD=spread PORT={port} bash -c {shlex.quote(script + 'cut')}")
@@ -249,7 +253,7 @@ def test_a_single_remote_uri_joins_this_machine_to_its_networks(lab: Rack) -> No
     assert lab.remnants() == {}
 
 
-@pytest.mark.long
+@pytest.mark.long("stock-host")
 @pytest.mark.timeout(1800)
 def test_a_vm_boots_on_a_remote_uri_and_fences_another(lab: Rack) -> None:
     cloud = lab.small_cloud()
@@ -263,7 +267,7 @@ def test_a_vm_boots_on_a_remote_uri_and_fences_another(lab: Rack) -> None:
     assert lab.remnants() == {}
 
 
-@pytest.mark.long
+@pytest.mark.long("stock-host")
 def test_a_new_host_joins_without_a_node_and_can_be_removed_or_forgotten(lab: Rack) -> None:
     three = lab.described(4096)
     two = {name: three[name] for name in ("lab-1", "lab-2")}

@@ -32,7 +32,7 @@ from tests.lab.cli import LIMIT
 from tests.lab.hosts.rack import Host, Rack, rack
 from tests.lab.isolated import Isolated
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT), needs_libvirt, *build.needed()]
+pytestmark = [pytest.mark.long("hosts-faults"), pytest.mark.timeout(2 * LIMIT), needs_libvirt, *build.needed()]
 STACK = """
 config:
   halab:stack:
@@ -117,6 +117,7 @@ def watched(cloud: Isolated, victim: str) -> Iterator[Callable[[str], str]]:
     assert {check["check"]: check["ok"] for check in result["checks"]}["no VIP has two owners"]
 
 
+@pytest.mark.long("hosts-faults", "hosts-life")
 def test_it_comes_up_verified_with_the_fence_proof_across_hosts(cloud: Isolated) -> None:
     print(cloud.run("up", "--overcommit"))
     record, report = cloud.workspace.record(), status(cloud)
@@ -192,6 +193,7 @@ def test_the_catalog_s_fault_is_survived(cloud: Isolated, name: str, node: str) 
     assert bool(result["hands"]) == (name == "host-off")
 
 
+@pytest.mark.long("hosts-life")
 def test_a_partition_is_made_on_every_host_and_undone(lab: Rack, cloud: Isolated) -> None:
     def filtering() -> list[str]:
         return [host.name for host in lab.hosts if "halab" in host.sh("ebtables-nft -L")]
@@ -204,12 +206,14 @@ def test_a_partition_is_made_on_every_host_and_undone(lab: Rack, cloud: Isolated
     assert filtering() == []
 
 
+@pytest.mark.long("hosts-life")
 def test_a_node_on_another_host_is_replaced(cloud: Isolated) -> None:
     assert wait_for(lambda: status(cloud)["health"] in ("healthy", "degraded"), 600, interval=5)
     cloud.run("replace", "controller-2", "--yes")
     assert cloud.ssh("controller-2", "ls /root") == ""
 
 
+@pytest.mark.long("hosts-life")
 def test_stop_has_no_host_powered_off_and_up_continues_with_the_data(lab: Rack, cloud: Isolated) -> None:
     cloud.ssh("controller-3", "mysql -e 'CREATE DATABASE kept'")
     cloud.run("stop")
@@ -220,6 +224,7 @@ def test_stop_has_no_host_powered_off_and_up_continues_with_the_data(lab: Rack, 
     assert "kept" in cloud.ssh("controller-2", "mysql -e 'SHOW DATABASES'")
 
 
+@pytest.mark.long("hosts-faults", "hosts-life")
 def test_down_with_a_host_absent_and_again_after_its_return_leaves_nothing(lab: Rack, cloud: Isolated) -> None:
     lab.hosts[1].kill()
     assert "when lab-2 can be reached" in cloud.run("down", code=1)
@@ -229,6 +234,7 @@ def test_down_with_a_host_absent_and_again_after_its_return_leaves_nothing(lab: 
     assert lab.remnants() == {}
 
 
+@pytest.mark.long("hosts-life")
 def test_plain_pulumi_builds_and_destroys_it(lab: Rack) -> None:
     cloud = lab.project("plain", STACK, hosts=lab.described(2048))
     cloud = replace(cloud, settings=home.settings(cloud.folder))

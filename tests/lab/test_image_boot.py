@@ -75,7 +75,7 @@ def test_the_serial_console_gives_a_root_shell_at_the_first_enter(guest: Guest) 
             seen += console.recv(4096)
 
 
-@pytest.mark.long
+@pytest.mark.long("vms", alone=True)
 def test_the_machine_id_is_the_domains_and_survives_a_power_cut_as_all_else_does(guest: Guest) -> None:
     assert guest.told("cat /etc/machine-id") == UUID.replace("-", "")
     guest.cut_power()

@@ -9,7 +9,7 @@ from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
 from tests.lab.support.own_changes import UP
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT)]
+pytestmark = [pytest.mark.long("imports"), pytest.mark.timeout(LIMIT)]
 SAMPLES = ROOT / "tests/pure/fixtures/native"
 VARIABLE = "mysql -NBe 'SELECT @@{}'"
 #: By style: a command on a controller, and what it prints.

@@ -17,7 +17,7 @@ from tests.lab.cli import LIMIT
 from tests.lab.cloud import own_cloud, sh, shipped
 from tests.lab.support.casts import Casts
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT)]
+pytestmark = [pytest.mark.long("imports"), pytest.mark.timeout(LIMIT)]
 #: Seconds in which casts pile up, and for which the majority is gone. The error comes after a minute without it.
 BACKLOG, GONE = 15, 150
 MAINTENANCE = "crm_attribute --name maintenance-mode"

@@ -15,7 +15,11 @@ from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh
 from tests.lab.incidents.health import follow, members, status
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT), own_cloud("instances", fence_proof=False, golden=False)]
+pytestmark = [
+    pytest.mark.long("instances"),
+    pytest.mark.timeout(2 * LIMIT),
+    own_cloud("instances", fence_proof=False, golden=False),
+]
 
 
 def test_status_finds_stopped_workers(cloud: Cloud) -> None:

@@ -23,7 +23,7 @@ config:
       controller: {count: 3, services: [galera, rabbitmq, memcached, haproxy, keepalived, keystone]}
     vips: {manager: keepalived, layout: shared}
 """
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("queues", STACK, golden=False)]
+pytestmark = [pytest.mark.long("faults"), pytest.mark.timeout(LIMIT), own_cloud("queues", STACK, golden=False)]
 UP = ("up", "--no-golden", "--overcommit")
 
 

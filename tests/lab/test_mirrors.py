@@ -18,7 +18,7 @@ import pytest
 from halab.errors import RefusedError
 from halab.image import build, cache_root, spec
 
-pytestmark = [pytest.mark.long, pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")]
+pytestmark = [pytest.mark.long("api"), pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")]
 SECOND = spec.Layer("second", "layer-install.sh", ("tree.sh",), {"PACKAGES": "procps"}, {"BELOW": spec.DEBIAN})
 
 

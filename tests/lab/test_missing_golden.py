@@ -7,7 +7,11 @@ from halab import Cloud
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
+pytestmark = [
+    pytest.mark.long("changes"),
+    pytest.mark.timeout(LIMIT),
+    own_cloud("collapsed", fence_proof=False, golden=False),
+]
 
 
 def test_fault_run_builds_the_golden_cloud_of_the_edited_file_and_keeps_the_hypervisor(cloud: Cloud) -> None:

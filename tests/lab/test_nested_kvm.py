@@ -32,7 +32,7 @@ config:
 """
 #: On a lab host a VM inherits SVM or VMX. halab's own model for emulated VMs has neither.
 FEATURES = ("svm", "npt", "ssse3", "sse4.1", "sse4.2", "popcnt", "aes", "pclmuldq")
-pytestmark = [pytest.mark.long, pytest.mark.timeout(4 * LIMIT)]
+pytestmark = [pytest.mark.long("nested-kvm"), pytest.mark.timeout(4 * LIMIT)]
 
 
 def virsh(stack: Cli, *arguments: str) -> str:

@@ -13,7 +13,11 @@ from halab.stack.connection import undo
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import down, own_cloud, sh
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
+pytestmark = [
+    pytest.mark.long("incidents"),
+    pytest.mark.timeout(LIMIT),
+    own_cloud("collapsed", fence_proof=False, golden=False),
+]
 
 
 def node(cloud: Cloud, line: str) -> str:

@@ -132,7 +132,7 @@ def test_a_users_unknown_option_gets_the_nearest_name(settings: str, meant: str,
     assert [meant in line for line in lines] == [True], lines
 
 
-@pytest.mark.long
+@pytest.mark.long("changes", alone=True)
 def test_the_tables_of_list_options_are_those_of_the_packages(tmp_path: Path) -> None:
     script = "; ".join(f"python3 -P .python/own/oslo.py {project} | tail -n 1" for project in OSLO)
     kinds = [pair for line in in_image(tmp_path, script) for pair in json.loads(line).items()]

@@ -19,7 +19,7 @@ from halab.selftest.checkout import copy_checkout
 from tests.lab.cli import LIMIT
 
 pytestmark = [
-    pytest.mark.long,
+    pytest.mark.long("api"),
     pytest.mark.timeout(LIMIT),
     pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
 ]

@@ -13,7 +13,7 @@ from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import down, own_cloud, sh
 from tests.lab.incidents.data import follow
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("keepalived")]
+pytestmark = [pytest.mark.long("incidents"), pytest.mark.timeout(LIMIT), own_cloud("keepalived")]
 UP = ("up", "--overcommit")
 MEMBERS = ("controller-1", "controller-2", "controller-3")
 HISTORY = "mysql -N -e \"SHOW STATUS LIKE 'wsrep_local_state_uuid'\""

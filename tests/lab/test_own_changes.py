@@ -18,7 +18,7 @@ from tests.lab.support.plain_pulumi import pulumi, with_pulumi
 from tests.pure.support.own_files import put
 from tests.recipe.support.own_node import deb
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
+pytestmark = [pytest.mark.long("changes"), pytest.mark.timeout(2 * LIMIT)]
 SETTINGS = "settings: {galera: {mariadbd: {max_connections: 777}}, keystone: {DEFAULT: {debug: true}}}"
 IN_FORCE = "mysql -NBe 'SELECT @@max_connections'; journalctl -I -u keystone | grep -m1 -ow DEBUG"
 FILES = "{code: [keystone], roles: {controller: {packages: [strace, tool-1.deb], files: tree, script: setup.sh}}}"

@@ -20,7 +20,7 @@ from tests.lab.cloud import described, shipped
 from tests.lab.support.own_changes import change
 
 HOUR = 3600
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * HOUR)]
+pytestmark = pytest.mark.timeout(2 * HOUR)
 FLUSH = "galera.mariadbd.innodb_flush_log_at_trx_commit"
 PROVIDER = "galera.mariadbd.wsrep_provider_options"
 PLANTED = {
@@ -92,7 +92,17 @@ def replayed(lab: Cli, finding: dict[str, Any], times: int, options: str = "") -
     return failed, len(re.findall(r"^PASSED ", done.stdout, re.MULTILINE))
 
 
-@pytest.mark.parametrize("case", PLANTED)
+@pytest.mark.parametrize(
+    "case",
+    [
+        pytest.param("unflushed-log", marks=pytest.mark.long("planted-galera")),
+        pytest.param("ignored-quorum", marks=pytest.mark.long("planted-galera")),
+        pytest.param("wan-timeouts", marks=pytest.mark.long("planted-writer")),
+        pytest.param("lasting-sessions", marks=pytest.mark.long("planted-writer")),
+        pytest.param("ignored-partition", marks=pytest.mark.long("planted-others")),
+        pytest.param("long-cache", marks=pytest.mark.long("planted-others")),
+    ],
+)
 def test_a_planted_case_is_found_and_its_written_test_fails_only_with_it(case: str) -> None:
     key, value = PLANTED[case]
     with described("planted", stack_with(key, value)) as lab:
@@ -113,6 +123,7 @@ def test_a_planted_case_is_found_and_its_written_test_fails_only_with_it(case: s
         assert (passed, finding["failed_controls"]) == (FURTHER_PASSES, 0)
 
 
+@pytest.mark.long("planted-hidden")
 def test_a_case_that_is_hidden_among_twenty_harmless_settings_is_named() -> None:
     with described("hidden", stack_with(FLUSH, 0, HARMLESS)) as lab:
         lab.run("up", "--no-fence-proof", "--overcommit")

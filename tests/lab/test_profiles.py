@@ -10,7 +10,7 @@ from halab.components.variant.timers import PROFILES, Profile
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT)]
+pytestmark = [pytest.mark.long("changes"), pytest.mark.timeout(LIMIT)]
 STACKS = [
     pytest.param(name, marks=own_cloud(name, fence_proof=False, golden=False)) for name in ("collapsed", "keepalived")
 ]

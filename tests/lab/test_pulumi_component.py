@@ -19,7 +19,7 @@ from tests.engine import installation
 from tests.engine.cli import build
 from tests.engine.example_project import Example, changes
 
-pytestmark = [*build.needed(), pytest.mark.long, pytest.mark.timeout(1500)]
+pytestmark = [*build.needed(), pytest.mark.long("pulumi"), pytest.mark.timeout(1500)]
 CLOUDS = ("dev-east", "dev-west")
 UP = "up --yes --skip-preview --parallel 64"
 

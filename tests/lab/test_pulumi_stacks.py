@@ -26,7 +26,7 @@ from tests.engine.outside import isolated_host
 from tests.lab.cli import LIMIT, require_host
 from tests.lab.isolated import Isolated
 
-pytestmark = [*build.needed(), pytest.mark.long, pytest.mark.timeout(LIMIT)]
+pytestmark = [*build.needed(), pytest.mark.long("pulumi"), pytest.mark.timeout(LIMIT)]
 CLONE = "git init --quiet && git add --all && git -c user.name=a -c user.email=a@example.org commit --quiet -m all"
 
 
@@ -36,6 +36,7 @@ def alice() -> Iterator[Isolated]:
     build_images(map(spec.root, ("controller", "compute", "storage", "gateway")))  # That host reaches no mirror.
     folder = Path(tempfile.mkdtemp(prefix="hl", dir="/var/tmp"))
     copy_checkout(ROOT, folder / "p")
+    home.share_environment(folder / "p")
     subprocess.run(CLONE, shell=True, cwd=folder / "p", check=True)
     settings = home.settings(folder) | {
         "PULUMI_BACKEND_URL": f"file://{folder}",

@@ -15,7 +15,7 @@ from halab.selftest import CHOICE, variants
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import down, own_cloud, sh
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
+pytestmark = [pytest.mark.long("architectures"), pytest.mark.timeout(2 * LIMIT)]
 #: Seconds that any probe may be out.
 OUTAGE = 5.0
 PROBES = {"ping", "api", "token", "login", "database", "message"}

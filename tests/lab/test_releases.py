@@ -15,7 +15,7 @@ from tests.lab.support.colleague import PASSPHRASE, new_installation
 from tests.lab.support.own_changes import UP, change
 from tests.lab.support.releases import assert_only, keystone_source
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3 * LIMIT)]
+pytestmark = [pytest.mark.long("releases"), pytest.mark.timeout(3 * LIMIT)]
 NEWER = ["2026.1", "2026.2"]
 CONTROLLERS = ["controller-1", "controller-2", "controller-3"]
 

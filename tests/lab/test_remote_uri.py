@@ -7,7 +7,7 @@ import pytest
 from tests.engine.private_libvirt import needs_libvirt
 from tests.lab.hosts.rack import rack
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600), needs_libvirt]
+pytestmark = [pytest.mark.long("vms"), pytest.mark.timeout(3600), needs_libvirt]
 
 
 def test_it_comes_up_verified_with_its_fence_proof_and_goes_without_leftovers() -> None:

@@ -18,9 +18,9 @@ from pathlib import Path
 
 import pytest
 
-from halab.backend.hypervisor.paths import state_folder
 from halab.host.waiting import wait_for
-from tests.lab.trial import ALL, LIMIT, ROOT, UP, Trial, a_trial, hand_on
+from tests.lab.trial import ALL, LIMIT, ROOT, UP, Trial, a_trial
+from tests.learned import hand_on
 
 pytestmark = [
     pytest.mark.thorough,
@@ -29,25 +29,17 @@ pytestmark = [
 ]
 
 
-@pytest.fixture(scope="module")
-def learned(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """What this host's halab knows of it already, for stacks of the test's own."""
-    folder = tmp_path_factory.mktemp("learned")
-    hand_on(state_folder(), folder)
-    return folder
-
-
 @pytest.fixture
-def trial(learned: Path) -> Iterator[Trial]:
+def trial() -> Iterator[Trial]:
     """A stack of VMs that is not up."""
-    with a_trial(learned, "qemu") as made:
+    with a_trial("qemu") as made:
         yield made
 
 
 @pytest.fixture(scope="module")
-def stack(learned: Path) -> Iterator[Trial]:
+def stack() -> Iterator[Trial]:
     """A stack of containers that is up, and that each test leaves so."""
-    with a_trial(learned, "lxc") as made:
+    with a_trial("lxc") as made:
         assert len(made.steps()) > 10
         yield made
         made.run("down")
@@ -89,7 +81,7 @@ def test_after_a_reboot_of_the_host_up_starts_vms_and_fencing_again(stack: Trial
     assert stack.hypervisor.fence.listening()
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 def test_networks_that_were_taken_away_are_brought_back_under_the_vms_that_run(stack: Trial) -> None:
     before = stack.vms()
     bridge = stack.virsh("net-info", "halab-bare-cloud").split("Bridge:")[1].split()[0]
@@ -198,7 +190,7 @@ def test_an_interrupted_up_ends_what_runs_and_the_next_one_goes_on_from_there_an
     assert "is down" in trial.run("down"), "a second down has nothing to do"
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 def test_an_up_and_a_down_that_are_killed_at_any_moment_go_on_from_there(trial: Trial) -> None:
     first = trial.under_way(*UP, what="create volume controller")
     assert f"pid {first.pid} (up " in trial.run(*UP, code=2), "a second up at the same time"
@@ -269,10 +261,11 @@ dd if=/dev/zero of="$HALAB_STATE/ballast" bs=64k 2>/dev/null
 """
 
 
-def test_an_up_on_a_full_disk_says_so_and_a_down_needs_no_room(trial: Trial, learned: Path) -> None:
+def test_an_up_on_a_full_disk_says_so_and_a_down_needs_no_room(trial: Trial, tmp_path: Path) -> None:
+    hand_on(tmp_path)
     done = subprocess.run(
         ["unshare", "--mount", "sh", "-c", FULL],
-        env=trial.environment | {"HALAB": str(ROOT / "halab"), "LEARNED": str(learned)},
+        env=trial.environment | {"HALAB": str(ROOT / "halab"), "LEARNED": str(tmp_path)},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,

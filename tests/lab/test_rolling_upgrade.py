@@ -23,7 +23,7 @@ from tests.lab.support.own_changes import UP, change
 from tests.lab.support.plain_pulumi import pulumi, with_pulumi
 from tests.lab.support.releases import assert_only, keystone_source, rehearsal
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
+pytestmark = [pytest.mark.long("upgrades"), pytest.mark.timeout(2 * LIMIT)]
 MIGRATIONS = "keystone/common/sql/migrations/versions"
 MIGRATION = """from alembic import op
 revision, down_revision = 'a1b2c3d4e5f6', '{head}'

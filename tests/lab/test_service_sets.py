@@ -6,7 +6,7 @@ from halab.components.variant import Variant
 from tests.lab.cli import LIMIT
 from tests.lab.cloud import described, shipped
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
+pytestmark = [pytest.mark.long("architectures"), pytest.mark.timeout(2 * LIMIT)]
 BOOTS = "nova: an instance boots and answers through its floating IP"
 
 

@@ -16,7 +16,7 @@ from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
 from tests.lab.support.own_changes import UP, change
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
+pytestmark = [pytest.mark.long("services"), pytest.mark.timeout(2 * LIMIT)]
 
 
 @pytest.fixture(scope="module")

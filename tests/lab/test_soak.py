@@ -10,7 +10,11 @@ from halab import Cloud
 from tests.lab.catalog import IN_CONTAINERS, survives
 from tests.lab.cloud import own_cloud
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(7200), own_cloud("collapsed", fence_proof=False, golden=False)]
+pytestmark = [
+    pytest.mark.long("soak"),
+    pytest.mark.timeout(7200),
+    own_cloud("collapsed", fence_proof=False, golden=False),
+]
 
 
 def test_a_cloud_is_healthy_after_each_of_fifty_random_faults(cloud: Cloud) -> None:

@@ -14,7 +14,7 @@ from halab.image import spec
 from tests.stock.host import StockHost, booted, cached
 
 pytestmark = [
-    pytest.mark.long,
+    pytest.mark.long("stock-cloud"),
     pytest.mark.timeout(3 * 3600),
     pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
 ]

@@ -10,7 +10,7 @@ from halab.image import build, spec
 from tests.stock.host import booted
 
 pytestmark = [
-    pytest.mark.long,
+    pytest.mark.long("stock-host"),
     pytest.mark.timeout(2400),
     pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
 ]

@@ -20,7 +20,8 @@ from tests.stock.user import User, pulumi_cli
 
 pytestmark = [
     pytest.mark.thorough,
-    pytest.mark.timeout(2400),
+    pytest.mark.early(1),  # It takes only the processor time that the clouds leave, so it needs all of the lab's time.
+    pytest.mark.timeout(3600),
     pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
 ]
 ENFORCED = re.compile(r"libvirt-[0-9a-f-]{36} \(enforce\)")
@@ -80,7 +81,7 @@ def test_down_leaves_no_profile_log_or_control_group_of_a_container(embedded: di
     assert embedded["container"]["left"] == []
 
 
-@pytest.mark.long
+@pytest.mark.long("stock-host")
 def test_switching_a_fork_off_leaves_the_original_confined_and_down_leaves_nothing(host: StockHost) -> None:
     seen = observe(host, "embedded_vm")["embedded_vm"]
     assert seen["speaks"]
@@ -114,7 +115,7 @@ def test_doctor_has_installed_no_tool_of_the_tests(host: StockHost) -> None:
     assert host.run("command -v haproxy corosync mariadbd chromium-headless-shell", 1) == ""
 
 
-@pytest.mark.long
+@pytest.mark.long("stock-host")
 def test_a_vm_starts_on_a_newly_installed_system_libvirtd_and_down_leaves_nothing(host: StockHost) -> None:
     host.install_libvirtd()
     seen = observe(host, "system_vm", "running_container")["system_vm"]
@@ -124,13 +125,13 @@ def test_a_vm_starts_on_a_newly_installed_system_libvirtd_and_down_leaves_nothin
     assert seen["left"] == []
 
 
-@pytest.mark.long
+@pytest.mark.long("stock-host")
 def test_the_egress_router_leads_out_and_leaves_nothing(host: StockHost) -> None:
     host.run("touch /run/stub-resolv.conf; ln -s /run/stub-resolv.conf /etc/resolv.conf")  # as with systemd-resolved
     assert observe(host, "egress")["egress"] == egress_router.EXPECTED
 
 
-@pytest.mark.long
+@pytest.mark.long("stock-host")
 @pytest.mark.parametrize("user", ["root", "nobody"])
 def test_the_names_of_env_resolve_for_its_command_alone(host: StockHost, user: str) -> None:
     use = 'add("192.0.2.9 a.halab" + os.linesep, Path("/srv")); os.system("getent hosts a.halab")'
@@ -145,7 +146,7 @@ def test_apparmor_has_denied_nothing_and_a_denial_would_be_noticed(host: StockHo
     assert any('profile="nothing"' in line for line in host.denials())
 
 
-@pytest.mark.long
+@pytest.mark.long("stock-host")
 def test_the_host_shuts_down_without_waiting_for_a_running_container(host: StockHost) -> None:
     assert host.run("pgrep -c libvirt_lxc").strip() == "1"
     said = host.shut_down()

@@ -15,7 +15,7 @@ from tests.stock.user import User, pulumi_cli
 
 pytestmark = [
     *build.needed(),
-    pytest.mark.long,
+    pytest.mark.long("stock-pulumi"),
     pytest.mark.timeout(2 * 3600),
     pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
 ]

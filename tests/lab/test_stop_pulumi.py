@@ -10,7 +10,7 @@ from tests.lab.cli import LIMIT
 from tests.lab.cloud import described, shipped
 from tests.lab.support.plain_pulumi import UP, pulumi
 
-pytestmark = [*build.needed(), pytest.mark.long, pytest.mark.timeout(LIMIT)]
+pytestmark = [*build.needed(), pytest.mark.long("pulumi"), pytest.mark.timeout(LIMIT)]
 
 
 def test_pulumi_up_starts_a_stopped_cloud_and_pulumi_destroy_removes_one() -> None:

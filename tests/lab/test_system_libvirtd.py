@@ -17,22 +17,22 @@ from pathlib import Path
 import pytest
 
 from halab.backend.hypervisor.links import links
-from halab.backend.hypervisor.paths import state_folder
 from halab.components.cluster import fencing
 from halab.components.model.topology import derive
 from halab.components.variant import load
-from halab.host.packages.install import exists
-from halab.host.packages.requirements import Need, missing
 from halab.host.probe import virt_type
 from halab.host.waiting import wait_for
 from tests.engine.cli import build, home
 from tests.lab.support.system_libvirtd import FILE, SystemTrial
 from tests.lab.system_libvirtd import system_libvirtd
-from tests.lab.trial import ALL, LIMIT, ROOT, UP, hand_on
+from tests.lab.trial import ALL, LIMIT, ROOT, UP
+from tests.learned import LACKING, hand_on
 
-LACKING = [one.name for one in missing(exists, [Need.ALWAYS, Need.EMBEDDED])]
 pytestmark = [
     pytest.mark.thorough,
+    # Restoring VMs can halt a virtual host for seconds, which would cost a cloud of containers its database. So this
+    # runs first, beside test_stock_host.py and test_hosts.py, which have no such cloud.
+    pytest.mark.early(2),
     pytest.mark.timeout(900),
     pytest.mark.skipif(
         os.geteuid() != 0 or bool(LACKING), reason=f"needs root and what `halab doctor` installs; missing: {LACKING}"
@@ -53,10 +53,8 @@ NAMESAKE = """
 def stack() -> Iterator[SystemTrial]:
     """One that is not up yet, on a host that others use too."""
     with tempfile.TemporaryDirectory(prefix="hl") as name:
-        folder, learned = Path(name), state_folder()
-        if (learned / "cache" / "libvirt").exists():
-            shutil.copytree(learned / "cache" / "libvirt", folder / "host/var/cache/libvirt")
-        hand_on(learned, folder / "s")
+        folder = Path(name)
+        hand_on(folder / "s")
         with system_libvirtd(folder / "host", kvm=virt_type(folder / "s").kvm) as inside:
             made = SystemTrial(folder, inside)
             if not build.reason():
@@ -161,7 +159,7 @@ def test_it_is_saved_and_brought_back_with_its_vms_where_they_were(stack: System
     (stack.pool / "mine.iso").unlink()
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 def test_a_second_cloud_comes_up_beside_it_and_each_fences_its_own_vms(stack: SystemTrial) -> None:
     shutil.copy(stack.project / FILE, stack.project / FILE.replace("bare", "other"))
     stack.halab(*UP, "--stack", "other")
@@ -199,7 +197,7 @@ def test_a_paused_vm_goes_on(stack: SystemTrial) -> None:
     assert (stack.virsh("domstate", "halab-bare-controller-2").strip(), stack.ids()) == ("running", before)
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 def test_a_vm_that_was_removed_by_hand_is_made_again_and_no_other(stack: SystemTrial) -> None:
     before = stack.ids()
     stack.virsh("destroy", "halab-bare-controller-3")
@@ -217,7 +215,7 @@ def filters(stack: SystemTrial) -> str:
     return subprocess.run([*stack.inside, "ebtables-nft", "-L"], capture_output=True, text=True, check=True).stdout
 
 
-@pytest.mark.long
+@pytest.mark.long("engine")
 def test_vms_are_cut_and_frozen_and_some_stay_so_until_down(stack: SystemTrial) -> None:
     ip = derive(load(stack.project, "bare")).node("controller-2").ip
     connect = f"timeout 5 bash -c '</dev/tcp/{ip}/22'"

@@ -16,7 +16,11 @@ from tests.lab.cloud import own_cloud, sh, undone
 from tests.lab.instances import assert_outlives
 from tests.lab.tenant import Ending, Tenant, tenant
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT), own_cloud("instances", fence_proof=False, golden=False)]
+pytestmark = [
+    pytest.mark.long("tenants"),
+    pytest.mark.timeout(2 * LIMIT),
+    own_cloud("instances", fence_proof=False, golden=False),
+]
 #: Seconds before the loss at which requests are made, and after it.
 UNDER_WAY = (("server", 8), ("server", 2), ("volume", 1.5), ("volume", 0.5))
 LATER = (("server", 10), ("volume", 20), ("server", 30), ("server", 40), ("volume", 50), ("server", 60))

@@ -11,14 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from halab.backend.hypervisor.paths import state_folder
 from halab.project import ROOT, cache_root
 from halab.selftest.checkout import copy_checkout
 from tests import snippets
 from tests.lab.cli import LIMIT, require_host
-from tests.lab.trial import hand_on
+from tests.learned import hand_on
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(2 * LIMIT)]
+pytestmark = [pytest.mark.long("tutorial"), pytest.mark.timeout(2 * LIMIT)]
 #: What the page says that its reader will see, by command. Seconds vary, so only the settings have figures here.
 PROMISED = {
     "./halab up": r"collapsed is up after",
@@ -36,7 +35,7 @@ def folder() -> Iterator[Path]:
     require_host("lxc")
     with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as name:
         copy_checkout(ROOT, Path(name, "halab"))
-        hand_on(state_folder(), Path(name, "state"))
+        hand_on(Path(name, "state"))
         yield Path(name)
 
 

@@ -13,7 +13,7 @@ from tests.lab.cloud import described, shipped
 from tests.lab.isolated import UP
 from tests.released import RELEASES
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT)]
+pytestmark = [pytest.mark.long("pulumi"), pytest.mark.timeout(LIMIT)]
 WRITE = "mysql -e 'CREATE DATABASE {0}'; touch /srv/halab-shared/glance/{0}"
 READ = "mysql -N -e 'SHOW DATABASES LIKE \"kept%\"'; cd /srv/halab-shared/glance; ls -d kept*"
 

@@ -12,7 +12,7 @@ from tests.lab.cloud import described, shipped
 from tests.lab.support.own_changes import UP, change
 from tests.lab.support.releases import assert_only, rehearsal
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3 * LIMIT)]
+pytestmark = [pytest.mark.long("upgrade-instances"), pytest.mark.timeout(3 * LIMIT)]
 
 
 @pytest.fixture(scope="module")

@@ -13,7 +13,7 @@ from halab.fault import result
 from tests.lab.cli import Cli
 from tests.lab.cloud import described, shipped
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.long("measurement"), pytest.mark.timeout(3600)]
 
 UNCHECKED = "settings.haproxy.listen keystone"
 STACKS = {

@@ -9,7 +9,11 @@ from halab.fault import Scenario, faults, standard, targets
 from tests.lab.cli import LIMIT
 from tests.lab.cloud import own_cloud
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(LIMIT), own_cloud("collapsed", fence_proof=False, golden=False)]
+pytestmark = [
+    pytest.mark.long("imports"),
+    pytest.mark.timeout(LIMIT),
+    own_cloud("collapsed", fence_proof=False, golden=False),
+]
 
 
 def test_the_database_returns_when_a_joiner_dies_while_the_cluster_is_founded_again(cloud: Cloud) -> None:

@@ -16,6 +16,8 @@ from typing import Any
 from halab.backend.hypervisor import Hypervisor
 from halab.host.waiting import wait_for
 from tests.engine import inventory
+from tests.engine.cli import home
+from tests.learned import hand_on
 
 ROOT = Path(__file__).parents[2]
 #: Seconds for one command; beside another cloud that comes up, VMs alone take four minutes to boot.
@@ -86,6 +88,7 @@ class Trial:
         self.program()
         for linked in ("halab", "plugins"):
             (self.project / linked).symlink_to(ROOT / linked)
+        home.share_environment(self.project)
         self.environment = {**os.environ, "HALAB_STATE": str(self.state), "HALAB_PROJECT": str(self.project)}
 
     def program(self, *steps: str, boot_limit: str = "20m") -> None:
@@ -187,24 +190,12 @@ class Trial:
 ALL = ["controller-1", "controller-2", "controller-3"]
 
 
-#: What takes half a minute to find out of a host, and is the same for every trial.
-LEARNED = ("probe.json", "cache")
-
-
 @contextmanager
-def a_trial(learned: Path, domain_type: str) -> Iterator[Trial]:
+def a_trial(domain_type: str) -> Iterator[Trial]:
     with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as folder:
         made = Trial(Path(folder), STACK.replace("qemu", domain_type))
         try:
-            hand_on(learned, made.state)
+            hand_on(made.state)
             yield made
-            hand_on(made.state, learned)
         finally:
             assert made.hypervisor.remove() == []
-
-
-def hand_on(source: Path, target: Path) -> None:
-    target.mkdir(parents=True, exist_ok=True)
-    found = [source / name for name in LEARNED if (source / name).exists() and not (target / name).exists()]
-    if found:
-        subprocess.run(["cp", "-a", *found, target], check=True)

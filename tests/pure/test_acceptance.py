@@ -47,7 +47,7 @@ def database(health: Health, reason: Reason) -> Seen:
 
 
 class Played:
-    """`story`: what was done to the cloud, in order. `room`: for a golden cloud; `stuck`: does not come back."""
+    """`story`: what was done to the cloud, in order. `room`: for a golden snapshot; `stuck`: does not come back."""
 
     def __init__(self, workspace: Workspace) -> None:
         self.workspace, self.story = workspace, list[str]()

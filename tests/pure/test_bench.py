@@ -213,7 +213,7 @@ def test_a_cold_up_stands_beside_a_real_run_of_one_step_after_another() -> None:
     builder: Any = Builder()
     whole, build = builds.run(builder, ["up"], "serial", 1, lambda _: None)
     assert [line[0] for line in builder.asked] == ["up", "down", "up"]
-    assert "--fresh" in builder.asked[0], "a golden cloud is no build"
+    assert "--fresh" in builder.asked[0], "a golden snapshot is no build"
     assert (whole.figure.median, whole.baselines[0].median) == (360, 960)
     assert (build.figure.median, build.baselines[0].median) == (300, 900)
     assert "efficiency 0.97" in build.notes[0]

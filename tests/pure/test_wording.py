@@ -23,6 +23,7 @@ IDIOMS = {
     r"\bquestions?\b": "check, request",
     r"\bin vain\b": "failed",
     r"\banew\b": "again, restarted",
+    r"(?<=.)\bgolden clouds?\b": "golden snapshot",  # The bare words are a released JSON key.
     r"\bwitness\b": "canary instance",
     r"\b(calm|breach)\b": "baseline, violation",
     r"\bby design not\b": "known limitation",

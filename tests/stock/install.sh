@@ -26,7 +26,8 @@ systemctl mask apt-daily{,-upgrade}.timer systemd-networkd-wait-online.service
 rm -rf ~/.pulumi /var/lib/halab /var/cache/halab/pip
 # Compiled now, not under emulation at the first import.
 (cd /var/cache/halab/venv/*/lib/*/site-packages && python3 -m compileall -q -j0 pulumi* asyncssh rich typer yaml lxml \
-    cryptography grpc google pycdlib pymysql amqp libvirt.py)
+    cryptography grpc google pycdlib pymysql amqp ./*.py dill semver opentelemetry httpcore httpx h11 anyio zstandard \
+    packaging)
 
 # For the tests that install a system libvirtd or set up a lab host, as an admin would.
 apt-get clean

@@ -73,7 +73,8 @@ def _level(asked: Asked) -> Level:
 
 def report(done: Sequence[Tier], seconds: float, *, strict: bool) -> tuple[list[str], bool]:
     """The closing lines, and whether the run passed. With `strict` a skipped test fails it."""
-    lines = [f"{tier.name:<8} {_counts([tier]):>32}  {duration(tier.seconds)}" for tier in done]
+    width = max((len(tier.name) for tier in done), default=0)
+    lines = [f"{tier.name:<{width}} {_counts([tier]):>32}  {duration(tier.seconds)}" for tier in done]
     if skipped := strict and any(tier.skipped for tier in done):
         lines.append("this level allows no skipped test: the lines above that begin with SKIPPED say what is missing")
     lines += [f"took {duration(seconds)}", _counts(done)]

@@ -1,4 +1,4 @@
-"""How long each test file took. pytest appends to a journal, which is summed up when the run ends."""
+"""How long each test file took, summed up from the journal when the run ends."""
 
 from __future__ import annotations
 
@@ -6,29 +6,24 @@ import json
 import os
 import tempfile
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 
 from halab.host import owner
 from halab.screen.text import duration
+from halab.selftest import journal
 
 VERSION = 1
 _SHOWN_FILES = 10
 
 
-def append(journal: Path, test_file: str, seconds: float) -> None:
-    with journal.open("a", encoding="utf-8") as lines:
-        print(json.dumps([test_file, seconds]), file=lines)
-
-
-def totals(journal_text: str) -> dict[str, float]:
+def totals(entries: Iterable[journal.Entry]) -> dict[str, float]:
     """The seconds of each file, the slowest first."""
     seconds_by_file: dict[str, float] = defaultdict(float)
-    for line in journal_text.splitlines():
-        test_file, seconds = json.loads(line)
-        seconds_by_file[test_file] += seconds
+    for entry in entries:
+        seconds_by_file[entry.file] += entry.seconds
     ranked = sorted(seconds_by_file.items(), key=lambda entry: entry[1], reverse=True)
     return {test_file: round(seconds, 3) for test_file, seconds in ranked}
 
@@ -39,11 +34,11 @@ def recording(folder: Path, level: str, match: str) -> Iterator[Path]:
     began = datetime.now(UTC).replace(microsecond=0)
     path = folder / f"test-durations-{began:%Y%m%dT%H%M%SZ}-{os.getpid()}.json"
     header = {"version": VERSION, "level": level, "match": match, "began": began.isoformat()}
-    with tempfile.NamedTemporaryFile("r", encoding="utf-8", prefix="hl-") as journal:
+    with tempfile.NamedTemporaryFile(prefix="hl-") as scratch:
         try:
-            yield Path(journal.name)
+            yield Path(scratch.name)
         finally:
-            seconds_by_file = totals(journal.read())
+            seconds_by_file = totals(journal.read(Path(scratch.name)))
             outcome = _save(path, {**header, "seconds": seconds_by_file})
             print("\n".join(["", *_slowest(seconds_by_file), outcome]), flush=True)
 

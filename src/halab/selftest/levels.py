@@ -26,6 +26,8 @@ class Level:
     compiles: str = ""
     complete: bool = False
     parts: tuple[Part, ...] = ()
+    #: How many files of the lab run side by side. One cloud computes while the other waits for a timer.
+    lab_workers: int = 2
 
     def announcement(self, packages: list[str]) -> list[str]:
         """What a run says before it begins. `packages`: those that it is about to install."""
@@ -61,6 +63,7 @@ ALL = Level(
     builds=_BUILDS,
     compiles=_EVERYTHING,
     complete=True,
+    lab_workers=3,  # The third has the stock host, which yields to the clouds.
 )
 _PART_MINUTES = sum(part.minutes for part in PARTS)
 LONG = Level(
@@ -76,7 +79,7 @@ LONG = Level(
 
 def of_parts(parts: Sequence[Part]) -> Level:
     """LONG, reduced to these parts and to what they need."""
-    used_tiers = {selection.tier for part in parts for selection in part.selections}
+    used_tiers = {tier for part in parts for tier in part.tiers}
     tiers = tuple(tier for tier in TIERS if tier in used_tiers)
     builds = list(dict.fromkeys(build for part in parts for build in part.builds))
     test_minutes = sum(part.minutes for part in parts)

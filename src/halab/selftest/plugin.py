@@ -1,46 +1,84 @@
-"""What `./halab test` adds to pytest: the selection of parts, and the journal of durations."""
+"""What `./halab test` adds to pytest: the selection of parts, the order of the files, and the journal of results."""
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
-from halab.selftest import durations, parts
+from halab.selftest import journal, parts
 
 
 @dataclass(frozen=True)
 class _Recorder:
-    journal: Path
+    file: Path
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        # Not the report's location: for an imported class, that is the file that defines it.
-        test_file = report.nodeid.partition("::")[0]
-        durations.append(self.journal, test_file, report.duration)
+        # A test has passed when its call has. Its setup and its teardown count only if they do not pass.
+        is_counted = (report.when == "call" or not report.passed) and not hasattr(report, "wasxfail")
+        self._record(report.nodeid, report.duration, report.outcome if is_counted else "")
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if not report.passed:
+            self._record(report.nodeid, 0.0, report.outcome)
+
+    def _record(self, node_id: str, seconds: float, outcome: str) -> None:
+        journal.append(self.file, journal.Entry(node_id, seconds, outcome))
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--selftest-journal", type=Path, help="Append each duration to this file.")
+    parser.addoption("--selftest-journal", type=Path, help="Append each result and duration to this file.")
     parser.addoption("--selftest-part", action="append", default=[], help="Run only this part of the long tests.")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    journal = config.getoption("selftest_journal")
+    file = config.getoption("selftest_journal")
     # xdist repeats every report of its workers in the controlling process.
-    if journal and not hasattr(config, "workerinput"):
-        config.pluginmanager.register(_Recorder(journal))
+    if file and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(_Recorder(file))
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    chosen_parts = parts.named(config.getoption("selftest_part"))
-    selections = [selection for part in chosen_parts for selection in part.selections]
-    if not selections:
-        return
+    """It comes before `-m`, so that every level checks the markers of the long tests."""
+    known = {part.name for part in parts.PARTS}
+    for item in items:
+        marker = item.get_closest_marker("long")
+        if marker and not (marker.args and known.issuperset(marker.args)):
+            raise pytest.UsageError(f"{item.nodeid}: long{marker.args}: a part of halab/selftest/parts.py is needed")
+    if chosen := set(config.getoption("selftest_part")):
+        selected = _of_parts(items, chosen)
+        config.hook.pytest_deselected(items=[item for item in items if item not in selected])
+        items[:] = [item for item in items if item in selected]
+    items[:] = _in_order(items)
 
-    def is_selected(item: pytest.Item) -> bool:
-        long = item.get_closest_marker("long") is not None
-        return any(selection.runs(item.nodeid, long=long) for selection in selections)
 
-    config.hook.pytest_deselected(items=[item for item in items if not is_selected(item)])
-    items[:] = filter(is_selected, items)
+def _of_parts(items: Sequence[pytest.Item], chosen: set[str]) -> set[pytest.Item]:
+    """Many files are one story, so a long test runs with its file's shorter tests, unless it is marked `alone`."""
+    markers = {item: item.get_closest_marker("long") for item in items}
+    long_tests = {item: marker for item, marker in markers.items() if marker and chosen.intersection(marker.args)}
+    stories = {item.path for item, marker in long_tests.items() if not marker.kwargs.get("alone")}
+    shorter_tests = {item for item, marker in markers.items() if marker is None and item.path in stories}
+    return shorter_tests | long_tests.keys()
+
+
+def _in_order(items: Sequence[pytest.Item]) -> list[pytest.Item]:
+    """The files that are marked `early` come first, by their ranks. The others of each folder are spread evenly.
+
+    Some tiers mostly compute and others mostly wait, so a mixture keeps the processors busy.
+    """
+    files = list(dict.fromkeys(item.path for item in items))
+    folder_sizes = Counter(file.parent for file in files)
+    placed = Counter[Path]()
+    places = {}
+    for file in files:
+        places[file] = (1, placed[file.parent] / folder_sizes[file.parent])
+        placed[file.parent] += 1
+    for item in items:
+        if marker := item.get_closest_marker("early"):
+            places[item.path] = (0, marker.args[0])
+    ranks = {file: rank for rank, file in enumerate(sorted(files, key=places.__getitem__))}
+    return sorted(items, key=lambda item: ranks[item.path])

@@ -3,34 +3,37 @@
 from __future__ import annotations
 
 import os
-import re
 import signal
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from halab import children
-from halab.debug import ignoring
 from halab.host import capacity, owner
-from halab.selftest.checkout import tracked
+from halab.selftest import journal, lint
 from halab.selftest.levels import Level
 
 #: The part of the lab tier that has all architectures.
 VARIANTS = "variants"
-_COUNT = re.compile(r"(\d+) (passed|failed|errors?|skipped|xfailed|xpassed|deselected)\b")
+_WITH_CLOUDS = ("lab", VARIANTS)
 #: pytest's exit code for a folder without tests.
-_NOTHING = 5
+_NO_TESTS = 5
 #: MiB of a host that has room for two of the lab's clouds.
 _TWO_CLOUDS = 20 * 1024
+#: Many tests without a cloud wait for a timer or a program, so they get more workers than there are cores.
+_SPARE_WORKERS = 2
 
 
 @dataclass(frozen=True, slots=True)
 class Tier:
-    """The result of one tier; `failed` counts errors too."""
+    """The result of one tier, or of several that ran together; `failed` counts errors too."""
 
     name: str
     passed: int
@@ -39,27 +42,29 @@ class Tier:
     seconds: float
 
 
-def run_tiers(project: Path, chosen: Sequence[str], level: Level, journal: Path, match: str = "") -> list[Tier]:
-    """Run the tiers in turn, and meanwhile build the images for the lab, which comes last.
+def run_tiers(project: Path, chosen: Sequence[str], level: Level, results: Path, match: str = "") -> list[Tier]:
+    """Run the linters, then the tiers without clouds together, then the lab. Its images are built meanwhile.
 
-    The lab has the host to itself, and does not start after another tier has failed. `journal` gets the durations.
+    The lab has the host to itself, and does not start after another tier has failed. `results` is the journal.
     """
     # A shell's background jobs and their children ignore SIGINT, so a tier could not be interrupted.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     done: list[Tier] = []
     # A failed build is repeated, and so reported, by the test that needs it.
     builds = [(tier, _in_background(project, module)) for tier, module in level.builds if tier in chosen]
-    options = ["-m", level.markers, "-k", match, "-p", "halab.selftest.plugin", f"--selftest-journal={journal}"]
-    options += [f"--selftest-part={part.name}" for part in level.parts]
+    options = ["-m", level.markers, "-k", match, *(f"--selftest-part={part.name}" for part in level.parts)]
     try:
-        for name in chosen:
-            failed = any(tier.failed for tier in done)
-            if name == "lab" and failed:
+        for tiers in _rounds(chosen):
+            name = ", ".join(tiers)
+            if name == "lab" and any(tier.failed for tier in done):
                 print("=== lab: not run, a cheaper tier failed", flush=True)
                 break
-            _wait_for_builds(name, [build for tier, build in builds if tier == name])
+            _wait_for_builds(name, [build for tier, build in builds if tier in tiers])
             print(f"=== {name}", flush=True)
-            done.append(_lint(project) if name == "lint" else _pytest(project, name, level, options))
+            if name == "lint":
+                done.append(_lint(project))
+            else:
+                done.append(_pytest(project, name, [*_paths(tiers), *_workers(name, level), *options], results))
     finally:
         for _, begun in builds:
             begun.terminate()
@@ -67,6 +72,14 @@ def run_tiers(project: Path, chosen: Sequence[str], level: Level, journal: Path,
         for made in (*project.glob(".*_cache"), *sorted(project.glob(".*_cache/**/*"))):
             owner.hand_back(made)
     return done
+
+
+def _rounds(chosen: Sequence[str]) -> list[list[str]]:
+    """The tiers that run together, in their order."""
+    linters = [tier for tier in chosen if tier == "lint"]
+    with_clouds = [tier for tier in chosen if tier in _WITH_CLOUDS]
+    without_clouds = [tier for tier in chosen if tier not in (*linters, *with_clouds)]
+    return [tiers for tiers in (linters, without_clouds, with_clouds) if tiers]
 
 
 def _wait_for_builds(tier: str, builds: Sequence[subprocess.Popen[bytes]]) -> None:
@@ -87,94 +100,59 @@ def _in_background(project: Path, module: Sequence[str]) -> subprocess.Popen[byt
 def _lint(project: Path) -> Tier:
     """Each linter counts as one test."""
     began = time.monotonic()
-    passed = failed = 0
-    for name, command in linters(project):
-        done = children.ask(command, cwd=project, env=children.environment(**children.modules()))
-        if done.returncode:
-            failed += 1
-            print(f"{name}: FAILED\n{done.stdout}{done.stderr}", flush=True)
-        else:
-            passed += 1
-            print(f"{name}: ok", flush=True)
-    return Tier("lint", passed, failed, 0, time.monotonic() - began)
+    linters = lint.linters(project)
+    failed = 0
+    with ThreadPoolExecutor(_cores()) as pool:
+        complaints = pool.map(partial(lint.complaint, project), linters.values())
+        for name, complaint in zip(linters, complaints, strict=True):
+            print(f"{name}: ok" if complaint is None else f"{name}: FAILED\n{complaint}", flush=True)
+            failed += complaint is not None
+    return Tier("lint", len(linters) - failed, failed, 0, time.monotonic() - began)
 
 
-def linters(project: Path) -> Iterator[tuple[str, list[str]]]:
-    """Name and command of every linter, all from this Python's own environment."""
-    tools = Path(sys.executable).parent
-    with ignoring(FileExistsError):  # see src/halab/components.py
-        (project / "src/halab/components").symlink_to("../../components")
-    files = tracked(project)
-    shell = [name for name in files if name.endswith(".sh") or name in ("halab", ".ci/run")]
-    shell += [name for name in files if name.startswith("plugins/")]
-    yaml = [name for name in files if name.endswith((".yaml", ".yml"))]
-    # Ruff's cache keeps a file's verdict even when the modules that it imports have moved.
-    yield "ruff check", [str(tools / "ruff"), "check", "--no-cache", "."]
-    yield "ruff format", [str(tools / "ruff"), "format", "--check", "."]
-    yield "mypy", [str(tools / "mypy"), "src/halab", "__main__.py", "examples"]
-    yield "import contracts", [str(tools / "lint-imports")]
-    yield "shellcheck", [str(tools / "shellcheck"), "--external-sources", *shell]
-    yield "yamllint", [str(tools / "yamllint"), "--strict", *yaml]
+def _cores() -> int:
+    return len(os.sched_getaffinity(0))
 
 
-def _paths(tier: str, level: Level) -> list[str]:
-    if tier == VARIANTS:
-        return ["tests/lab/test_architectures.py"]
-    if level.parts:
-        paths = (selection.path for part in level.parts for selection in part.selections if selection.tier == tier)
-        return list(dict.fromkeys(paths))
-    return [f"tests/{tier}"]
+def _paths(tiers: Sequence[str]) -> list[str]:
+    return ["tests/lab/test_architectures.py" if tier == VARIANTS else f"tests/{tier}" for tier in tiers]
 
 
-def _pytest(project: Path, name: str, level: Level, options: Sequence[str]) -> Tier:
-    """Run pytest on the level's files of the tier."""
-    selection = [*_paths(name, level), *options]
-    quiet = any(part.quiet for part in level.parts)
-    with tempfile.TemporaryDirectory(prefix="hl-") as folder:
-        # A test's own folder has to be short enough for a socket's path.
-        spread = ["--dist=loadfile", f"--basetemp={folder}/t", *selection]
-        if name not in ("lab", VARIANTS):
-            return _under_pytest(project, name, [*spread, "--numprocesses=auto"])
-        if name == "lab" and not quiet and capacity.memory() >= _TWO_CLOUDS:
-            # One cloud computes while the other waits for a timer.
-            return _under_pytest(project, name, [*spread, "--numprocesses=2", "--no-loadscope-reorder", "-vv"])
-        return _under_pytest(project, name, ["-s", *selection])
+def _workers(name: str, level: Level) -> list[str]:
+    """pytest's options for running files side by side, in the order of plugin.py."""
+    side_by_side = ["--dist=loadfile", "--no-loadscope-reorder"]
+    if name not in _WITH_CLOUDS:
+        return [*side_by_side, f"--numprocesses={_cores() + _SPARE_WORKERS}"]
+    is_quiet = any(part.quiet for part in level.parts)
+    if name == "lab" and not is_quiet and capacity.memory() >= _TWO_CLOUDS:
+        return [*side_by_side, f"--numprocesses={level.lab_workers}", "-vv"]
+    return ["-s"]
 
 
-def _under_pytest(project: Path, name: str, options: Sequence[str]) -> Tier:
+def _pytest(project: Path, name: str, options: Sequence[str], results: Path) -> Tier:
     began = time.monotonic()
-    # The timeout ends a test that hangs, but not a slow test on a busy host.
-    command = [sys.executable, "-m", "pytest", "-q", "--timeout=600", "--durations=12", *options]
+    earlier = len(journal.read(results))
+    # A test's own folder has to be short enough for a socket's path.
+    with tempfile.TemporaryDirectory(prefix="hl-") as folder:
+        own = ["-p", "halab.selftest.plugin", f"--selftest-journal={results}", f"--basetemp={folder}/t"]
+        # The timeout ends a test that hangs, but not a slow test on a busy host.
+        code = _run(project, name, ["-q", "--timeout=600", "--durations=12", *own, *options])
+    counts = Counter(entry.outcome for entry in journal.read(results)[earlier:])
+    has_broken_down = code not in (0, _NO_TESTS) and not counts["failed"]
+    failed = 1 if has_broken_down else counts["failed"]
+    return Tier(name, counts["passed"], failed, counts["skipped"], time.monotonic() - began)
+
+
+def _run(project: Path, name: str, options: Sequence[str]) -> int:
+    """Returns pytest's exit code. After an interrupt, it waits until pytest has cleaned up."""
     programs = f"{Path(sys.executable).parent}{os.pathsep}{children.search()}"
-    process = children.start(
-        command,
-        cwd=project,
-        env=children.environment(PATH=programs, **children.modules()),
-        stdout=subprocess.PIPE,
-        text=True,
-        errors="replace",
-        start_new_session=True,
-    )
+    environment = children.environment(PATH=programs, **children.modules())
+    command = [sys.executable, "-m", "pytest", *options]
+    process = children.start(command, cwd=project, env=environment, start_new_session=True)
     try:
-        last = _pass_on(process)
+        return process.wait()
     except KeyboardInterrupt:
         print(f"=== {name}: taking down its clouds", flush=True)
         os.killpg(process.pid, signal.SIGINT)
-        _pass_on(process)
+        process.wait()
         raise
-    code = process.wait()
-    counts = {word.rstrip("s"): int(number) for number, word in _COUNT.findall(last)}
-    failed = counts.get("failed", 0) + counts.get("error", 0)
-    if code not in (0, _NOTHING) and not failed:
-        failed = 1
-    return Tier(name, counts.get("passed", 0), failed, counts.get("skipped", 0), time.monotonic() - began)
-
-
-def _pass_on(process: subprocess.Popen[str]) -> str:
-    """Print pytest's output until it ends. Returns the line with the counts."""
-    assert process.stdout is not None
-    last = ""
-    for line in process.stdout:
-        print(line, end="", flush=True)
-        last = line if _COUNT.search(line) and " in " in line else last
-    return last

@@ -21,6 +21,7 @@ import pytest
 from halab.backend.hypervisor import Hypervisor
 from tests.engine import inventory
 from tests.engine.crash_world import MACHINES, POOL, PROJECT, STACK
+from tests.learned import hand_on
 
 ROOT = Path(__file__).resolve().parents[3]
 #: Where things die: at the same points in every run, unless others are asked for; 0: any.
@@ -89,6 +90,7 @@ def opened(folder: Path) -> Iterator[World]:
     """A world below a folder, nothing of which is left."""
     (folder / "lab").mkdir()
     (folder / "lab" / "image.raw").write_bytes(random.Random(1).randbytes(1 << 18) + bytes(1 << 18))
+    hand_on(folder)
     hypervisor = Hypervisor("w", folder, kvm=False)
     with subprocess.Popen(
         [sys.executable, "-P", str(Path(__file__).parent.with_name("crash_world.py"))],

@@ -1,1 +1,1 @@
-"""Operators' incidents, repeated on the cloud of test_incidents.py. Each test leaves that cloud healthy."""
+"""Operators' incidents, repeated on the cloud of test_collapsed.py. Each test leaves that cloud healthy."""

@@ -136,7 +136,7 @@ class TestHealth:
         report = status(cloud)
         assert (report["health"], remembered(report)) == ("healthy", False)
 
-    @pytest.mark.long
+    @pytest.mark.long("incidents")
     def test_status_finds_a_backup_s_lock_and_storage_that_is_not_mounted(self, cloud: Cloud) -> None:
         sleeper = "SELECT id FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP%'"
         lock = "systemd-run --collect mysql -e 'FLUSH TABLES WITH READ LOCK; SELECT SLEEP(120)'"
@@ -162,7 +162,7 @@ class TestHealth:
             statistics = "echo 'show stat' | socat stdio /run/haproxy/admin.sock | grep ^keystone | cut -d, -f1-8"
             assert wait_for(lambda: status(cloud)["troubles"] == expected, 15), sh(cloud, holder, statistics)
 
-    @pytest.mark.long
+    @pytest.mark.long("incidents")
     def test_the_advice_ends_a_maintenance_and_a_standby(self, cloud: Cloud) -> None:
         for setting, reason in (("-n maintenance-mode", "maintenance"), ("-N compute-1 -n standby", "standby")):
             with changed(cloud, "controller-1", f"crm_attribute {setting} -v true", f"crm_attribute {setting} -D"):
