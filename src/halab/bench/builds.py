@@ -15,7 +15,7 @@ from halab.project import own
 Baseline = Literal["serial", "computed", "core", "emulated", "none"]
 Tell = Callable[[str], None]
 
-#: Cold, neither from a golden cloud nor kept as one; the fence proof is no part of building.
+#: Cold, neither from a golden snapshot nor kept as one; the fence proof is no part of building.
 _UP = ("--fresh", "--no-golden", "--no-fence-proof", "--json")
 _WHOLE = "./halab up, cold, images cached, verified; without the fence proof"
 _BUILD = "only its build: the nodes and all steps"

@@ -15,9 +15,9 @@ _WHAT = {
     "second up": "./halab up with nothing to do",
     "preview": "./halab preview of the running cloud",
     "fork": "./halab fork while the original runs, until keystone issues a token",
-    "fault": "./halab fault run vip-owner-off, from the golden cloud until it is healthy again",
+    "fault": "./halab fault run vip-owner-off, from the golden snapshot until it is healthy again",
     "down": "./halab down",
-    "up after down": "./halab up from the golden cloud, until keystone issues a token",
+    "up after down": "./halab up from the golden snapshot, until keystone issues a token",
 }
 
 

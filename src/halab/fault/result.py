@@ -34,7 +34,7 @@ class Result:
 
     `well`: seconds until the cloud was healthy, also a key of `goals`. `fenced`: seconds until each node that was
     fenced or powered off ran again. `hands`: what an operator would have had to do. `held`: each victim's roles.
-    `key`: the beginning of the golden cloud's key. `limitation`: what this kind of node cannot show of the fault.
+    `key`: the beginning of the golden snapshot's key. `limitation`: what this kind of node cannot show of the fault.
     `verdict`: "pass", "fail" or "unknown", and `profile`: of the timers; both are "" in results of older releases.
     `changes`: digests of the user's settings, code and files in force. `stack_digest`: of the stack file's values.
     `phases`: of each probe's lost service. `retries`: by HAProxy's backend. `pressure`: on the host's CPUs.

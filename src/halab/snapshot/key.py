@@ -1,4 +1,4 @@
-"""The key of a golden cloud: a hash of everything that makes a cloud what it is once it is built. Pure but for files.
+"""The key of a golden snapshot: a hash of everything that decides what a new cloud is. Pure but for files.
 
 Two stacks with one key would build the same cloud but for their secrets, which are rendered from a fixed seed here.
 """

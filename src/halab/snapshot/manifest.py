@@ -66,7 +66,7 @@ class Host:
 
 @dataclass(frozen=True, slots=True)
 class Manifest:
-    """`golden` is the key of a golden cloud, "" for a snapshot that was named; `root` the stack's folder when saved.
+    """`golden` is the key of a golden snapshot, "" for a snapshot that was named; `root` the stack's folder when saved.
 
     `layers`: disk to the layer it was frozen as; `guests` by node; `networks`: name to definition; `pool`: definition;
     `record`: the stack's record; `well`: whether its clusters were asked, and quorate; `created` UTC, ISO 8601;

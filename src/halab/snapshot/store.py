@@ -279,7 +279,7 @@ def quota() -> int:
     """Bytes of disk that all snapshots may take: $HALAB_SNAPSHOT_LIMIT in GiB. Raises RefusedError."""
     given = os.environ.get(QUOTA) or str(DEFAULT_QUOTA)
     if not given.isdigit():
-        raise RefusedError(f"{QUOTA}: {given!r}: a whole number of GiB is needed, 0 for no golden clouds")
+        raise RefusedError(f"{QUOTA}: {given!r}: a whole number of GiB is needed, 0 for no golden snapshots")
     return int(given) * _GIB
 
 

@@ -17,7 +17,7 @@ _MIRROR = re.compile(r"(https?|file|copy)://?[A-Za-z0-9/._@+~,=:%\[\]-]+")
 _PATHS = ("HALAB_STATE", "HALAB_CACHE", "HALAB_PROJECT", "PULUMI_HOME", "PULUMI_CONFIG_PASSPHRASE_FILE")
 _FORMS = {
     "HALAB_MIRROR": (_MIRROR, "the address of a Debian mirror is needed: http://…, file:/…"),
-    "HALAB_SNAPSHOT_LIMIT": (re.compile(r"[0-9]{1,9}"), "a whole number of GiB is needed; 0 disables golden clouds"),
+    "HALAB_SNAPSHOT_LIMIT": (re.compile(r"[0-9]{1,9}"), "a whole number of GiB is needed; 0 disables golden snapshots"),
     "HALAB_DOMAIN_TYPE": (re.compile("|".join(DOMAIN_TYPES)), f"one of {', '.join(DOMAIN_TYPES)} is needed"),
 }
 

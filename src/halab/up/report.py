@@ -29,6 +29,9 @@ from halab.status import Report
 from halab.up.views.times import times
 from halab.verify import Finding
 
+#: The released key, in `parts`, of the time that a restore of the golden snapshot takes.
+GOLDEN_PART = "golden cloud"
+_TITLES = {GOLDEN_PART: "golden snapshot"}
 #: A failed `up` mentions the disk if fewer bytes than this are free.
 _SCARCE = 256 << 20
 
@@ -170,7 +173,8 @@ def tell(workspace: Workspace, built: Built, reporter: Reporter) -> None:
 def show_times(result: UpResult, console: Console, *, every_step: bool) -> None:
     """Print where the time went, if the program had anything to do. By default only the slowest steps are listed."""
     if result.built.times:
-        parts = ", ".join(f"{name} {text.duration(seconds)}" for name, seconds in result.parts.items())
+        titled = {_TITLES.get(name, name): seconds for name, seconds in result.parts.items()}
+        parts = ", ".join(f"{title} {text.duration(seconds)}" for title, seconds in titled.items())
         console.print(Group("", times(result.built.times, every_step=every_step), f"parts: {parts}"))
 
 

@@ -24,7 +24,7 @@ from halab.up.acceptance import Acceptance
 from halab.up.building import Build
 from halab.up.options import UpOptions
 from halab.up.preflight import Setting
-from halab.up.report import Accepted, Built, Parts, UpResult, note_times, tell
+from halab.up.report import GOLDEN_PART, Accepted, Built, Parts, UpResult, note_times, tell
 
 
 def run(
@@ -150,7 +150,7 @@ class _Deployment:
             with self._parts.timed("start"):
                 resume.run(self._before, backend.uri, self._reporter.say)
         if not (workspace.checkpoint.exists() or self._options.fresh or self._options.until):
-            with self._parts.timed("golden cloud"):
+            with self._parts.timed(GOLDEN_PART):
                 restored = golden.use(workspace, backend, self._reporter)
         return restored
 

@@ -56,7 +56,7 @@ class Laboratory:
     def restore(self) -> None:
         """Leave the user's cloud as its golden snapshot has it, and no control."""
         self.remove_control()
-        self._reporter.say("      restoring the golden cloud")
+        self._reporter.say("      restoring the golden snapshot")
         self._own.restore()
         self._cloud, self._only, self._is_unused, self._is_sound = self._own, None, True, True
 
