@@ -144,7 +144,9 @@ def test_with_too_few_threads_or_too_little_memory_a_preview_ends_and_says_so(ca
 
 
 def test_doctor_tells_of_a_full_state_folder_among_its_rows_and_leaves_nothing_there(caller: Caller) -> None:
-    fill = 'mount -t tmpfs -o size=4k tmpfs s && echo >s/full && { "$@"; [ $? = 2 ] && [ "$(ls -A s)" = full ]; }'
+    # A full folder cannot keep the result of the KVM probe, which takes up to ten seconds. So the device is hidden.
+    fill = "touch none; [ ! -e /dev/kvm ] || mount --bind -r none /dev/kvm; "
+    fill += 'mount -t tmpfs -o size=4k tmpfs s && echo >s/full && { "$@"; [ $? = 2 ] && [ "$(ls -A s)" = full ]; }'
     rows = json.loads(caller.run("doctor --json", 0, ("unshare", "--mount", "sh", "-c", fill, "sh")))["checks"]
     assert {("state", "fail"), ("privilege", "ok")} <= {(row["name"], row["verdict"]) for row in rows}
 

@@ -23,7 +23,7 @@ from tests.engine.private_libvirt import needs_libvirt
 from tests.engine.support.crash_engine import SEED
 from tests.engine.support.crash_snapshots import check, run, spread
 
-pytestmark = [pytest.mark.thorough, pytest.mark.timeout(600), needs_libvirt]
+pytestmark = [pytest.mark.early(2), pytest.mark.thorough, pytest.mark.timeout(600), needs_libvirt]
 #: Of each process in each command; more of them than a test run has time for find what a change broke.
 KILLS = int(os.environ.get("HALAB_TEST_SNAPSHOT_KILLS", "1"))
 #: Of halab in a fork: at least one for each way on.

@@ -24,6 +24,7 @@ from tests.engine.pulumi_cli import Cli, CliRun, plain_state
 Graph = list[dict[str, Any]]
 
 pytestmark = [
+    pytest.mark.early(3),
     *build.needed(),
     pytest.mark.timeout(600),
 ]

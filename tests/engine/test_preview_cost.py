@@ -20,7 +20,7 @@ import yaml
 from tests.engine.cli import build, home
 from tests.engine.notes import NOTES
 
-pytestmark = pytest.mark.thorough
+pytestmark = [pytest.mark.early(6), pytest.mark.thorough]
 ROOT = Path(__file__).parents[2]
 FOLDERS = ("components", "src", "cloud-init", "images", "plugins", "stacks")
 

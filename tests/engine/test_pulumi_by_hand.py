@@ -23,10 +23,15 @@ from tests.engine.cli import build, home
 from tests.engine.noted_stack import ROOT, Stack
 from tests.engine.notes import NOTES
 from tests.engine.private_libvirt import libvirtd, needs_libvirt
+from tests.learned import hand_on
 
-pytestmark = [*build.needed(), pytest.mark.timeout(1800)]
-#: The program of each release, of which users have copies.
-RELEASED = sorted(Path(__file__).with_name("programs").glob("released_main*.py"))
+pytestmark = [pytest.mark.early(4), *build.needed(), pytest.mark.timeout(1800)]
+#: The program of each release, of which users have copies. The other tests run today's.
+RELEASED = [
+    program
+    for program in sorted(Path(__file__).with_name("programs").glob("released_main*.py"))
+    if program.read_text() != (ROOT / "__main__.py").read_text()
+]
 #: One VM with the least that a cloud can have.
 _SERVICES = ["galera", "rabbitmq", "haproxy", "keystone"]
 SMALL = {
@@ -64,6 +69,7 @@ class Hand:
             self.stack.edit((key,), value)
         self.stack.file.write_text(self.stack.file.read_text() + "  halab:verify: false\n")  # No node exists.
         self.backend.mkdir(parents=True)
+        hand_on(self.stack.folder / "state")
         self.pulumi("stack", "init", self.stack.name)
 
     @property

@@ -6,7 +6,6 @@ import fcntl
 import hashlib
 import json
 import os
-import shutil
 import subprocess
 import sys
 from collections.abc import Callable
@@ -18,13 +17,14 @@ from halab.admission import admission
 from halab.components.model.topology import derive
 from halab.components.variant import Variant, load
 from halab.image.cache import cache_root
+from halab.selftest.checkout import copy_checkout
 from halab.stack.workspace import Workspace
 from tests import snippets
 from tests.engine.cli import build, home
 from tests.engine.noted_stack import ROOT
 from tests.engine.notes import NOTES
 
-pytestmark = [*build.needed(), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.early(5), *build.needed(), pytest.mark.timeout(900)]
 Run = Callable[..., str]
 
 
@@ -72,18 +72,22 @@ def run(installed: Path, state: Path, tmp_path: Path, monkeypatch: pytest.Monkey
     return call
 
 
-@pytest.fixture
-def checkout(tmp_path: Path) -> Path:
-    """A clone with everything that is tracked here, as it is now."""
-    folder = tmp_path / "checkout"
-    tracked = subprocess.run(["git", "ls-files", "-z"], cwd=ROOT, capture_output=True, text=True, check=True).stdout
-    for name in filter(None, tracked.split("\0")):
-        if os.path.lexists(ROOT / name):
-            (folder / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy2(ROOT / name, folder / name, follow_symlinks=False)
+@pytest.fixture(scope="module")
+def clone(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """With everything that is tracked here, as it is now."""
+    folder = tmp_path_factory.mktemp("clone")
+    copy_checkout(ROOT, folder)
     author = ["-c", "user.name=a", "-c", "user.email=a@example.org"]
     for command in (["init", "--quiet"], ["add", "--all"], [*author, "commit", "--quiet", "--message=all"]):
         subprocess.run(["git", *command], cwd=folder, check=True)
+    return folder
+
+
+@pytest.fixture
+def checkout(clone: Path, tmp_path: Path) -> Path:
+    """A copy of the clone in which the program can run."""
+    folder = tmp_path / "checkout"
+    subprocess.run(["cp", "-a", clone, folder], check=True)
     home.share_environment(folder)
     return folder
 
@@ -111,19 +115,21 @@ def test_the_manuals_commands_leave_the_checkout_as_it_was(run: Run, checkout: P
     assert run("git status --porcelain", checkout) == ""
 
 
-def test_pulumi_new_makes_a_project_whose_stacks_can_be_brought_up(run: Run, checkout: Path, tmp_path: Path) -> None:
+def test_pulumi_new_makes_a_project_whose_stacks_can_be_brought_up(run: Run, clone: Path, tmp_path: Path) -> None:
     for name in ("halab", "mine"):
         folder = tmp_path / name
         # without a stack, for which it would install a Python environment
-        said = run(f"pulumi new {checkout} --generate-only --yes --name {name} --dir {folder}", tmp_path)
+        said = run(f"pulumi new {clone} --generate-only --yes --name {name} --dir {folder}", tmp_path)
         assert "pulumi stack init NAME && pulumi up" in said
-        assert "to create" in run("./halab --version; pulumi stack init collapsed; pulumi preview", folder)
+        home.share_environment(folder)
+        assert "to create" in run("pulumi stack init collapsed; pulumi preview", folder)
     assert "collapsed" in run("./halab preview --model", tmp_path / "halab")
 
 
 def test_a_venv_that_an_early_pulumi_up_has_left_fails_the_cli_until_halab_has_run(run: Run, checkout: Path) -> None:
     (checkout / ".venv").unlink()
     subprocess.run([sys._base_executable, "-m", "venv", "--without-pip", checkout / ".venv"], check=True)
+    (checkout / "__main__.py").write_text("import pulumi_libvirt")
     with pytest.raises(AssertionError, match="No module named pip"):
         run("pulumi stack init collapsed; pulumi preview", checkout)
     assert "to create" in run("./halab --version; pulumi preview", checkout)

@@ -34,6 +34,7 @@ from tests.engine.counting_vms import NODES, ROOT, Counting
 from tests.engine.private_libvirt import needs_libvirt
 
 pytestmark = [
+    pytest.mark.early(1),
     pytest.mark.thorough,
     needs_libvirt,
     pytest.mark.timeout(600),

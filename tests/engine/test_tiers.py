@@ -157,7 +157,9 @@ def test_early_files_come_first_and_the_others_alternate_between_their_folders(p
     for name, rank in (("c/test_7", 2), ("c/test_8", 1)):
         files[name] = f"import pytest\npytestmark = pytest.mark.early({rank})\ndef test(): ..."
     pytester.makepyfile(**files)
-    items, _ = pytester.inline_genitems("-p", "halab.selftest.plugin")
+    pytester.makeini("[pytest]\nmarkers = early")
+    collected = pytester.inline_run("--collect-only", "-p", "halab.selftest.plugin")
+    items = collected.getcall("pytest_collection_finish").session.items
     assert "".join(item.path.stem[-1] for item in items) == "87152364"
 
 

@@ -42,7 +42,7 @@ __all__ = [
     "TestStock",
     "TestVerify",
 ]
-pytestmark = [pytest.mark.early(4), pytest.mark.timeout(LIMIT), own_cloud("collapsed")]
+pytestmark = [pytest.mark.early(3), pytest.mark.timeout(LIMIT), own_cloud("collapsed")]
 UP = ("up", "--overcommit")
 
 
@@ -85,8 +85,8 @@ def test_corosync_goes_before_all_other_services_of_its_node(cloud: Cloud) -> No
 
 
 @pytest.mark.thorough
-def test_systemd_goes_on_when_nobody_reads_the_console(cloud: Cloud) -> None:
-    assert sh(cloud, "gateway-1", "systemctl show --value -p ShowStatus") == "no"
+def test_systemd_goes_on_when_nobody_reads_the_console_also_after_a_reload(cloud: Cloud) -> None:
+    assert sh(cloud, "gateway-1", "systemctl daemon-reload; systemctl show --value -p ShowStatus") == "no"
 
 
 @pytest.mark.thorough

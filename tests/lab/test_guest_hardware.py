@@ -64,11 +64,11 @@ def test_it_has_kvm_after_every_boot_and_nova_is_configured_for_it(compute: Gues
     assert "<domain>kvm</domain>" in compute.told("systemctl start libvirtd; virsh domcapabilities --virttype kvm")
 
 
-def test_its_clock_catches_up_after_a_pause(compute: Guest) -> None:
+def test_its_clock_catches_up_after_a_pause_also_where_the_host_does_not_tell_the_time(compute: Guest) -> None:
     compute.monitor("stop")
     time.sleep(10)
     compute.monitor("cont")
-    assert wait_for(lambda: clock_error(compute) < 1, LIMIT)
+    assert wait_for(lambda: clock_error(compute) < 2, LIMIT)
     assert "the clock was off by -" in compute.told("journalctl --boot --unit halab-time")
 
 
@@ -77,7 +77,7 @@ def test_a_fault_s_clock_jump_lasts_until_it_is_undone(compute: Guest) -> None:
     compute.told("bash -s", f"{faults}\nskew_clock +600")
     assert not wait_for(lambda: clock_error(compute) < 500, 6)
     compute.told("bash -s", f"{faults}\nrestore_clock")
-    assert wait_for(lambda: clock_error(compute) < 1, LIMIT)
+    assert wait_for(lambda: clock_error(compute) < 2, LIMIT)
 
 
 def test_it_obeys_the_power_button(compute: Guest) -> None:

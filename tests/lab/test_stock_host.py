@@ -20,8 +20,8 @@ from tests.stock.user import User, pulumi_cli
 
 pytestmark = [
     pytest.mark.thorough,
-    pytest.mark.early(1),  # It takes only the processor time that the clouds leave, so it needs all of the lab's time.
-    pytest.mark.timeout(3600),
+    pytest.mark.early(1),  # It uses one core for ten minutes. At the end of the lab, it would leave the other idle.
+    pytest.mark.timeout(2400),
     pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
 ]
 ENFORCED = re.compile(r"libvirt-[0-9a-f-]{36} \(enforce\)")

@@ -23,6 +23,7 @@ from halab.components.variant import load
 from halab.host.probe import virt_type
 from halab.host.waiting import wait_for
 from tests.engine.cli import build, home
+from tests.lab.support.clocks import worst_errors
 from tests.lab.support.system_libvirtd import FILE, SystemTrial
 from tests.lab.system_libvirtd import system_libvirtd
 from tests.lab.trial import ALL, LIMIT, ROOT, UP
@@ -31,7 +32,7 @@ from tests.learned import LACKING, hand_on
 pytestmark = [
     pytest.mark.thorough,
     # Restoring VMs can halt a virtual host for seconds, which would cost a cloud of containers its database. So this
-    # runs first, beside test_stock_host.py and test_hosts.py, which have no such cloud.
+    # runs first, beside the stock host, whose clock counts instructions and does not notice.
     pytest.mark.early(2),
     pytest.mark.timeout(900),
     pytest.mark.skipif(
@@ -149,6 +150,8 @@ def test_it_is_saved_and_brought_back_with_its_vms_where_they_were(stack: System
     stack.run("snapshot", "save", "there", "--as-it-is")
     assert stack.ssh(ALL[0], "touch /run/after").returncode == 0
     stack.run("snapshot", "restore", "there")
+    addresses = [node.ip for node in derive(load(stack.project, "bare")).nodes]
+    assert max(worst_errors(stack.inside, addresses, seconds=0)) < 0.25
     for node in ALL:
         assert stack.ssh(node, "test -e /run/before -a ! -e /run/after").returncode == 0, node
     assert stack.hypervisor.fence.listening()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import json
 import runpy
 from collections.abc import Mapping
@@ -114,6 +115,11 @@ def stack_config(stack: str) -> dict[str, Any]:
 
 def record(stack: str, described: Mapping[str, Any] | None = None, preview: bool = True) -> Recorded:
     """Run `__main__.py` for the stack; `described` replaces what its file says under `halab:stack`."""
+    # The SDK keeps its settings in context variables, where the next test would find them.
+    return contextvars.copy_context().run(_record, stack, described, preview)
+
+
+def _record(stack: str, described: Mapping[str, Any] | None, preview: bool) -> Recorded:
     asyncio.set_event_loop(_LOOP)  # a test's asyncio.run() leaves none
     monitor = _Recorder()
     settings.set_root_resource(None)  # type: ignore[arg-type]

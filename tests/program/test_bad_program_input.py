@@ -9,9 +9,6 @@ import pytest
 from halab.program import REPORTED
 from tests.program.recorder import record, stack_config
 
-#: pulumi_command warns of a resource of its own, which nobody here uses, whenever it is imported.
-pytestmark = pytest.mark.filterwarnings("ignore:This resource is deprecated:DeprecationWarning:pulumi_command")
-
 
 def test_a_bad_stack_file_ends_the_program_with_its_lines_and_no_traceback(caplog: pytest.LogCaptureFixture) -> None:
     described = stack_config("collapsed")

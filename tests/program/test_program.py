@@ -22,8 +22,6 @@ from halab.components.variant.timers import Profile
 from halab.stack.keys import Keys
 from tests.program.recorder import PROJECT, Recorded, Registration, is_secret, record, stack_config
 
-#: pulumi_command warns of a resource of its own, which nobody here uses, whenever it is imported.
-pytestmark = pytest.mark.filterwarnings("ignore:This resource is deprecated:DeprecationWarning:pulumi_command")
 STACKS = sorted(Variant)
 LIBVIRT = "libvirt:index/"
 

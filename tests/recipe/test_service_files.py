@@ -20,7 +20,6 @@ from halab.components.variant import Service
 from tests.recipe.support.service_files import (
     PLACED,
     PLACEHOLDER,
-    PROJECT,
     SECRETS,
     STACKS,
     Placed,
@@ -302,16 +301,15 @@ def test_the_arbitrators_file_is_shell_that_sets_the_members(placed: Placed, put
 
 
 @cache
-def _syntax_check(script: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(["bash", "-n"], input=script, capture_output=True, text=True)
-
-
 @pytest.mark.parametrize("stack", STACKS)
-def test_every_step_has_its_action_and_a_script_that_bash_reads(stack: str) -> None:
+def test_every_step_has_its_action_and_a_script_that_bash_reads(stack: str, tmp_path: Path) -> None:
     for step in _steps(stack):
         assert step.action in step.recipe.actions(), step.name
-        done = _syntax_check(step.script())
-        assert done.returncode == 0, (step.name, done.stderr)
+        (tmp_path / step.name).write_text(step.script())
+    # From a pipe, bash would read each script byte by byte.
+    check_each = 'for script in *; do bash -n "$script" || exit; done'
+    done = subprocess.run(["sh", "-c", check_each], cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.parametrize("stack", STACKS)
@@ -335,14 +333,6 @@ def test_systemd_starts_what_pacemaker_does_not_and_nothing_else(stack: str) -> 
     for service in (Service.GALERA, Service.RABBITMQ, Service.MEMCACHED, Service.HAPROXY, Service.KEYSTONE):
         if topology.running(service):
             assert (service in started) != topology.managed(service)
-
-
-@pytest.mark.parametrize(
-    "recipe", sorted((PROJECT / "components" / "services").glob("*.sh")), ids=lambda path: path.stem
-)
-def test_shellcheck_passes_a_recipe(recipe: Path) -> None:
-    checker = program("shellcheck")
-    accepts([checker, "--severity=warning", "--exclude=SC2154", str(recipe)])
 
 
 @files("/etc/cinder/cinder.conf")

@@ -33,7 +33,7 @@ _SOURCES = (
 _CPU = "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,+sha-ni"
 _KERNEL = "root=/dev/vda rw console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0 tsc=reliable"
 #: Seconds of this machine's clock.
-_BOOT_TIMEOUT = 1800
+_BOOT_TIMEOUT = 900
 TAP = "tap"
 
 
@@ -62,10 +62,9 @@ class StockHost:
 
     With `mac` it has a second NIC, whose other end is the device TAP in that namespace.
 
-    Its clock counts instructions, so a busy machine trips no timeout in it, and it yields to other tests. With
-    `real_time` it has this machine's clock and two processors instead. VMs that run for long need that: while QEMU
-    counts instructions, it now and then interrupts a nested guest that has disabled interrupts, and the guest's kernel
-    deadlocks.
+    Its clock counts instructions, so a busy machine trips no timeout in it. With `real_time` it has this machine's
+    clock and two processors instead. VMs that run for long need that: while QEMU counts instructions, it now and then
+    interrupts a nested guest that has disabled interrupts, and the guest's kernel deadlocks.
 
     A third processor, number 0, stays idle. Whenever a processor restores its FPU, QEMU rewrites the flags of processor
     0 without a lock (cpu_clear_ignne). If processor 0 enters or leaves a VM at that moment, the host resets.
@@ -75,7 +74,6 @@ class StockHost:
         self.folder, self._tree, self._memory, self._mac = folder, root, memory, mac
         self._clock = ["-smp", "3"] if real_time else ["-icount", "shift=0"]
         self._kernel = f"{_KERNEL} isolcpus=0" if real_time else _KERNEL
-        self._niceness = 0 if real_time else 5
         self._qemu: subprocess.Popen[bytes] | None = None
 
     @property
@@ -98,8 +96,7 @@ class StockHost:
             qemu += ["-netdev", f"tap,id=lab,ifname={TAP},script=no,downscript=no"]
             qemu += ["-device", f"virtio-net,netdev=lab,mac={self._mac},romfile="]
         apart = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"']
-        started = self._qemu = subprocess.Popen([*apart, "sh", *qemu], stdin=subprocess.DEVNULL, start_new_session=True)
-        children.lower_priority(started, self._niceness)
+        started = self._qemu = subprocess.Popen([*apart, "sh", *qemu], stdin=subprocess.DEVNULL)
         wait_for(lambda: started.poll() is not None or b"login:" in _read(console), _BOOT_TIMEOUT, interval=1)
         assert b"login:" in _read(console), _read(console)[-4000:].decode(errors="replace")
         self.run("systemctl is-system-running --wait")

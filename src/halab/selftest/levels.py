@@ -26,8 +26,6 @@ class Level:
     compiles: str = ""
     complete: bool = False
     parts: tuple[Part, ...] = ()
-    #: How many files of the lab run side by side. One cloud computes while the other waits for a timer.
-    lab_workers: int = 2
 
     def announcement(self, packages: list[str]) -> list[str]:
         """What a run says before it begins. `packages`: those that it is about to install."""
@@ -63,7 +61,6 @@ ALL = Level(
     builds=_BUILDS,
     compiles=_EVERYTHING,
     complete=True,
-    lab_workers=3,  # The third has the stock host, which yields to the clouds.
 )
 _PART_MINUTES = sum(part.minutes for part in PARTS)
 LONG = Level(

@@ -35,6 +35,8 @@ PidFile none
 """
 #: halab has to verify host keys although its user does not.
 _SSH = "IdentityFile /etc/ssh/login\nUserKnownHostsFile /etc/ssh/known\nStrictHostKeyChecking no\n"
+#: Debian 12's default costs a tenth of a second for each of some hundred connections.
+_SSH += "KexAlgorithms curve25519-sha256\n"
 #: Everything that a cloud could leave on a host.
 _REMNANTS = """for kind in list net-list pool-list; do virsh -q -c qemu:///system $kind --all --name; done
 ip -o link | cut -d' ' -f2; nft list tables; pgrep -a 'fence_virtd|socat|qemu-system'

@@ -47,6 +47,8 @@ END
 # libvirt switches a container off with a TERM for each of its processes, the oldest first. Pacemaker must get no time
 # to announce a shutdown: its peers would hold it to that after the next boot. On cgroup2 hosts cgroup2.py does this.
 sh -c 'trap "kill -KILL -1" TERM; sleep infinity & wait' power-switch </dev/null >/dev/null 2>&1 &
-# Nobody reads the console: once that is full, systemd would wait there for good.
+# Nobody reads the console: once that is full, systemd would wait there for good. A reload forgets its options.
+mkdir -p /run/systemd/system.conf.d
+printf '[Manager]\nShowStatus=no\nLogTarget=journal\n' >/run/systemd/system.conf.d/container.conf
 # systemd survives both signals, and libvirt would wait 1.6 s before its own KILL. So it dies with its parent, libvirt_lxc.
 exec setpriv --pdeathsig KILL /sbin/init --show-status=no --log-target=journal
