@@ -103,7 +103,8 @@ class FirstUpdates:
 
 class TestKeepalived(FirstUpdates):
     @pytest.fixture(scope="class")
-    def cloud(self) -> Iterator[Cli]:
+    @staticmethod
+    def cloud() -> Iterator[Cli]:
         with initialized("keepalived") as made:
             yield made
 
@@ -121,7 +122,8 @@ class TestKeepalived(FirstUpdates):
 @pytest.mark.long("pulumi", alone=True)
 class TestCollapsed(FirstUpdates):
     @pytest.fixture(scope="class")
-    def cloud(self) -> Iterator[Cli]:
+    @staticmethod
+    def cloud() -> Iterator[Cli]:
         with tempfile.TemporaryDirectory(prefix="hl", dir=cache_root()) as cache:
             own_cache(Path(cache))
             with initialized("collapsed", HALAB_CACHE=cache) as made:
