@@ -1,19 +1,37 @@
 from __future__ import annotations
 
+import sys
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from halab.embedded.engine import program
 from halab.embedded.engine.storage import cipher
 from tests.engine.harness import Lab
 from tests.engine.support.crash_engine import world, worlds
 from tests.engine.support.libvirt_provider import fake, host, pool, qemu
+from tests.engine.warm_python import Fork
 
 #: Fixtures that are defined beside their helpers.
 __all__ = ["fake", "host", "pool", "qemu", "world", "worlds"]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def warm_programs() -> Iterator[None]:
+    """An engine in the test's own process forks its programs. One in ./halab starts a new interpreter."""
+    launch_anew = program.launch
+
+    def launch(python: str, folder: Path, environment: Mapping[str, str]) -> object:
+        if python == sys.executable:
+            return Fork(program.LAUNCHER, folder, environment)
+        return launch_anew(python, folder, environment)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(program, "launch", launch)
+        yield
 
 
 @pytest.fixture

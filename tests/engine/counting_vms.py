@@ -8,6 +8,7 @@ import os
 import re
 import shutil
 import subprocess
+import tempfile
 from pathlib import Path
 
 import libvirt  # type: ignore[import-untyped]
@@ -43,24 +44,16 @@ config:
       manages: [galera, rabbitmq, haproxy]
 """
 NODES = ("controller-1", "controller-2", "controller-3")
-_COUNTER, _READ = 0x7E00, 0x8000
+#: The guest's counter, which its flag follows (counting_guest.s).
+_COUNTER = 0x7E00
 
 
-def boot_sector() -> bytes:
-    """A PC boot sector (16 bit): at every timer tick it reads the disk's second sector, compares it with the counter in
-    RAM (0x7e00), sets a flag (0x7e04) when they differ, counts on, and writes the sector.
-    """
-
-    def disk(operation: int, address: int) -> bytes:
-        return bytes([0xB8, 1, operation, 0xBB]) + address.to_bytes(2, "little") + bytes.fromhex("b90200ba8000cd13")
-
-    load_disk, load_counter = bytes.fromhex("66a10080"), bytes.fromhex("66a3007e")
-    start = bytes.fromhex("31c08ed88ec08ed0bc007c") + bytes.fromhex("66c706047e00000000")
-    start += disk(2, _READ) + load_disk + load_counter
-    loop = bytes.fromhex("fbf4") + disk(2, _READ) + load_disk + bytes.fromhex("663b06007e7409")
-    loop += bytes.fromhex("66c706047e01000000") + bytes.fromhex("66ff06007e") + disk(3, _COUNTER)
-    code = start + loop + bytes([0xEB, 256 - len(loop) - 2])
-    return code.ljust(510, b"\0") + b"\x55\xaa"
+def _write_disk(disk: Path) -> None:
+    """A disk of one MiB with the guest. The assembler comes with the compiler that ./halab installs."""
+    with tempfile.NamedTemporaryFile(suffix=".o") as assembled:
+        subprocess.run(["as", "--32", "-o", assembled.name, Path(__file__).with_name("counting_guest.s")], check=True)
+        subprocess.run(["objcopy", "--output-target=binary", "--only-section=.text", assembled.name, disk], check=True)
+    os.truncate(disk, 1 << 20)
 
 
 class Counting:
@@ -129,7 +122,7 @@ class Counting:
         connection.storagePoolDefineXML(
             f"<pool type='dir'><name>{topology.prefix}</name><target><path>{folder}</path></target></pool>"
         ).create()
-        (pool / "base.raw").write_bytes(boot_sector().ljust(1 << 20, b"\0"))
+        _write_disk(pool / "base.raw")
         for node in topology.nodes:
             disk = f"{node.domain}.qcow2"
             create = ["qemu-img", "create", "-q", "-f", "qcow2", "-u", "-F", "raw", "-b", f"{folder}/base.raw"]
@@ -139,8 +132,9 @@ class Counting:
                 f"<domain type='qemu'><name>{node.domain}</name><uuid>{node.uuid}</uuid><memory unit='MiB'>32</memory>"
                 "<vcpu>1</vcpu><os><type arch='x86_64' machine='pc'>hvm</type></os><devices>"
                 f"<disk type='file' device='disk'><driver name='qemu' type='qcow2' cache='unsafe'/>"
-                f"<source file='{folder}/{disk}'/><target dev='vda' bus='virtio'/></disk>"
-                f"<interface type='network'><source network='{network.name}'/><model type='virtio'/></interface>"
+                f"<source file='{folder}/{disk}'/><target dev='hda' bus='ide'/></disk>"
+                f"<interface type='network'><source network='{network.name}'/><model type='virtio'/>"
+                "<rom enabled='no'/></interface>"
                 "<controller type='usb' model='none'/><memballoon model='none'/></devices></domain>",
             ).create()
         config = FenceConfig(

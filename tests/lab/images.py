@@ -4,7 +4,7 @@ import sys
 
 from halab import children
 from halab.image import build, spec
-from tests.stock import host
+from tests.stock.suspended import suspended
 
 if __name__ == "__main__":
     children.terminable()
@@ -14,4 +14,4 @@ if __name__ == "__main__":
         layers += [*map(spec.disk, ("controller", "storage", "gateway"))]
     build(layers)
     if sys.argv[1:] == ["all"]:
-        host.tree()
+        suspended()

@@ -12,11 +12,11 @@ from typing import Any
 import pytest
 
 from halab.backend.hypervisor.paths import Paths
-from halab.image import build, spec
 from tests import snippets
 from tests.engine import egress_router
-from tests.stock.host import StockHost, booted, cached
-from tests.stock.user import User, pulumi_cli
+from tests.stock.host import StockHost
+from tests.stock.suspended import resumed
+from tests.stock.user import User
 
 pytestmark = [
     pytest.mark.thorough,
@@ -30,8 +30,7 @@ Seen = dict[str, Any]
 
 @pytest.fixture(scope="module")
 def host() -> Iterator[StockHost]:
-    tree = {build([spec.installed("base")])[0] / "root": Path("/srv/tree")}
-    with pulumi_cli() as cli, booted(tree | cli | cached([spec.disk("controller")]), memory=4096) as made:
+    with resumed() as made:
         yield made
 
 

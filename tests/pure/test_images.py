@@ -112,8 +112,9 @@ def test_every_file_under_images_is_in_some_key(sources: Path) -> None:
         return keys(sources) | {layer.name: layer.key(sources) for layer in others}
 
     files = [path for path in sources.rglob("*") if path.is_file() and path.name != "apt.sh"]  # only the way there
+    before = every()
     for path in files:
-        before, original = every(), path.read_bytes()
+        original = path.read_bytes()
         path.write_bytes(original + b"\nxz-utils\n")
         assert changed(before, every()), f"{path.relative_to(sources)} is in no key"
         path.write_bytes(original)

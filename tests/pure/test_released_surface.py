@@ -13,6 +13,7 @@ import pytest
 from halab.components.model.topology import derive
 from halab.components.variant import Role, load
 from halab.components.variant.timers import PROFILES, Profile
+from tests.learned import hand_on
 from tests.released import (
     FIRST_RELEASES,
     FIXED_VCPUS,
@@ -86,6 +87,7 @@ def test_a_variable_that_only_the_manual_and_a_comment_name_counts_as_gone(tmp_p
 def documents() -> dict[str, Any]:
     with tempfile.TemporaryDirectory(prefix="hl-") as folder:
         unpack("0709f2e", "qemu", Path(folder))
+        hand_on(Path(folder, "state"))
         return printed(PROJECT, Path(folder))
 
 

@@ -8,7 +8,6 @@ shift 4
 root=$own.root
 mkdir "$root" "$own.work"
 mount -t overlay overlay -o "lowerdir=$tree,upperdir=$own,workdir=$own.work" "$root"
-chroot "$root" python3 -m compileall -q --invalidation-mode unchecked-hash /srv/halab/{src,components,tests/stock,tests/engine}
 rm -f "$root"/etc/{pip,resolv}.conf
 echo '127.0.0.1 localhost stock' >"$root/etc/hosts"
 for folder; do mount --mkdir --bind -r "${folder%%=*}" "$root${folder#*=}"; done

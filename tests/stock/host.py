@@ -6,12 +6,14 @@ import fcntl
 import hashlib
 import os
 import shutil
+import socket
 import subprocess
 import tempfile
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
+from typing import IO, Self
 
 from halab import children
 from halab.host.waiting import wait_for
@@ -76,6 +78,12 @@ class StockHost:
         self._kernel = f"{_KERNEL} isolcpus=0" if real_time else _KERNEL
         self._qemu: subprocess.Popen[bytes] | None = None
 
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.power_off()
+
     @property
     def pid(self) -> int:
         assert self._qemu is not None
@@ -83,9 +91,42 @@ class StockHost:
 
     def power_on(self) -> None:
         """Returns when the host has booted."""
+        started, console = self._start(), self.folder / "console.log"
+        wait_for(lambda: started.poll() is not None or b"login:" in _read(console), _BOOT_TIMEOUT, interval=1)
+        assert b"login:" in _read(console), _read(console)[-4000:].decode(errors="replace")
+        self.run("systemctl is-system-running --wait")
+
+    def suspend(self) -> None:
+        """Write the RAM to the folder, and end."""
+        self._tell(f"migrate file:{self.folder}/ram")
+        assert "completed" in self._tell("info migrate")
+        self.power_off()
+
+    def resume(self) -> None:
+        """Go on from a `suspend`. The files stay as they are: QEMU keeps what the host writes in a temporary one."""
+        started = self._start("-snapshot", "-incoming", f"file:{self.folder}/ram")
+
+        def runs() -> bool:
+            assert started.poll() is None, self._condition()
+            return (self.folder / "monitor").exists() and "running" in self._tell("info status")
+
+        assert wait_for(runs, _BOOT_TIMEOUT, interval=0.2)
+
+    def _tell(self, command: str) -> str:
+        """The answer of QEMU's monitor, once the command has ended."""
+        with socket.socket(socket.AF_UNIX) as monitor:
+            monitor.connect(f"{self.folder}/monitor")
+            monitor.sendall(f"{command}\n".encode())
+            answer = b""
+            while answer.count(b"(qemu) ") < 2 and (part := monitor.recv(4096)):
+                answer += part
+        return answer.decode()
+
+    def _start(self, *options: str) -> subprocess.Popen[bytes]:
         boot, console = self._tree, self.folder / "console.log"
         console.unlink(missing_ok=True)
         qemu = ["qemu-system-x86_64", "-nodefaults", "-display", "none", "-serial", f"file:{console}", "-no-reboot"]
+        qemu += ["-monitor", f"unix:{self.folder}/monitor,server=on,wait=off", *options]
         qemu += ["-accel", "tcg,tb-size=768", *self._clock, "-cpu", _CPU, "-m", str(self._memory)]
         qemu += ["-kernel", str(boot / "vmlinuz"), "-initrd", str(boot / "initrd.img"), "-append", self._kernel]
         qemu += ["-drive", f"file={self.folder}/disk,format=raw,if=none,id=disk,cache=unsafe"]
@@ -96,10 +137,8 @@ class StockHost:
             qemu += ["-netdev", f"tap,id=lab,ifname={TAP},script=no,downscript=no"]
             qemu += ["-device", f"virtio-net,netdev=lab,mac={self._mac},romfile="]
         apart = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"']
-        started = self._qemu = subprocess.Popen([*apart, "sh", *qemu], stdin=subprocess.DEVNULL)
-        wait_for(lambda: started.poll() is not None or b"login:" in _read(console), _BOOT_TIMEOUT, interval=1)
-        assert b"login:" in _read(console), _read(console)[-4000:].decode(errors="replace")
-        self.run("systemctl is-system-running --wait")
+        self._qemu = subprocess.Popen([*apart, "sh", *qemu], stdin=subprocess.DEVNULL)
+        return self._qemu
 
     def shut_down(self) -> str:
         """An orderly shutdown; returns what the console has said since the boot."""
@@ -113,12 +152,12 @@ class StockHost:
             self._qemu.kill()
             self._qemu.wait()
 
-    def run(self, script: str, *codes: int) -> str:
+    def run(self, script: str, *codes: int, stdin: IO[bytes] | int | None = subprocess.DEVNULL) -> str:
         """What a shell script prints, run in the host's checkout in a login session of its own."""
         ssh = ["ssh", "-F", "none", "-i", str(self.folder / "key"), "-o", "BatchMode=yes", "-o", "LogLevel=error"]
         ssh += ["-o", "StrictHostKeyChecking=accept-new", "-o", f"UserKnownHostsFile={self.folder}/known_hosts"]
         began, enter = time.monotonic(), ["nsenter", "--net", "--target", str(self.pid)]
-        done = children.ask([*enter, *ssh, "root@127.0.0.1", f"set -e; cd /srv/halab; {script}"])
+        done = children.ask([*enter, *ssh, "root@127.0.0.1", f"set -e; cd /srv/halab; {script}"], stdin=stdin)
         print(f"[stock] {script[:100]}: {time.monotonic() - began:.0f} s", flush=True)
         assert done.returncode in (codes or (0,)), f"{done.stdout[-6000:]}\n{done.stderr[-6000:]}\n{self._condition()}"
         return done.stdout
@@ -157,22 +196,35 @@ def _read(file: Path) -> bytes:
 
 
 @contextmanager
+def own_folder() -> Iterator[Path]:
+    with tempfile.TemporaryDirectory(prefix="hl", dir=os.environ.get("TMPDIR", "/var/tmp")) as name:
+        yield Path(name)
+
+
+def write_checkout(srv: Path) -> None:
+    """Make it the host's /srv, with this checkout as `halab`."""
+    copy_checkout(ROOT, srv / "halab")
+    subprocess.run([HERE / "bytecode.sh", tree(), srv], check=True)
+
+
+def write_disk(folder: Path, folders: Mapping[Path, Path]) -> None:
+    """Give a host's folder its SSH key and its disk: the tree, the files in `own` there, and `folders` at their places."""
+    own = folder / "own"
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "key"], check=True)
+    (own / "root").mkdir(mode=0o700)
+    (own / "root/.ssh").mkdir()
+    shutil.copy(folder / "key.pub", own / "root/.ssh/authorized_keys")
+    places = [f"{source}={place}" for source, place in folders.items()]
+    subprocess.run([HERE / "disk.sh", tree(), own, folder / "disk", *places], check=True)
+
+
+@contextmanager
 def installed(folders: Mapping[Path, Path], memory: int, *, real_time: bool, mac: str = "") -> Iterator[StockHost]:
     """A new host with this checkout in /srv/halab, and `folders` of this machine at their places. `memory` in MiB."""
-    with tempfile.TemporaryDirectory(prefix="hl", dir=os.environ.get("TMPDIR", "/var/tmp")) as name:
-        root, own = tree(), Path(name, "own")
-        host = StockHost(Path(name), root, memory, real_time=real_time, mac=mac)
-        copy_checkout(ROOT, own / "srv/halab")
-        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", host.folder / "key"], check=True)
-        (own / "root").mkdir(mode=0o700)
-        (own / "root/.ssh").mkdir()
-        shutil.copy(host.folder / "key.pub", own / "root/.ssh/authorized_keys")
-        places = [f"{folder}={place}" for folder, place in folders.items()]
-        subprocess.run([HERE / "disk.sh", root, own, host.folder / "disk", *places], check=True)
-        try:
-            yield host
-        finally:
-            host.power_off()
+    with own_folder() as folder, StockHost(folder, tree(), memory, real_time=real_time, mac=mac) as host:
+        write_checkout(folder / "own/srv")
+        write_disk(folder, folders)
+        yield host
 
 
 @contextmanager

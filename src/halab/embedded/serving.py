@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 from concurrent.futures import ThreadPoolExecutor
@@ -24,6 +25,8 @@ def serve(made: Any) -> None:
     port, parent = made.add_insecure_port("127.0.0.1:0"), os.getppid()
     # A shell's background job inherits an ignored SIGINT, and the CLI would wait five seconds for each plugin.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    # What the imports have made stays, so Python need not search it for garbage, now or as it exits.
+    gc.freeze()
     made.start()
     with ignoring(KeyboardInterrupt):
         print(port, flush=True)

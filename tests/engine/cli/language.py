@@ -7,6 +7,8 @@ environment of this process, the program runs here, by the SDK's own server. Oth
 
 from __future__ import annotations
 
+import atexit
+import gc
 import json
 import os
 import runpy
@@ -126,6 +128,9 @@ class Host(LanguageServer):
 
 
 if __name__ == "__main__":
+    # As in the embedded engine's launcher: a program's resources all live to its end.
+    gc.set_threshold(100_000, 20, 20)
+    atexit.register(gc.freeze)
     host = server(calls=4)
     language_pb2_grpc.add_LanguageRuntimeServicer_to_server(Host(sys.argv[-1]), host)
     serve(host)

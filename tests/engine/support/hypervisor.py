@@ -25,7 +25,7 @@ DOMAIN = """
   <name>tiny</name><memory unit='MiB'>32</memory><vcpu>1</vcpu>
   <os><type arch='x86_64' machine='pc'>hvm</type></os>
   <devices>
-    <interface type='network'><source network='lab'/><model type='virtio'/></interface>
+    <interface type='network'><source network='lab'/><model type='virtio'/><rom enabled='no'/></interface>
     <serial type='pty'><log file='/var/log/libvirt/qemu/tiny-console.log'/></serial>
   </devices>
 </domain>"""

@@ -22,25 +22,30 @@ _ENGINE_ENV = (
 )
 
 
+def launch(python: str, folder: Path, environment: Mapping[str, str]) -> subprocess.Popen[str]:
+    """The launcher gets a session of its own, so that a Ctrl-C on the terminal reaches only the engine."""
+    return children.start(
+        [python, "-P", str(LAUNCHER)],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        env=environment,
+        cwd=folder,
+        text=True,
+        errors="replace",
+        start_new_session=True,
+    )
+
+
 class Program:
-    """A running program. It has a session of its own, so that a Ctrl-C on the terminal reaches only the engine."""
+    """A running program."""
 
     def __init__(self, project: Project, python: str, env: Mapping[str, str], say: Callable[[str], None]) -> None:
         self._project = project
         inherited = {key: value for key, value in children.environment().items() if key not in _ENGINE_ENV}
         # gRPC would send even loopback traffic through a proxy of the environment.
         inherited |= {"no_grpc_proxy": "127.0.0.1", "PULUMI_ERROR_OUTPUT_STRING": "true", "PYTHONUNBUFFERED": "1"}
-        self._process = children.start(
-            [python, "-P", str(LAUNCHER)],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            env={**inherited, **children.modules(), **env},
-            cwd=project.root,
-            text=True,
-            errors="replace",
-            start_new_session=True,
-        )
+        self._process = launch(python, project.root, {**inherited, **children.modules(), **env})
         assert self._process.stdout is not None
         assert self._process.stderr is not None
         self.stderr_tail: list[str] = []

@@ -17,9 +17,10 @@ def providers(
     `folder`: where local commands run, the project's as under Pulumi; None: this process's.
     `environment` is added to theirs.
     """
-    from halab.embedded.providers.command import CommandProvider  # asyncssh is slow to import
 
-    return {
-        "libvirt": lambda: LibvirtProvider(libvirt_uri_default),
-        "command": lambda: CommandProvider(folder, environment),
-    }
+    def command_provider() -> Provider:
+        from halab.embedded.providers.command import CommandProvider  # asyncssh is slow to import
+
+        return CommandProvider(folder, environment)
+
+    return {"libvirt": lambda: LibvirtProvider(libvirt_uri_default), "command": command_provider}

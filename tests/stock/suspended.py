@@ -1,0 +1,73 @@
+"""The stock host of test_stock_host.py, kept in the cache as it is after its first boot. It has no checkout then.
+
+Writing its disk and booting it take minutes, and neither runs any of halab's code.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+import shutil
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from halab.host import pins
+from halab.image import build, cache_root, spec
+from halab.project import ROOT
+from tests.engine.cli.build import cli
+from tests.stock import host
+from tests.stock.host import StockHost
+from tests.stock.user import pulumi_cli
+
+#: MiB
+_MEMORY = 4096
+#: What decides the disk and the machine, beside the folders on it.
+_SOURCES = ("tests/stock/disk.sh", "tests/stock/host.py", "tests/stock/suspended.py", "tests/engine/cli/home.py")
+
+
+def _images() -> dict[Path, Path]:
+    """The packages for a container, and a VM's image."""
+    return {build([spec.installed("base")])[0] / "root": Path("/srv/tree")} | host.cached([spec.disk("controller")])
+
+
+def _key() -> str:
+    qemu = subprocess.check_output(["qemu-system-x86_64", "--version"], text=True)
+    contents = [host.tree(), cli(), pins.PLUGINS, *_images()]
+    sources = [(ROOT / name).read_text() for name in _SOURCES]
+    return hashlib.sha256(repr([qemu, contents, sources]).encode()).hexdigest()[:16]
+
+
+def suspended() -> Path:
+    """The folder with its disk, its RAM and its SSH key. It is made once for its sources, and earlier ones are deleted."""
+    top = cache_root() / "stock-host-suspended"
+    folder, new = top / _key(), top / "new"
+    top.mkdir(parents=True, exist_ok=True, mode=0o700)
+    with (top / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not folder.exists():
+            for old in top.glob("*/"):
+                shutil.rmtree(old)
+            (new / "own/srv/halab").mkdir(parents=True)
+            with pulumi_cli() as programs:
+                host.write_disk(new, _images() | programs)
+            with StockHost(new, host.tree(), _MEMORY, real_time=False) as machine:
+                machine.power_on()
+                machine.suspend()
+            new.rename(folder)
+    return folder
+
+
+@contextmanager
+def resumed() -> Iterator[StockHost]:
+    """The host, running, with this checkout in /srv/halab. What it writes is gone afterwards."""
+    kept = suspended()
+    with host.own_folder() as folder, StockHost(folder, host.tree(), _MEMORY, real_time=False) as machine:
+        for name in ("disk", "ram", "key"):
+            (folder / name).symlink_to(kept / name)
+        machine.resume()
+        host.write_checkout(folder / "srv")
+        with subprocess.Popen(["tar", "-C", folder / "srv/halab", "-c", "."], stdout=subprocess.PIPE) as packing:
+            machine.run("tar --extract --touch", stdin=packing.stdout)
+        yield machine
