@@ -12,6 +12,7 @@ import tempfile
 from pathlib import Path
 
 import libvirt  # type: ignore[import-untyped]
+import libvirt_qemu  # type: ignore[import-untyped]
 
 from halab.backend.hypervisor import FenceConfig, FenceGroup, Hypervisor
 from halab.components.model.topology import derive
@@ -157,15 +158,25 @@ class Counting:
         command = ["virsh", "--quiet", "-c", self.hypervisor.uri, *arguments]
         return subprocess.run(command, check=True, capture_output=True, text=True).stdout
 
+    def _domains(self, connection: libvirt.virConnect) -> dict[str, libvirt.virDomain]:
+        """The active ones, by their nodes."""
+        active = connection.listAllDomains(libvirt.VIR_CONNECT_LIST_DOMAINS_ACTIVE)
+        return {domain.name().removeprefix("halab-tiny-"): domain for domain in active}
+
     def running(self) -> tuple[str, ...]:
-        return tuple(sorted(name.removeprefix("halab-tiny-") for name in self.virsh("list", "--name").split()))
+        with libvirt.open(self.hypervisor.uri) as connection:
+            return tuple(sorted(self._domains(connection)))
 
     def counts(self) -> dict[str, int]:
         """What each VM has counted to. Fails when one has seen its disk and its RAM disagree."""
         found = {}
-        for node in self.running():
-            said = self.virsh("qemu-monitor-command", f"halab-tiny-{node}", "--hmp", f"xp /2wx {_COUNTER:#x}")
-            count, flag = (int(word, 16) for word in re.findall(r"0x([0-9a-f]{8})\b", said))
-            assert flag == 0, f"{node}: disk and RAM disagree after {count}"
-            found[node] = count
+        with libvirt.open(self.hypervisor.uri) as connection:
+            for node, domain in self._domains(connection).items():
+                command = f"xp /2wx {_COUNTER:#x}"
+                said = libvirt_qemu.qemuMonitorCommand(
+                    domain, command, libvirt_qemu.VIR_DOMAIN_QEMU_MONITOR_COMMAND_HMP
+                )
+                count, flag = (int(word, 16) for word in re.findall(r"0x([0-9a-f]{8})\b", said))
+                assert flag == 0, f"{node}: disk and RAM disagree after {count}"
+                found[node] = count
         return found

@@ -55,7 +55,7 @@ def tiny() -> Iterator[Counting]:
 
 
 def counting_on(stack: Counting, than: dict[str, int], limit: float = 120) -> bool:
-    return wait_for(lambda: all(count > than[node] for node, count in stack.counts().items()), limit)
+    return wait_for(lambda: all(count > than[node] for node, count in stack.counts().items()), limit, interval=0.1)
 
 
 def save(stack: Counting, name: str) -> None:

@@ -42,7 +42,7 @@ __all__ = [
     "TestStock",
     "TestVerify",
 ]
-pytestmark = [pytest.mark.early(3), pytest.mark.timeout(LIMIT), own_cloud("collapsed")]
+pytestmark = [pytest.mark.early(4), pytest.mark.timeout(LIMIT), own_cloud("collapsed")]
 UP = ("up", "--overcommit")
 
 

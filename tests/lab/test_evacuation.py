@@ -32,7 +32,7 @@ config:
 #: A verification would boot a second instance.
 pytestmark = [
     pytest.mark.thorough,
-    pytest.mark.early(4),
+    pytest.mark.early(5),
     pytest.mark.timeout(LIMIT),
     own_cloud("evacuation", STACK, fence_proof=False, golden=False, verify=False),
 ]

@@ -30,7 +30,7 @@ from tests.lab.hosts.stock import Stock
 from tests.lab.isolated import Isolated
 from tests.lab.trial import STACK, UP
 
-pytestmark = [pytest.mark.thorough, pytest.mark.early(6), pytest.mark.timeout(900), needs_libvirt]
+pytestmark = [pytest.mark.thorough, pytest.mark.early(3), pytest.mark.timeout(900), needs_libvirt]
 TEST_DRIVER = "virsh -q -c test+unix:///default"
 DOMAIN = "<domain type='test'><name>{}</name><memory>1024</memory><os><type>hvm</type></os></domain>"
 

@@ -20,7 +20,7 @@ from tests.stock.user import User
 
 pytestmark = [
     pytest.mark.thorough,
-    pytest.mark.early(1),  # It uses one core for ten minutes. At the end of the lab, it would leave the other idle.
+    pytest.mark.early(1),  # It takes the processor time that the other files leave, so it needs them beside it.
     pytest.mark.timeout(2400),
     pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
 ]

@@ -32,7 +32,7 @@ from tests.learned import LACKING, hand_on
 pytestmark = [
     pytest.mark.thorough,
     # Restoring VMs can halt a virtual host for seconds, which would cost a cloud of containers its database. So this
-    # runs first, beside the stock host, whose clock counts instructions and does not notice.
+    # runs first, beside the stock host, whose clock counts instructions, and beside the rack, which has no services.
     pytest.mark.early(2),
     pytest.mark.timeout(900),
     pytest.mark.skipif(
@@ -181,6 +181,13 @@ def test_a_second_cloud_comes_up_beside_it_and_each_fences_its_own_vms(stack: Sy
     assert stack.hypervisor.fence.listening()
 
 
+def test_a_paused_vm_goes_on(stack: SystemTrial) -> None:
+    before = stack.ids()
+    stack.virsh("suspend", "halab-bare-controller-2")
+    stack.run(*UP)
+    assert (stack.virsh("domstate", "halab-bare-controller-2").strip(), stack.ids()) == ("running", before)
+
+
 def test_plain_pulumi_up_starts_the_vms_and_the_fence_daemon_that_a_reboot_has_ended(stack: SystemTrial) -> None:
     described = (stack.project / FILE).read_text()
     for node in ALL:
@@ -191,13 +198,6 @@ def test_plain_pulumi_up_starts_the_vms_and_the_fence_daemon_that_a_reboot_has_e
     assert f"{', '.join(ALL)}: not running; the update starts them and fencing" in said
     assert stack.running() == ALL
     assert stack.hypervisor.fence.listening()
-
-
-def test_a_paused_vm_goes_on(stack: SystemTrial) -> None:
-    before = stack.ids()
-    stack.virsh("suspend", "halab-bare-controller-2")
-    stack.run(*UP)
-    assert (stack.virsh("domstate", "halab-bare-controller-2").strip(), stack.ids()) == ("running", before)
 
 
 @pytest.mark.long("engine")

@@ -36,6 +36,7 @@ _CPU = "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,
 _KERNEL = "root=/dev/vda rw console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0 tsc=reliable"
 #: Seconds of this machine's clock.
 _BOOT_TIMEOUT = 900
+_NICENESS = 10
 TAP = "tap"
 
 
@@ -64,9 +65,10 @@ class StockHost:
 
     With `mac` it has a second NIC, whose other end is the device TAP in that namespace.
 
-    Its clock counts instructions, so a busy machine trips no timeout in it. With `real_time` it has this machine's
-    clock and two processors instead. VMs that run for long need that: while QEMU counts instructions, it now and then
-    interrupts a nested guest that has disabled interrupts, and the guest's kernel deadlocks.
+    Its clock counts instructions, so a busy machine trips no timeout in it, and it lets other processes go first. With
+    `real_time` it has this machine's clock and two processors instead. VMs that run for long need that: while QEMU
+    counts instructions, it now and then interrupts a nested guest that has disabled interrupts, and the guest's kernel
+    deadlocks.
 
     A third processor, number 0, stays idle. Whenever a processor restores its FPU, QEMU rewrites the flags of processor
     0 without a lock (cpu_clear_ignne). If processor 0 enters or leaves a VM at that moment, the host resets.
@@ -74,6 +76,7 @@ class StockHost:
 
     def __init__(self, folder: Path, root: Path, memory: int, *, real_time: bool, mac: str = "") -> None:
         self.folder, self._tree, self._memory, self._mac = folder, root, memory, mac
+        self._real_time = real_time
         self._clock = ["-smp", "3"] if real_time else ["-icount", "shift=0"]
         self._kernel = f"{_KERNEL} isolcpus=0" if real_time else _KERNEL
         self._qemu: subprocess.Popen[bytes] | None = None
@@ -137,7 +140,9 @@ class StockHost:
             qemu += ["-netdev", f"tap,id=lab,ifname={TAP},script=no,downscript=no"]
             qemu += ["-device", f"virtio-net,netdev=lab,mac={self._mac},romfile="]
         apart = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"']
-        self._qemu = subprocess.Popen([*apart, "sh", *qemu], stdin=subprocess.DEVNULL)
+        self._qemu = subprocess.Popen([*apart, "sh", *qemu], stdin=subprocess.DEVNULL, start_new_session=True)
+        if not self._real_time:
+            children.lower_priority(self._qemu, _NICENESS)
         return self._qemu
 
     def shut_down(self) -> str:
@@ -208,7 +213,7 @@ def write_checkout(srv: Path) -> None:
 
 
 def write_disk(folder: Path, folders: Mapping[Path, Path]) -> None:
-    """Give a host's folder its SSH key and its disk: the tree, the files in `own` there, and `folders` at their places."""
+    """Give a host's folder its SSH key and its disk: the tree, the folder's `own`, and `folders` at their places."""
     own = folder / "own"
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "key"], check=True)
     (own / "root").mkdir(mode=0o700)

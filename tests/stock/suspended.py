@@ -40,7 +40,7 @@ def _key() -> str:
 
 
 def suspended() -> Path:
-    """The folder with its disk, its RAM and its SSH key. It is made once for its sources, and earlier ones are deleted."""
+    """The folder with its disk, RAM and SSH key. It is made once for its sources, and earlier ones are deleted."""
     top = cache_root() / "stock-host-suspended"
     folder, new = top / _key(), top / "new"
     top.mkdir(parents=True, exist_ok=True, mode=0o700)

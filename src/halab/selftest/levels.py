@@ -26,6 +26,8 @@ class Level:
     compiles: str = ""
     complete: bool = False
     parts: tuple[Part, ...] = ()
+    #: On a host with room for two clouds. One cloud computes while the other waits for a timer.
+    lab_workers: int = 2
 
     def announcement(self, packages: list[str]) -> list[str]:
         """What a run says before it begins. `packages`: those that it is about to install."""
@@ -61,6 +63,8 @@ ALL = Level(
     builds=_BUILDS,
     compiles=_EVERYTHING,
     complete=True,
+    # The third has the stock host, which takes the processor time that the clouds leave.
+    lab_workers=3,
 )
 _PART_MINUTES = sum(part.minutes for part in PARTS)
 LONG = Level(

@@ -125,8 +125,7 @@ def _workers(name: str, level: Level) -> list[str]:
         return [*side_by_side, f"--numprocesses={_cores() + _SPARE_WORKERS}"]
     is_quiet = any(part.quiet for part in level.parts)
     if name == "lab" and not is_quiet and capacity.memory() >= _TWO_CLOUDS:
-        # One cloud computes while the other waits for a timer. A third worker would only keep the clouds up longer.
-        return [*side_by_side, "--numprocesses=2", "-vv"]
+        return [*side_by_side, f"--numprocesses={level.lab_workers}", "-vv"]
     return ["-s"]
 
 
