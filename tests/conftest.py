@@ -20,8 +20,6 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
 
 def pytest_configure() -> None:
     os.environ.pop("HALAB_STACK", None)
-    # The Pulumi CLI then takes more memory, and spends less time on collecting its garbage.
-    os.environ.setdefault("GOGC", "400")
 
 
 def pytest_collection_finish() -> None:

@@ -13,7 +13,7 @@ from halab.embedded.engine.storage import cipher
 from tests.engine.harness import Lab
 from tests.engine.support.crash_engine import world, worlds
 from tests.engine.support.libvirt_provider import fake, host, pool, qemu
-from tests.engine.warm_python import Fork
+from tests.warm_python import Fork
 
 #: Fixtures that are defined beside their helpers.
 __all__ = ["fake", "host", "pool", "qemu", "world", "worlds"]
@@ -26,7 +26,7 @@ def warm_programs() -> Iterator[None]:
 
     def launch(python: str, folder: Path, environment: Mapping[str, str]) -> object:
         if python == sys.executable:
-            return Fork(program.LAUNCHER, folder, environment)
+            return Fork([str(program.LAUNCHER)], folder, environment)
         return launch_anew(python, folder, environment)
 
     with pytest.MonkeyPatch.context() as patch:

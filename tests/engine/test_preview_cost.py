@@ -115,7 +115,6 @@ def test_the_pulumi_cli_previews_a_hundred_computes_where_it_keeps_no_checkpoint
         "PULUMI_CONFIG_PASSPHRASE": "correct horse",
         "PULUMI_SKIP_UPDATE_CHECK": "true",
         "PULUMI_SKIP_CHECKPOINTS": "true",
-        "GOGC": "100",  # Go's default
         "HALAB_STATE": str(state),
         "HALAB_LIBVIRT_URI": "qemu:///system",
         "HALAB_DOMAIN_TYPE": "qemu",

@@ -84,8 +84,11 @@ def test_networks_that_meet_move_to_free_ones_of_their_size_whatever_the_host_ha
         assert not after[0].cidr.overlaps(after[1].cidr)
         for one, before in zip(after, collapsed.networks, strict=True):
             was_free = _is_free(before.cidr, taken)
-            assert (one.key in found) == (not was_free and any(_is_free(c, taken) for c in candidates(before.cidr)))
-            assert one.key not in found or _is_free(one.cidr, taken)
+            if one.key in found:
+                assert not was_free
+                assert _is_free(one.cidr, taken)
+            else:
+                assert was_free or not any(_is_free(other, taken) for other in candidates(before.cidr))
 
 
 def _is_free(network: IPv4Network, taken: list[Taken]) -> bool:

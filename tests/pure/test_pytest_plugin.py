@@ -11,8 +11,11 @@ from pathlib import Path
 
 import pytest
 
+from halab import children
 from halab.project import MODULES
+from tests.warm_python import Fork
 
+_PYTEST = str(Path(pytest.__file__).with_name("__main__.py"))
 HEAD = """
 import os, signal, sys, time
 from pathlib import Path
@@ -34,7 +37,14 @@ class Project:
     def run(self, tests: str, *options: str) -> pytest.RunResult:
         (self.pytester.path / "calls.txt").write_text("")
         (self.pytester.path / "test_it.py").write_text(HEAD + tests)
-        return self.pytester.runpytest_subprocess("-p", "halab.pytest_plugin", *options, timeout=100)
+        folder = self.pytester.path
+        command = [_PYTEST, f"--basetemp={folder}/tmp", "-p", "halab.pytest_plugin", *options]
+        process = Fork(command, folder, os.environ)
+        with process.stdin, process.stdout, process.stderr:
+            errors = children.in_thread(process.stderr.read)
+            said = process.stdout.read(), errors.result()
+        print(*said)
+        return pytest.RunResult(process.wait(), *(text.splitlines() for text in said), duration=0.0)
 
     @property
     def calls(self) -> list[str]:

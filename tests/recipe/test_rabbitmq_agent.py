@@ -215,7 +215,13 @@ def test_its_metadata_has_what_the_resource_uses(agent: Agent) -> None:
     assert {operation.name for operation in resource.operations} | {"meta-data", "validate-all"} <= actions
 
 
-@pytest.mark.parametrize(("program", "killed"), [("import time; time.sleep(60)", True), ("while True: pass", False)])
+#: It uses a twentieth of a processor.
+WORKING = "import time\nwhile True: sum(range(500_000)); time.sleep(0.1)"
+
+
+@pytest.mark.parametrize(
+    ("program", "killed"), [("import time; time.sleep(60)", True), (WORKING, False)], ids=["idle", "working"]
+)
 def test_a_silent_member_is_killed_only_if_it_does_no_work(agent: Agent, program: str, killed: bool) -> None:
     def answer_late(client: socket.socket) -> None:
         time.sleep(3.5)

@@ -36,7 +36,7 @@ _CPU = "qemu64,+svm,+npt,+ssse3,+sse4.1,+sse4.2,+popcnt,+aes,+pclmulqdq,+rdrand,
 _KERNEL = "root=/dev/vda rw console=ttyS0 quiet mitigations=off norandmaps init_on_alloc=0 tsc=reliable"
 #: Seconds of this machine's clock.
 _BOOT_TIMEOUT = 900
-_NICENESS = 10
+_NICENESS = 13
 TAP = "tap"
 
 

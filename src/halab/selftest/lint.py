@@ -1,4 +1,4 @@
-"""The linters, all from this Python's own environment."""
+"""The linters and the check that the tests can be collected, all from this Python's own environment."""
 
 from __future__ import annotations
 
@@ -24,6 +24,8 @@ def linters(project: Path) -> dict[str, list[str]]:
         "ruff check": [str(tools / "ruff"), "check", "--no-cache", "."],
         "ruff format": [str(tools / "ruff"), "format", "--check", "."],
         "mypy": [str(tools / "mypy"), "src/halab", "__main__.py", "examples"],
+        # It also compiles the tests, which each of pytest's workers would otherwise do for itself.
+        "test collection": [sys.executable, "-m", "pytest", "-p", "halab.selftest.plugin", "--collect-only", "-qqq"],
         "import contracts": [str(tools / "lint-imports")],
         "shellcheck": [str(tools / "shellcheck"), "--external-sources", *shell],
         "yamllint": [str(tools / "yamllint"), "--strict", *yaml],

@@ -118,7 +118,8 @@ def except_on(bridges: set[str], taken: Iterable[Taken]) -> list[Taken]:
 
 def moved(networks: Iterable[Network], taken: Iterable[Taken]) -> Mapping[str, IPv4Network]:
     """For each network whose addresses are taken, by its key: the next free private network of its size, if any."""
-    busy = [addresses.cidr for addresses in taken]
+    # The widest come first, since they are in the way of the most candidates.
+    busy = sorted((addresses.cidr for addresses in taken), key=lambda cidr: cidr.prefixlen)
 
     def is_busy(cidr: IPv4Network) -> bool:
         return any(cidr.overlaps(other) for other in busy)

@@ -1,4 +1,4 @@
-"""Runs a script in a fork of a Python that has imported the Pulumi SDK, which takes longer than most tests' programs.
+"""Runs a script in a fork of a Python that has imported halab's libraries, which takes longer than most tests' scripts.
 
 This module imports nothing of halab's, because a program may be another checkout's.
 """
@@ -10,24 +10,26 @@ import os
 import runpy
 import sys
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import IO
 
 _FORKS = multiprocessing.get_context("forkserver")
-_FORKS.set_forkserver_preload([__name__, "pulumi", "pulumi_command.local", "pulumi_command.remote", "pulumi_libvirt"])
+_PULUMI = ("pulumi", "pulumi_command.local", "pulumi_command.remote", "pulumi_libvirt")
+_OTHERS = ("asyncssh", "httpcore", "lxml.etree", "pycdlib", "pydantic.main", "pytest", "rich.console")
+_FORKS.set_forkserver_preload([__name__, *_PULUMI, *_OTHERS])
 
 
 class Fork:
-    """It has what the engine uses of a subprocess.Popen."""
+    """`command` is a script and its arguments. It has what the engine uses of a subprocess.Popen."""
 
-    def __init__(self, script: Path, folder: Path, environment: Mapping[str, str]) -> None:
+    def __init__(self, command: Sequence[str], folder: Path, environment: Mapping[str, str]) -> None:
         its_input, stdin = _FORKS.Pipe(duplex=False)
         stdout, its_output = _FORKS.Pipe(duplex=False)
         stderr, its_errors = _FORKS.Pipe(duplex=False)
         streams = (its_input, its_output, its_errors)
-        self._process = _FORKS.Process(target=_run, args=(script, folder, dict(environment), streams))
+        self._process = _FORKS.Process(target=_run, args=(command, folder, dict(environment), streams))
         self._process.start()
         for stream in streams:
             stream.close()
@@ -53,7 +55,7 @@ def _file(end: Connection, mode: str) -> IO[str]:
         return open(os.dup(end.fileno()), mode, errors="replace")
 
 
-def _run(script: Path, folder: Path, environment: dict[str, str], streams: tuple[Connection, ...]) -> None:
+def _run(command: Sequence[str], folder: Path, environment: dict[str, str], streams: tuple[Connection, ...]) -> None:
     os.setsid()
     os.chdir(folder)
     os.environ.clear()
@@ -62,4 +64,5 @@ def _run(script: Path, folder: Path, environment: dict[str, str], streams: tuple
         os.dup2(stream.fileno(), number)
     sys.stdin = os.fdopen(0, closefd=False)
     sys.stdout.reconfigure(line_buffering=True)
-    runpy.run_path(str(script), run_name="__main__")
+    sys.argv = list(command)
+    runpy.run_path(command[0], run_name="__main__")
