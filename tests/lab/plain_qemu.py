@@ -1,7 +1,6 @@
 """A built image under plain QEMU, in a network namespace of its own and without halab around it."""
 
 import base64
-import socket
 import subprocess
 import time
 from collections.abc import Callable
@@ -16,6 +15,7 @@ from halab.components.nodes.cmdline import GUEST
 from halab.embedded.providers.libvirt.seed import seed_iso
 from halab.image import build, spec
 from halab.image.cache import FILES
+from tests import qemu_monitor
 
 UUID = "5e1f1e5a-0c3d-4f6e-9b57-6d1c7a0e2f11"
 MAC = "52:54:00:12:34:56"
@@ -99,12 +99,7 @@ class Guest:
         self.process.wait()
 
     def monitor(self, command: str) -> None:
-        with socket.socket(socket.AF_UNIX) as monitor:
-            monitor.connect(f"{self.folder}/monitor")
-            monitor.sendall(f"{command}\n".encode())
-            answer = b""
-            while answer.count(b"(qemu) ") < 2 and (part := monitor.recv(4096)):
-                answer += part
+        qemu_monitor.tell(self.folder / "monitor", command)
 
     def cut_power(self) -> None:
         """In the worst moment: the journal has every file that there is, and the disk not yet what is in them."""

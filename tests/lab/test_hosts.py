@@ -209,6 +209,8 @@ def test_the_tunnels_admit_only_the_stack_s_hosts(lab: Rack, stack: Isolated) ->
         sh(lab.switch, "ip link set stranger up")
         assert children.ask(ping).returncode == 1
         target.sh("nft flush table ip halab-spread")
+        # The first ping's ARP requests may be used up, and the second ping would share their failure.
+        sh(lab.switch, "ip neighbour flush dev stranger")
         assert children.ask(ping).returncode == 0
     finally:
         sh(lab.switch, "ip link delete stranger")

@@ -23,7 +23,8 @@ from halab.components.model.topology import derive
 from halab.components.services import haproxy, keepalived
 from halab.components.variant import load
 
-pytestmark = pytest.mark.thorough
+#: It mostly waits, so it runs beside the files that compute.
+pytestmark = [pytest.mark.thorough, pytest.mark.early(4)]
 
 T = TypeVar("T")
 PROJECT = Path(__file__).resolve().parents[2]

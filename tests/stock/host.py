@@ -6,12 +6,11 @@ import fcntl
 import hashlib
 import os
 import shutil
-import socket
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, Self
 
@@ -20,7 +19,7 @@ from halab.host.waiting import wait_for
 from halab.image import build, cache_root, spec
 from halab.project import ROOT
 from halab.selftest.checkout import copy_checkout
-from tests import snippets
+from tests import qemu_monitor, snippets
 
 HERE = Path(__file__).parent
 #: What decides the packages and the Python environment that the tree has.
@@ -40,24 +39,33 @@ _NICENESS = 13
 TAP = "tap"
 
 
-def tree() -> Path:
-    """The host's file system. It is built once for its sources, and earlier builds are deleted."""
-    key = hashlib.sha256(b"".join((ROOT / name).read_bytes() for name in _SOURCES) + spec.DEBIAN.key().encode())
-    top = cache_root() / "stock-host"
-    folder = top / key.hexdigest()[:16]
+def made_once(name: str, key: str, make: Callable[[Path], None]) -> Path:
+    """The cache's folder of that name and key, which `make` creates if it is missing. Other keys' are deleted."""
+    top = cache_root() / name
+    folder = top / key[:16]
     top.mkdir(parents=True, exist_ok=True, mode=0o700)
     with (top / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not folder.exists():
             for old in top.glob("*/"):
                 shutil.rmtree(old)
-            subprocess.run(["cp", "-a", build([spec.DEBIAN])[0] / "root", top / "new"], check=True)
-            copy_checkout(ROOT, top / "new/srv/halab")
-            done = children.ask([ROOT / "tests/lab/other_host.sh", top / "new", "tests/stock/install.sh"])
-            assert done.returncode == 0, done.stdout[-4000:] + done.stderr[-4000:]
-            shutil.rmtree(top / "new/srv/halab")
+            make(top / "new")
             (top / "new").rename(folder)
     return folder
+
+
+def tree() -> Path:
+    """The host's file system."""
+    key = hashlib.sha256(b"".join((ROOT / name).read_bytes() for name in _SOURCES) + spec.DEBIAN.key().encode())
+    return made_once("stock-host", key.hexdigest(), _install)
+
+
+def _install(folder: Path) -> None:
+    subprocess.run(["cp", "-a", build([spec.DEBIAN])[0] / "root", folder], check=True)
+    copy_checkout(ROOT, folder / "srv/halab")
+    done = children.ask([ROOT / "tests/lab/other_host.sh", folder, "tests/stock/install.sh"])
+    assert done.returncode == 0, done.stdout[-4000:] + done.stderr[-4000:]
+    shutil.rmtree(folder / "srv/halab")
 
 
 class StockHost:
@@ -111,19 +119,14 @@ class StockHost:
 
         def runs() -> bool:
             assert started.poll() is None, self._condition()
-            return (self.folder / "monitor").exists() and "running" in self._tell("info status")
+            with suppress(FileNotFoundError, ConnectionRefusedError):  # QEMU does not listen yet.
+                return "running" in self._tell("info status")
+            return False
 
         assert wait_for(runs, _BOOT_TIMEOUT, interval=0.2)
 
     def _tell(self, command: str) -> str:
-        """The answer of QEMU's monitor, once the command has ended."""
-        with socket.socket(socket.AF_UNIX) as monitor:
-            monitor.connect(f"{self.folder}/monitor")
-            monitor.sendall(f"{command}\n".encode())
-            answer = b""
-            while answer.count(b"(qemu) ") < 2 and (part := monitor.recv(4096)):
-                answer += part
-        return answer.decode()
+        return qemu_monitor.tell(self.folder / "monitor", command)
 
     def _start(self, *options: str) -> subprocess.Popen[bytes]:
         boot, console = self._tree, self.folder / "console.log"

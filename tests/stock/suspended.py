@@ -5,16 +5,14 @@ Writing its disk and booting it take minutes, and neither runs any of halab's co
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
-import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 from halab.host import pins
-from halab.image import build, cache_root, spec
+from halab.image import build, spec
 from halab.project import ROOT
 from tests.engine.cli.build import cli
 from tests.stock import host
@@ -36,27 +34,21 @@ def _key() -> str:
     qemu = subprocess.check_output(["qemu-system-x86_64", "--version"], text=True)
     contents = [host.tree(), cli(), pins.PLUGINS, *_images()]
     sources = [(ROOT / name).read_text() for name in _SOURCES]
-    return hashlib.sha256(repr([qemu, contents, sources]).encode()).hexdigest()[:16]
+    return hashlib.sha256(repr([qemu, contents, sources]).encode()).hexdigest()
 
 
 def suspended() -> Path:
-    """The folder with its disk, RAM and SSH key. It is made once for its sources, and earlier ones are deleted."""
-    top = cache_root() / "stock-host-suspended"
-    folder, new = top / _key(), top / "new"
-    top.mkdir(parents=True, exist_ok=True, mode=0o700)
-    with (top / "lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not folder.exists():
-            for old in top.glob("*/"):
-                shutil.rmtree(old)
-            (new / "own/srv/halab").mkdir(parents=True)
-            with pulumi_cli() as programs:
-                host.write_disk(new, _images() | programs)
-            with StockHost(new, host.tree(), _MEMORY, real_time=False) as machine:
-                machine.power_on()
-                machine.suspend()
-            new.rename(folder)
-    return folder
+    """The folder with its disk, RAM and SSH key."""
+    return host.made_once("stock-host-suspended", _key(), _boot_and_suspend)
+
+
+def _boot_and_suspend(folder: Path) -> None:
+    (folder / "own/srv/halab").mkdir(parents=True)
+    with pulumi_cli() as programs:
+        host.write_disk(folder, _images() | programs)
+    with StockHost(folder, host.tree(), _MEMORY, real_time=False) as machine:
+        machine.power_on()
+        machine.suspend()
 
 
 @contextmanager

@@ -51,7 +51,7 @@ DEFAULT = Level(
     "test",
     "the linters, the quick tests, and the default cloud through up, a fault and down",
     _QUICK,
-    (8, 9),
+    (7, 8),
     builds=(("lab", ("tests.lab.images",)),),
     compiles="the four images of the default cloud",
 )
@@ -59,7 +59,7 @@ ALL = Level(
     "test --all",
     "all that CI runs: two architectures, an evacuation, the Pulumi CLI, a stock host; a skipped test fails the run",
     "not long",
-    (50, 75),
+    (25, 50),
     builds=_BUILDS,
     compiles=_EVERYTHING,
     complete=True,
