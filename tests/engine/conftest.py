@@ -22,12 +22,10 @@ __all__ = ["fake", "host", "pool", "qemu", "world", "worlds"]
 @pytest.fixture(scope="module", autouse=True)
 def warm_programs() -> Iterator[None]:
     """An engine in the test's own process forks its programs. One in ./halab starts a new interpreter."""
-    launch_anew = program.launch
 
-    def launch(python: str, folder: Path, environment: Mapping[str, str]) -> object:
-        if python == sys.executable:
-            return Fork([str(program.LAUNCHER)], folder, environment)
-        return launch_anew(python, folder, environment)
+    def launch(python: str, folder: Path, environment: Mapping[str, str]) -> Fork:
+        assert python == sys.executable
+        return Fork([str(program.LAUNCHER)], folder, environment)
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(program, "launch", launch)

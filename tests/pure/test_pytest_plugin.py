@@ -41,8 +41,12 @@ class Project:
         command = [_PYTEST, f"--basetemp={folder}/tmp", "-p", "halab.pytest_plugin", *options]
         process = Fork(command, folder, os.environ)
         with process.stdin, process.stdout, process.stderr:
-            errors = children.in_thread(process.stderr.read)
-            said = process.stdout.read(), errors.result()
+            readers = [children.in_thread(stream.read) for stream in (process.stdout, process.stderr)]
+            try:
+                said = [reader.result(timeout=100) for reader in readers]
+            except TimeoutError:
+                process.kill()
+                raise
         print(*said)
         return pytest.RunResult(process.wait(), *(text.splitlines() for text in said), duration=0.0)
 
