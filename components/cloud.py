@@ -9,7 +9,8 @@ import asyncio
 import sys
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import ClassVar, Protocol, Self
 
@@ -24,6 +25,7 @@ from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
 from halab.components.recipes.parts import endpoints
 from halab.components.services import PARTS
+from halab.components.turns import Turns
 from halab.components.variant import parse
 
 #: The exit code by which a program tells Pulumi that it has already logged its error.
@@ -42,7 +44,7 @@ class Host:
     """What a cloud gets from its prepared host. `topology` is the cloud's, with the timers and vCPUs that suit the
     host.
 
-    `built` is called after the last step, and may verify the cloud.
+    `built` is called after the last step, and may verify the cloud. `turns` has the computes to rebuild in turn.
     """
 
     uri: str
@@ -52,6 +54,7 @@ class Host:
     stored: Stored
     topology: Topology
     built: Callable[[], None] = lambda: None
+    turns: Turns | None = None
 
 
 class CloudBase(Lab):
@@ -114,6 +117,7 @@ class CloudBase(Lab):
             opts,
             resource_name=resource_name,
             stored=host.stored,
+            turns=host.turns and replace(host.turns, prepare=partial(self._as_run_error, host.turns.prepare)),
         )
         all_steps = pulumi.Output.all(*(step.id for step in self.bootstrap.commands.values()))
         self._finished: pulumi.Output[None] = all_steps.apply(lambda _: self._finish(host))
@@ -122,7 +126,10 @@ class CloudBase(Lab):
         """Call `host.built` in a thread. A verification takes a while, and must not hold up the program's other
         resources.
         """
+        await asyncio.to_thread(self._as_run_error, host.built)
+
+    def _as_run_error(self, work: Callable[..., None], *arguments: object) -> None:
         try:
-            await asyncio.to_thread(host.built)
+            work(*arguments)
         except self._refusals as error:
             raise pulumi.RunError(str(error)) from None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import shlex
 from collections.abc import Mapping, Sequence
@@ -24,6 +25,7 @@ from halab.components.nodes.seed import seed
 from halab.components.recipes.steps import StepGraph
 from halab.components.runtime import invocation, plugins
 from halab.components.services import egress
+from halab.components.turns import Turns, in_turns, own_steps
 from halab.components.variant import CONFIG_KEY, Fencing
 
 T = TypeVar("T")
@@ -78,6 +80,7 @@ class Lab(pulumi.ComponentResource):
         *,
         resource_name: str = "",
         stored: Stored | None = None,
+        turns: Turns | None = None,
     ) -> None:
         """`ca` is the path of the CA certificate. The order of the positional arguments is fixed by old `__main__.py`
         files.
@@ -102,13 +105,19 @@ class Lab(pulumi.ComponentResource):
         self.fabric = next(iter(fabrics.values()))
         has_layers = domain_type != "lxc" and not topology.stack.hosts and not self._prefix
         layers = [self._snapshot_layers()] if has_layers else []
+        turns = turns or Turns()
+        plan = in_turns(plan, turns.nodes)
+        waiting = {
+            node: pulumi.ResourceOptions(parent=self, depends_on=[self._turn(plan, turns, node)])
+            for node in turns.nodes[1:]
+        }
         self.machines = {
             node.name: Machine(
                 fabrics[topology.host_of(node.name)],
                 node,
                 seed(topology, node, secrets),
                 domain_type,
-                child,
+                waiting.get(node.name, child),
                 below_disk=layers,
             )
             for node in topology.nodes
@@ -132,6 +141,22 @@ class Lab(pulumi.ComponentResource):
         """A command line for `local.Command` that runs a shell script on the cloud's network, logged in as admin."""
         start = f"{invocation.halab()} env --stack {self.name} -- sh -c"
         return pulumi.Output.all(script, self._ready).apply(lambda both: f"{start} {shlex.quote(both[0])}")
+
+    def _turn(self, plan: StepGraph, turns: Turns, node: str) -> pulumi.Output[pulumi.Resource]:
+        """A dependency that resolves when it is this node's turn. Pulumi replaces whatever it is told of at once.
+
+        It is the pool, on which the node depends anyway, so that the state records no order among the nodes.
+        """
+        previous = turns.nodes[turns.nodes.index(node) - 1]
+
+        async def wait() -> pulumi.Resource:
+            commands = (self.bootstrap.commands[step.name] for step in own_steps(plan, previous))
+            if not await pulumi.Output.all(*(command.id for command in commands)).is_known():
+                raise pulumi.RunError(f"{node} is not rebuilt, because {previous} is not back")
+            await asyncio.to_thread(turns.prepare, node)
+            return self.fabric.pool
+
+        return pulumi.Output.from_input(wait())
 
     def _set_outputs(self, endpoints: Mapping[str, str], ca: str) -> None:
         topology = self._topology

@@ -7,6 +7,7 @@ import os
 import shlex
 import sys
 from collections.abc import Callable, Mapping
+from functools import partial
 from pathlib import Path
 
 import pulumi
@@ -87,5 +88,10 @@ def info(line: str) -> None:
 
 def progress() -> Callable[[str], None]:
     """A function that shows a line until the next one replaces it. Unlike `info`, it works in any thread."""
+    return from_any_thread(partial(pulumi.log.info, ephemeral=True))
+
+
+def from_any_thread(log: Callable[[str], None]) -> Callable[[str], None]:
+    """The same function for other threads, which lack the context in which Pulumi keeps its connection."""
     context = contextvars.copy_context()
-    return lambda line: context.copy().run(pulumi.log.info, line, ephemeral=True)
+    return lambda line: context.copy().run(log, line)

@@ -18,7 +18,7 @@ from halab.components.recipes.steps import Step, StepGraph
 from halab.components.services import keystone, openstack
 from halab.components.upgrade import install, units
 from halab.components.upgrade.procedures import COMPUTES, PROCEDURES
-from halab.components.variant import Service
+from halab.components.variant import Role, Service
 from halab.components.variant.releases import CORE, RELEASES
 
 RECIPE = Recipe(Path(__file__).with_name("upgrade.sh"), (*own.RECIPE.shared, install.RECIPE.path))
@@ -77,6 +77,8 @@ class _Upgrade:
     def steps(self) -> Iterator[Step]:
         projects = {project: PROCEDURES[project] for project in CORE if self.topology.running(Service(project))}
         for project, procedure in projects.items():
+            if procedure.pinned:
+                yield self._refuse_former_nodes(project)
             yield from self._commands(CHECKS, project, procedure.checks)
         for project, procedure in projects.items():
             yield from self._commands(EXPAND, project, procedure.expand)
@@ -89,6 +91,12 @@ class _Upgrade:
                 yield from self._unpin(project)
         for project, procedure in projects.items():
             yield from self._commands(MIGRATIONS, project, procedure.migrations)
+
+    def _refuse_former_nodes(self, project: str) -> Step:
+        names = " ".join(node.name for node in self.topology.nodes)
+        env = {"OWNER": project, "NODES": names, "ROLES": " ".join(Role)}
+        node = self.topology.running(Service(project))[0]
+        return self._step(f"{CHECKS}.{project}-nodes", node, "refuse_former_nodes", env)
 
     def _commands(self, phase: str, project: str, commands: tuple[str, ...]) -> Iterator[Step]:
         broken = RELEASES[self.topology.stack.build.release].broken_commands

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # An upgrade to BUILD on one node, after api.sh, restart.sh and release.sh. All actions have restart.sh's variables and
 # DATABASE_HOST. run_commands: OWNER, PHASE, COMMANDS (a line each); switch and unpin: PROJECT, LINE (of programs.py);
+# refuse_former_nodes: OWNER, NODES (those of the stack), ROLES (of all nodes that there can be);
 # drain_compute and admit_compute, on a controller: COMPUTE, NOVA (its URL), ALONE (whether there is no other compute).
 # restart.sh's with_service sets name, managed, units, checks and peers.
 # shellcheck disable=SC2154
@@ -24,11 +25,25 @@ take_turn() {
 
 await_database() { retry_until "$PATIENCE" "the database $1" database "$1" "${1^^}_DB" -e 'SELECT 1'; } # NAME
 
-# _problem OUTPUT: the migration that failed, if that is what happened, and the last error.
+# The name and the details of each failed check in the table of an upgrade check, whose cells may have several lines.
+_failed_checks() {
+    awk '
+        function flush() { if (cell ~ /Result: Failure/) { sub(/ Result: Failure/, "", cell); printf "%s%s", gap, cell; gap = "; " } cell = "" }
+        /^\+-/ { flush(); next }
+        /^\|/ { gsub(/^\| *| *\|$/, ""); if ($0 != "") cell = cell (cell ? " " : "") $0 }
+        END { flush() }' | sed 's/Check: /the check "/g; s/ Details: /" failed: /g'
+}
+
+# _problem OUTPUT: the checks that failed; or else the migration that failed, if any, and the last error.
 _problem() {
     local migration error
+    error=$(_failed_checks <<<"$1")
+    if [ -n "$error" ]; then
+        printf '%s' "${error:0:900}"
+        return
+    fi
     migration=$(grep -oE '/versions/[^"]+\.py' <<<"$1" | tail -n 1) || :
-    error=$(grep -E 'Result: Failure|(Error|Exception)[A-Za-z]*: ' <<<"$1" | tail -n 1) || error=$(tail -n 1 <<<"$1")
+    error=$(grep -E '(Error|Exception)[A-Za-z]*: ' <<<"$1" | tail -n 1) || error=$(tail -n 1 <<<"$1")
     printf '%s%s' "${migration:+in the migration ${migration##*/}: }" "${error:0:300}"
 }
 
@@ -58,6 +73,22 @@ run_commands() {
         note_done
     fi
     say "upgrade: $OWNER: $PHASE done"
+}
+
+# The row of a removed node keeps the RPC versions pinned, and the next release refuses it after its schemas have changed.
+refuse_former_nodes() {
+    local hosts host former=()
+    if ! is_done && [ "$(release_folder)" != "$RELEASES/$BUILD" ]; then
+        await_database "$OWNER"
+        hosts=$(database "$OWNER" "${OWNER^^}_DB" -e 'SELECT DISTINCT host FROM services WHERE deleted = 0 ORDER BY 1')
+        for host in $hosts; do
+            if [[ $host =~ ^(${ROLES// /|})-[0-9]+$ && " $NODES " != *" $host "* ]]; then former+=("$host"); fi
+        done
+        ((${#former[@]} == 0)) || fail "$OWNER still lists ${former[*]}, which the stack no longer has;" \
+            "with the former release in the stack file, ./halab up --repair removes that"
+        note_done
+    fi
+    say "upgrade: $OWNER lists no former node"
 }
 
 _draining_files() {

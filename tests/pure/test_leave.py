@@ -14,12 +14,12 @@ from rich.console import Console
 from halab.admission.impact import Change, refusal
 from halab.components.model.topology import Topology, derive
 from halab.components.variant import Variant, load
+from halab.departure import leave
 from halab.errors import HalabError
 from halab.screen.progress import Reporter
 from halab.stack.connection import remote
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
-from halab.up import leave
 from tests.recipe.support.cib import sized
 
 ROOT = Path(__file__).parents[2]
@@ -137,7 +137,9 @@ def test_a_node_that_cannot_be_reached_goes_as_it_is_and_the_others_leave(
     workspace = Workspace(ROOT, derive(load(ROOT, "keepalived")), tmp_path)
     workspace.note(hypervisor="test:///default")
     Keys.create("keepalived", tmp_path)
-    leave.ahead(workspace, Change(removed=("controller-4", "controller-5"), rebuilt=("compute-1",)), Reporter(console))
+    names = ("controller-4", "controller-5", "compute-1")
+    enlarged = dataclasses.replace(workspace, topology=leave.with_nodes(workspace.topology, names))
+    leave.ahead(enlarged, names, Reporter(console).say)
     assert asked == ["controller-4", "controller-5"]
     said = console.export_text()
     assert (

@@ -14,6 +14,7 @@ from halab.labels import name_of, type_of
 _COMMAND = "command:remote:Command"
 #: Services whose members vote.
 _VOTING = (Service.GALERA, Service.RABBITMQ, Service.CEPH)
+_OF_A_COMPUTE = {Service.COMPUTE, Service.CEILOMETER_COMPUTE}
 #: Services with what nobody else has a copy of, and whose it is.
 _KEEPERS = {
     Service.NFS: {
@@ -84,14 +85,24 @@ def words(topology: Topology, change: Change, owners: Mapping[str, str] | None =
     return [
         *(line for cluster in topology.clusters for line in _cluster(cluster, change)),
         *(line for service in _VOTING for line in _votes(topology, service, change)),
+        *([f"{_and(change.rebuilt)} are rebuilt one after the other"] if in_turns(topology, change) else []),
         *_single_instances(topology, change),
         *_vips(topology, change, owners),
         *_again(topology, change),
     ]
 
 
+def in_turns(topology: Topology, change: Change) -> bool:
+    """Whether the change rebuilds computes one after the other. It does if it touches no other kind of node."""
+    plain = {node.role for node in topology.running(Service.COMPUTE) if set(node.services) <= _OF_A_COMPUTE}
+    touched = (*change.rebuilt, *change.added, *change.removed)
+    return len(change.rebuilt) > 1 and all(role_of(name) in plain for name in touched)
+
+
 def too_many(topology: Topology, change: Change) -> list[str]:
     """What so many of its nodes cannot leave at once, a line each. `topology` is that after the change."""
+    if in_turns(topology, change):
+        return []
     going = {*change.rebuilt, *change.removed}
     found: list[str] = []
     groups = [(f"Pacemaker cluster {c.name}", [node.name for node in c.members]) for c in topology.clusters]

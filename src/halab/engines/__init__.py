@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shlex
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
@@ -25,6 +26,8 @@ NO_PLUGINS = "Pulumi.yaml does not list halab's plugins, and pulumi-libvirt make
 #: The variables by which ./halab tells the program the libvirt URI and the domain type that it has chosen.
 URI_VARIABLE = "HALAB_LIBVIRT_URI"
 DOMAIN_TYPE_VARIABLE = "HALAB_DOMAIN_TYPE"
+#: And the computes that it has to rebuild one after the other, separated by blanks.
+TURNS_VARIABLE = "HALAB_TURNS"
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,18 +77,24 @@ def _without_cli(asked: Asked, problem: str, cure: str) -> Engine:
     return Engine("embedded", problem)
 
 
-def runner(workspace: Workspace, engine: Engine, backend: Backend, parallel: int = PARALLEL) -> Runner:
-    """The engine, ready to run the stack's program. It runs at most `parallel` operations at once."""
+def runner(
+    workspace: Workspace, engine: Engine, backend: Backend, parallel: int = PARALLEL, turns: Sequence[str] = ()
+) -> Runner:
+    """The engine, ready to run the stack's program. It runs at most `parallel` operations at once.
+
+    `turns`: the computes that the program rebuilds one after the other.
+    """
+    variables = environment(backend) | ({TURNS_VARIABLE: " ".join(turns)} if turns else {})
     # Each engine is slow to import.
     if engine.name == "cli":
         from halab.engines.cli import PulumiCli
 
         if backend.is_isolated:
             provide_plugins(workspace.project, shlex.quote(str(project.own() / "halab")))
-        return PulumiCli(workspace, environment(backend), parallel)
+        return PulumiCli(workspace, variables, parallel)
     from halab.engines.embedded import Embedded
 
-    return Embedded(workspace, backend.uri, environment(backend), parallel=parallel)
+    return Embedded(workspace, backend.uri, variables, parallel=parallel)
 
 
 def environment(backend: Backend) -> dict[str, str]:

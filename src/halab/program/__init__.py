@@ -6,7 +6,7 @@ Copies of released `__main__.py` files import `take`, `hypervisor`, `images`, `k
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -21,8 +21,9 @@ from halab.components.lab import Stored
 from halab.components.model.images import Image, Tree
 from halab.components.model.topology import Topology
 from halab.components.runtime import invocation
+from halab.components.turns import Turns
 from halab.components.variant import StackError
-from halab.engines import DOMAIN_TYPE_VARIABLE, URI_VARIABLE
+from halab.engines import DOMAIN_TYPE_VARIABLE, TURNS_VARIABLE, URI_VARIABLE
 from halab.errors import HalabError, RefusedError
 from halab.overlay import packages, typed
 from halab.project import ROOT
@@ -49,7 +50,8 @@ def prepare(topology: Topology, description: object, preview: bool, *, component
         uri, kind = _hypervisor(topology, preview)
         workspace = workspace.timed(kind)
         selected = _images(workspace, kind.images, preview)
-        return Host(uri, kind.value, selected, keys(topology, preview), stored, workspace.topology)
+        turns = _turns(workspace, os.environ.get(TURNS_VARIABLE, "").split(), component=component)
+        return Host(uri, kind.value, selected, keys(topology, preview), stored, workspace.topology, turns=turns)
     from halab.program import plain
 
     with _as_refusal(topology):
@@ -57,13 +59,31 @@ def prepare(topology: Topology, description: object, preview: bool, *, component
         update.announce()
         if preview:
             update.preview()
+            begun = plain.Begun()
         else:
             update = update.with_images()
-        built = (lambda: None) if preview else update.begin(description, verify=component)
+            begun = update.begin(description, verify=component)
     backend = update.backend
+    turns = _turns(update.workspace, begun.turns, component=component)
+    cloud_keys = keys(topology, preview)
     return Host(
-        backend.uri, backend.kind.value, update.images, keys(topology, preview), stored, backend.topology, built
+        backend.uri, backend.kind.value, update.images, cloud_keys, stored, backend.topology, begun.built, turns
     )
+
+
+def _turns(workspace: Workspace, nodes: Sequence[str], *, component: bool) -> Turns | None:
+    """Raises RefusedError for a program that would rebuild all of the nodes at once."""
+    if not nodes:
+        return None
+    if not component:
+        command = f"./halab replace {' '.join(nodes)} --stack {workspace.stack}"
+        raise RefusedError(
+            f"{workspace.stack}: this copy of __main__.py cannot rebuild computes in turn; run {command}"
+        )
+    from halab.departure import departure
+
+    say = invocation.from_any_thread(invocation.info)
+    return Turns(tuple(nodes), lambda node: departure.hand_over(workspace, nodes, node, say))
 
 
 @contextmanager
@@ -103,6 +123,7 @@ def _as_refusal(topology: Topology) -> Iterator[None]:
 
 def hypervisor(topology: Topology, preview: bool) -> tuple[str, str]:
     """The libvirt URI and the domain type that ./halab chose, else those for VMs. Raises RefusedError."""
+    _turns(_workspace(topology), os.environ.get(TURNS_VARIABLE, "").split(), component=False)
     uri, kind = _hypervisor(topology, preview)
     _retime(topology, _workspace(topology).with_contents(Path.cwd()).timed(kind).topology)
     return uri, kind.value

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
+from fnmatch import fnmatchcase
+from itertools import pairwise
 from pathlib import Path
 
 from halab import children, project
@@ -24,10 +27,34 @@ def cli() -> str:
 
 def updates() -> bool:
     """False under `pulumi destroy --run-program` and `pulumi refresh --run-program`."""
-    process = _process()
-    words = (process / "cmdline").read_text(errors="replace").split("\0") if process else []
-    command = next((word for word in words if word in _UPDATES | _OTHERS), "up")
+    command = next((word for word in _words() if word in _UPDATES | _OTHERS), "up")
     return command in _UPDATES
+
+
+def replaces(resources: Sequence[str]) -> bool:
+    """Whether an option such as `--replace` names one of the resources. Pulumi does not tell the program."""
+    return _names(_values("--replace", "--target-replace"), resources)
+
+
+def touches(resources: Sequence[str]) -> bool:
+    """Whether the run may change one of the resources of these names, in spite of options such as `--target`."""
+    targets = _values("--target", "-t", "--target-replace")
+    is_targeted = not targets or "--target-dependents" in _words() or _names(targets, resources)
+    return is_targeted and not _names(_values("--exclude"), resources)
+
+
+def _names(urns: Sequence[str], resources: Sequence[str]) -> bool:
+    return any(fnmatchcase(resource, urn.rpartition("::")[2]) for urn in urns for resource in resources)
+
+
+def _values(*options: str) -> list[str]:
+    words = [part for word in _words() for part in (word.split("=", 1) if word.startswith("-") else [word])]
+    return [value for option, value in pairwise(words) if option in options]
+
+
+def _words() -> list[str]:
+    process = _process()
+    return (process / "cmdline").read_text(errors="replace").split("\0") if process else []
 
 
 def file_backend(cloud: str) -> Path | None:

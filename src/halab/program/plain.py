@@ -18,9 +18,11 @@ from halab.components.model.images import Images
 from halab.components.nodes import definition
 from halab.components.runtime import invocation
 from halab.components.variant import load, stack_file
+from halab.departure.departure import Departure, settle, unsettled
 from halab.embedded.engine.errors import LockedError
 from halab.engines import config
 from halab.errors import HalabError, RefusedError
+from halab.host.files import write_text
 from halab.overlay import ineffective, packages
 from halab.program import building, caller, placement, unconfigured
 from halab.stack import consistency, hypervisors, intent, pinned
@@ -29,6 +31,14 @@ from halab.stack.keys import Keys
 from halab.stack.record import STOPPED, now, refuse_newer
 from halab.stack.workspace import Workspace
 from halab.status import resume, upgrading
+
+
+@dataclass(frozen=True, slots=True)
+class Begun:
+    """`built` is to be called after the last step. `turns`: the computes to rebuild one after the other."""
+
+    built: Callable[[], None] = lambda: None
+    turns: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,11 +123,41 @@ class Update:
             self._refuse_losses(keys)
             upgrading.require_healthy(workspace, workspace.as_deployed(), self.deployed)
 
+    def _change(self, keys: Keys) -> tuple[impact.Change, str]:
+        """What the update does to the nodes, and the command that accepts its losses; "" if the user has run that."""
+        topology = self.workspace.topology
+        wanted = definition.epochs(topology, self.images, keys.secrets, self.backend.kind.value)
+        built = self.deployed.epochs
+        replaced = {node: "" for node in built if caller.replaces(self._resources_of(node))}
+        change = impact.between(built | replaced, wanted)
+        return change, invocation.consent_command(topology, wanted)
+
+    def _resources_of(self, node: str) -> list[str]:
+        """Replacing any of them rebuilds the node."""
+        return [f"{invocation.prefix(self.workspace.stack)}{node}-{part}" for part in ("root", "seed", "domain")]
+
+    def _departure(self, before: Workspace) -> tuple[Departure, bool]:
+        """What happens to the servers, and whether the user has accepted losses. Raises RefusedError otherwise."""
+        topology, stack = self.workspace.topology, self.workspace.stack
+        keys = Keys.load(stack, self.workspace.state)
+        if keys is None or not caller.updates():
+            return Departure(before, topology, impact.Change()), False
+        change, override = self._change(keys)
+        removed, rebuilt = (
+            tuple(node for node in nodes if caller.touches(self._resources_of(node)))
+            for nodes in (change.removed, change.rebuilt)
+        )
+        change = replace(change, removed=removed, rebuilt=rebuilt)
+        in_turns = impact.in_turns(topology, change) and bool(override)
+        departure = Departure.foresee(before, topology, change, in_turns=in_turns)
+        if override and (refusal := departure.refusal(override)):
+            raise RefusedError("\n".join([f"{stack}: nothing was changed:", *refusal]))
+        return departure, not override
+
     def _refuse_losses(self, keys: Keys) -> None:
         topology, before = self.workspace.topology, self.workspace.as_deployed().topology
-        wanted = definition.epochs(topology, self.images, keys.secrets, self.backend.kind.value)
-        change = impact.between(self.deployed.epochs, wanted)
-        losses, override = impact.losses(before, topology, change), invocation.consent_command(topology, wanted)
+        change, override = self._change(keys)
+        losses = impact.losses(before, topology, change)
         if losses and override and invocation.prefix(topology.stack.name):
             advice = f"undo the change of the arguments, or accept the loss: {override}"
             raise RefusedError("\n".join([f"{topology.stack.name}: nothing was changed:", *losses, advice]))
@@ -133,6 +173,10 @@ class Update:
             invocation.info(f"the update first builds the images {', '.join(missing)}, which takes minutes")
         for line in pinned.outdated(self.workspace.stack, self.images) if self.deployed.disks else ():
             invocation.info(line)
+        if self._runs():
+            foreseen = self._departure(self.workspace.as_deployed())[0].plan
+            for line in (*foreseen.lines, *foreseen.obstacles):
+                invocation.info(line)
         if not self.backend.is_local:
             return
         if self.deployed.domains and not libvirt.answers(self.backend.uri):
@@ -140,21 +184,29 @@ class Update:
         elif stopped := self._stopped():
             invocation.warn(f"{', '.join(stopped)}: not running; the update starts them and fencing")
 
-    def begin(self, description: object, *, verify: bool) -> Callable[[], None]:
-        """Check, lock and record the cloud, and start its stopped parts. Returns what to call after the last step.
+    def begin(self, description: object, *, verify: bool) -> Begun:
+        """Check, lock and record the cloud, start its stopped parts, and prepare it for the nodes that go.
 
-        With `verify`, that call verifies the stack's own cloud. A nested cloud has a resource for that.
+        With `verify`, the call after the last step verifies the stack's own cloud. A nested cloud has a resource
+        for that.
         """
         workspace, lock = self.workspace, ExitStack()
-        stopped = workspace.as_deployed() if (workspace.paths.root / STOPPED).exists() else None
+        old_description = workspace.description.read_text() if workspace.description.exists() else ""
+        before = workspace.as_deployed() if old_description else workspace
+        stopped = before if (workspace.paths.root / STOPPED).exists() else None
+        say = invocation.from_any_thread(invocation.info)
 
         def check() -> None:
             self.check()
             self._require_host()
+            if self._runs():
+                self._departure(before)
 
         def built() -> None:
             workspace.note(built=now())
             account.note(workspace)
+            if self.deployed.domains and caller.updates():
+                self._settle(departure, say)
             if invocation.prefix(workspace.stack):  # `pulumi destroy --run-program` goes on to `halab down`
                 lock.close()
             elif verify and self.verifies and caller.updates():
@@ -179,7 +231,31 @@ class Update:
             with Connection(workspace) as connection:
                 for line in undo.replay(connection):
                     invocation.warn(line)
-        return built
+        try:
+            departure, is_forced = self._departure(before)
+        except RefusedError:  # Only a cloud that had to be started first is refused this late.
+            write_text(workspace.description, old_description)
+            raise
+        departure.begin(say, forced=is_forced)
+        departure.leave(say, only_removed=is_forced)
+        return Begun(built, departure.turns)
+
+    def _settle(self, departure: Departure, say: Callable[[str], None]) -> None:
+        """Pulumi deletes the removed nodes only after the program, so they are still there."""
+        removed = departure.change.removed
+        try:
+            departure.power_off()
+            settle(self.workspace, say, staying=self.deployed.domains.keys() - removed, evacuate=bool(removed))
+        except HalabError as error:
+            say(unsettled(self.workspace.stack, error))
+
+    def _runs(self) -> bool:
+        """Whether the cloud can be asked. Otherwise that waits until the update has started it."""
+        if not self.deployed.domains or (self.workspace.paths.root / STOPPED).exists():
+            return False
+        if self.backend.is_local and not libvirt.answers(self.backend.uri):
+            return False
+        return any(vm.runs for vm in self.backend.power.vms().values())
 
     def _require_host(self) -> None:
         """Raises RefusedError for problems that would otherwise show only after the VMs were created."""

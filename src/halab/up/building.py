@@ -10,6 +10,7 @@ from halab import engines
 from halab.admission import impact
 from halab.backend import libvirt
 from halab.backend.power import Power
+from halab.departure.departure import Departure
 from halab.embedded.engine.events import Event, Summary
 from halab.engines.embedded import Embedded
 from halab.errors import RefusedError
@@ -19,7 +20,7 @@ from halab.stack import consistency
 from halab.stack.record import Record
 from halab.stack.timing import CpuTime, History, RunTimes, dependencies, spent
 from halab.stack.workspace import Workspace
-from halab.up import holdings, leave, repair, resets
+from halab.up import holdings, repair, resets
 from halab.up.boots import Boots, boot_order
 from halab.up.options import UpOptions
 from halab.up.preflight import Setting
@@ -46,6 +47,8 @@ class Build:
         self.reset_edits: tuple[str, ...] = ()
         #: After `run`: what `--repair` has undone before the steps.
         self.repaired = repair.Repaired()
+        #: After `run`: the nodes that were to be removed.
+        self.removed: tuple[str, ...] = ()
 
     def run(self) -> Built:
         """Run the program. Raises RefusedError if it would lose a quorum or data, or during maintenance mode."""
@@ -65,7 +68,8 @@ class Build:
         # A preview does not show the half-made resources of an interrupted run, which up has to remove.
         if planned.ok and not planned.changed and not consistency.unfinished(workspace):
             return Built(planned, None, None)
-        self._prepare(planned)
+        if turns := self._prepare(planned):
+            runner = engines.runner(workspace, self._engine, backend, self._options.parallel, turns)
         return self._apply(runner, planned)
 
     def _resume_paused_nodes(self) -> None:
@@ -76,16 +80,22 @@ class Build:
                 power.resume(node)
                 self._reporter.say(f"{node} was paused, and is resumed")
 
-    def _prepare(self, planned: Summary) -> None:
-        """Say what the planned steps will affect, refuse harmful ones, and ready the cloud for the others."""
+    def _prepare(self, planned: Summary) -> tuple[str, ...]:
+        """Say what the planned steps will affect, refuse harmful ones, and ready the cloud for the others.
+
+        Returns the computes that the program has to rebuild one after the other.
+        """
         workspace = self._workspace
         options = self._options
         change = impact.change(planned.steps)
+        self.removed = change.removed
+        in_turns = impact.in_turns(workspace.topology, change) and not options.at_once
+        departure = Departure.foresee(self._before, workspace.topology, change, in_turns=in_turns)
         if not options.replace:  # `halab replace` has said and checked all this already.
-            for line in impact.words(workspace.topology, change):
+            for line in (*impact.words(workspace.topology, change), *departure.plan.lines):
                 self._reporter.say(line)
             if not options.at_once:
-                self._refuse_losses(change)
+                self._refuse_losses(change, departure)
         foreseen = resets.foresee(workspace, planned)
         if foreseen.refusals:
             raise RefusedError("\n".join(("up: nothing was changed:", *foreseen.refusals)))
@@ -96,13 +106,17 @@ class Build:
         # The repair comes first, since steps wait for working services.
         if options.repair and self._all_deployed_nodes_run():
             self.repaired = repair.run(self._before, self._reporter)
+        departure.begin(self._reporter.say, forced=options.at_once or options.discard_data)
         if not options.at_once:
-            leave.ahead(workspace, change, self._reporter)
+            departure.leave(self._reporter.say)
+        return departure.turns
 
-    def _refuse_losses(self, change: impact.Change) -> None:
+    def _refuse_losses(self, change: impact.Change, departure: Departure) -> None:
         override = f"./halab up --at-once --stack {self._workspace.stack}"
         if refusal := impact.refusal(self._before.topology, self._workspace.topology, change, override):
             raise RefusedError(refusal)
+        if stuck := departure.refusal(override):
+            raise RefusedError("\n".join(["up: nothing was changed:", *stuck]))
         holdings.require(self._before, change.emptied, override, self._reporter)
 
     def _all_deployed_nodes_run(self) -> bool:

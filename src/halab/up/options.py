@@ -8,9 +8,10 @@ from halab.errors import RefusedError
 
 @dataclass(frozen=True, slots=True)
 class UpOptions:
-    """The options of `halab up`, and two that `halab replace` sets.
+    """The options of `halab up`, and three that `halab replace` sets.
 
     `replace` names resources that are replaced even if unchanged. `only` limits the run to the resources that it names.
+    With `discard_data`, a compute is rebuilt even if some of its servers cannot move.
     """
 
     engine: engines.Asked = "auto"
@@ -29,6 +30,7 @@ class UpOptions:
     fresh: bool = False
     replace: tuple[str, ...] = ()
     only: tuple[str, ...] = ()
+    discard_data: bool = False
 
     def __post_init__(self) -> None:
         if self.engine not in ("auto", "cli", "embedded"):

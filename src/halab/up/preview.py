@@ -13,10 +13,12 @@ from rich.text import Text
 from halab import engines
 from halab.admission import admission, impact, moves, releases
 from halab.components.upgrade.steps import PHASES, by_phase
+from halab.departure.departure import Departure
+from halab.departure.plan import Plan
 from halab.embedded.engine.events import Diagnostic, Event, Summary
 from halab.engines import config
 from halab.engines.embedded import Embedded
-from halab.errors import RefusedError
+from halab.errors import HalabError, RefusedError
 from halab.labels import key, label
 from halab.overlay import ineffective
 from halab.provider import ProviderError
@@ -42,19 +44,41 @@ def run(workspace: Workspace, *, model_only: bool, as_json: bool) -> bool:
         _show_model(workspace, console)
     summary = None if model_only else changes(workspace, reporter)
     undone = Resets() if summary is None else resets.foresee(workspace, summary)
+    servers = Plan() if summary is None else _servers(workspace, summary)
     warnings = [*config.notes(workspace.file), *ineffective.warnings(workspace.topology)]
     warnings += [*obstacles(workspace), *undone.unknown]
     for line in warnings:
         reporter.warn(line, "warning: ")
     if as_json:
-        remarks = {"warnings": warnings, "resets": undone.edits, "refusals": undone.refusals}
+        remarks = {
+            "warnings": warnings,
+            "resets": undone.edits,
+            "refusals": (*undone.refusals, *servers.obstacles),
+            "servers": servers.lines,
+        }
         print(json.dumps({**document(workspace, summary), **remarks}, indent=1))
     elif summary is not None:
         show_changes(workspace, summary, console)
+        for line in servers.lines:
+            reporter.say(f"  {line}")
         resets.show(undone, reporter)
-        for line in undone.refusals:
+        for line in (*undone.refusals, *servers.obstacles):
             reporter.warn(line, "up refuses: ")
     return summary is None or summary.ok
+
+
+def _servers(workspace: Workspace, summary: Summary) -> Plan:
+    """What the change does to the cloud's servers."""
+    topology = workspace.topology
+    change = impact.change(summary.steps)
+    if not (change.removed or change.rebuilt):
+        return Plan()
+    try:
+        return Departure.foresee(
+            workspace.as_deployed(), topology, change, in_turns=impact.in_turns(topology, change)
+        ).plan
+    except HalabError as error:
+        return Plan((f"which servers have to move is unknown: {error}",))
 
 
 def obstacles(workspace: Workspace) -> list[str]:

@@ -14,6 +14,8 @@ from halab.components.cluster import fencing
 from halab.components.model import naming
 from halab.components.model.topology import Node, Topology
 from halab.debug import ignoring
+from halab.departure.departure import Departure
+from halab.departure.plan import Plan
 from halab.embedded.engine.events import Summary
 from halab.errors import HalabError, RefusedError
 from halab.labels import label
@@ -45,6 +47,7 @@ def run(
     node = ssh.node(workspace.topology, name)
     health = waiting.health(workspace)
     lost_data = _require_dispensable(workspace, node, health, reporter, discard=discard)
+    servers = _require_movable(workspace, node, discard=discard)
 
     replaced = (f"{node.name}-root",)
     targets = scope(workspace, node)
@@ -53,6 +56,10 @@ def run(
         lines = (f"failed: {label(failure.urn)}: {failure.error.strip()}" for failure in planned.failures)
         raise HalabError("\n".join(lines))
     _announce(workspace.topology, node, planned, health, reporter)
+    for line in servers.lines:
+        reporter.say(f"  {line}")
+    for line in servers.obstacles:
+        reporter.warn(f"  {line}; it stops until the node is back (--discard-data)")
     for line in lost_data:
         reporter.warn(f"  {line}: discarded (--discard-data)")
     if not confirm():
@@ -60,7 +67,9 @@ def run(
 
     workspace.mark_touched()
     fencing_was_on = all(cause.reason is not Reason.FENCING_OFF for cause in health.causes)
-    options = replace(options, fence_proof=False, doctor=False, golden=False, replace=replaced, only=targets)
+    options = replace(
+        options, fence_proof=False, doctor=False, golden=False, replace=replaced, only=targets, discard_data=discard
+    )
     try:
         return up.run(workspace, options, reporter)
     finally:
@@ -98,6 +107,16 @@ def _require_dispensable(
     if problems:
         raise RefusedError("\n".join(f"replace {node.name}: {problem}" for problem in problems))
     return lost_data
+
+
+def _require_movable(workspace: Workspace, node: Node, *, discard: bool) -> Plan:
+    """What happens to the node's servers. Raises RefusedError if some cannot move."""
+    change = impact.Change(rebuilt=(node.name,))
+    departure = Departure.foresee(workspace.as_deployed(), workspace.topology, change, in_turns=False)
+    stuck = departure.refusal(f"./halab replace {node.name} --discard-data --stack {workspace.stack}")
+    if stuck and not discard:
+        raise RefusedError("\n".join([f"replace {node.name}: nothing was changed:", *stuck]))
+    return departure.plan
 
 
 def _announce(topology: Topology, node: Node, planned: Summary, health: Report, reporter: Reporter) -> None:

@@ -9,6 +9,7 @@ from halab.admission import admission
 from halab.components.documents.hosts import machines
 from halab.components.model import naming
 from halab.components.variant.problems import did_you_mean, shown
+from halab.departure import departure
 from halab.errors import HalabError, RefusedError
 from halab.screen.progress import Reporter
 from halab.snapshot import golden
@@ -126,6 +127,8 @@ class _Deployment:
         if is_built and options.repair:
             with self._parts.timed("repair"):
                 repaired = self._finish_repair(repaired, has_changed=built.times is not None)
+        if is_built and not options.until and not workspace.untouched:
+            self._settle()
         accepted = Accepted(is_built)
         if is_built and not options.until:
             accepted = Acceptance(workspace, self._backend, options, self._parts, self._reporter).run(built, restored)
@@ -159,6 +162,20 @@ class _Deployment:
             with Connection(self._before) as connection:
                 for line in undo.replay(connection):
                     self._reporter.warn(line)
+
+    def _settle(self) -> None:
+        workspace = self._workspace
+        evacuate = self._options.repair or bool(self._build.removed)
+        try:
+            departure.settle(
+                workspace,
+                self._reporter.say,
+                staying=workspace.resources().domains,
+                evacuate=evacuate,
+                repair=self._options.repair,
+            )
+        except HalabError as error:
+            self._reporter.warn(departure.unsettled(workspace.stack, error))
 
     def _finish_repair(self, earlier: repair.Repaired, *, has_changed: bool) -> repair.Repaired:
         """The repair after the program. `earlier` is the one before it, and `has_changed` whether any step ran."""

@@ -5,16 +5,15 @@ The services that Pacemaker runs are left out, because putting the node into sta
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from pathlib import Path
 
-from halab.admission.impact import Change
 from halab.components.model.topology import Node, Topology, derive
 from halab.components.recipes.recipe import Recipe
-from halab.components.services import APIS, ceph, galera
+from halab.components.services import APIS, ceph, galera, ovn
 from halab.components.variant import Service
 from halab.errors import HalabError
-from halab.screen.progress import Reporter
 from halab.stack.connection import Connection
 from halab.stack.workspace import Workspace
 
@@ -28,7 +27,7 @@ _UNITS = {
     **{api.service: (api.unit,) for api in APIS},
     Service.VOLUME: ("cinder-volume",),
     Service.SWIFT_STORAGE: ("swift-storage",),
-    Service.COMPUTE: ("nova-compute",),
+    Service.COMPUTE: ("nova-compute", ovn.METADATA_AGENT, "ovn-controller"),
     Service.OVN: ("ovn-controller", "ovn-northd", "ovn-databases"),
     Service.CEPH: (ceph.OSD, ceph.MANAGER, ceph.MONITOR),
     Service.GALERA: ("mariadb",),
@@ -66,17 +65,17 @@ def with_nodes(topology: Topology, names: tuple[str, ...]) -> Topology:
     return derive(replace(topology.stack, roles=roles))
 
 
-def ahead(workspace: Workspace, touched: Change, reporter: Reporter) -> None:
-    """Stop the services of each node that will be removed or rebuilt, in turn. A silent node only gives a warning."""
-    topology = with_nodes(workspace.topology, touched.removed)
+def ahead(workspace: Workspace, names: Iterable[str], say: Callable[[str], None]) -> None:
+    """Stop the services of each of these nodes, in turn. One that is silent goes as it is."""
+    topology = workspace.topology
     known = {node.name: node for node in topology.nodes}
-    for name in (*touched.removed, *touched.rebuilt):
+    for name in names:
         node = known.get(name)
         if node is None or not units(topology, node):
             continue
         try:
-            with Connection(replace(workspace, topology=topology)) as connection:
+            with Connection(workspace) as connection:
                 request = connection.remote.run(node.name, script(topology, node), timeout=_TIMEOUT)
-                reporter.say(connection.wait(request).strip())
+                say(connection.wait(request).strip())
         except HalabError as error:
-            reporter.warn(f"{node.name} is removed without stopping its services: {error}")
+            say(f"{node.name} is removed without stopping its services: {error}")

@@ -1,0 +1,126 @@
+"""Where servers could go, by the rules of placement and of nova's default filters. Pure.
+
+It predicts, and nova decides: the scheduler checks each move again.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection
+from dataclasses import dataclass, replace
+
+from halab.components.model.topology import Node
+from halab.fleet.model import Compute, Fleet, Inventory, Provider, Server
+
+#: Seconds without a report after which nova takes a compute for down (components/services/nova.py).
+DOWN_AFTER = 120
+MEMORY, VCPU = "MEMORY_MB", "VCPU"
+_NOUNS = {MEMORY: "memory", VCPU: "vCPUs", "DISK_GB": "disk"}
+_SHOWN = 3
+
+
+@dataclass(frozen=True, slots=True)
+class Move:
+    """`target` is the compute that can take the server. If none can, it is "", and `obstacle` says why."""
+
+    server: Server
+    target: str = ""
+    obstacle: str = ""
+
+
+def unavailable(compute: Compute) -> str:
+    """Why it takes no server at all, as the end of a sentence; "" if it takes some."""
+    worker = compute.worker
+    if worker.forced_down or worker.silence is None or worker.silence > DOWN_AFTER:
+        return "is down"
+    if worker.disabled is not None:
+        return "is disabled"
+    return "" if compute.provider and compute.mapped else "is unknown to the scheduler"
+
+
+def lacking(provider: Provider, used: Counter[str], needs: Counter[str]) -> str:
+    """The first resource of which the provider has too little for these needs, in words; "" if they fit."""
+    for name, amount in needs.items():
+        inventory = provider.inventories.get(name)
+        if inventory is None or amount > inventory.max_unit or used[name] + amount > inventory.capacity:
+            return _NOUNS.get(name, name)
+    return ""
+
+
+class Placing:
+    """A fleet in which servers are moved in thought, one after the other."""
+
+    def __init__(self, fleet: Fleet) -> None:
+        self._computes = dict(fleet.computes)
+        self._servers = {server.id: server for server in fleet.servers}
+        self._used = {
+            name: compute.provider.used if compute.provider else Counter() for name, compute in self._computes.items()
+        }
+
+    def on(self, host: str) -> list[Server]:
+        """The largest first, because those are the hardest to place."""
+        servers = (server for server in self._servers.values() if server.host == host)
+        return sorted(servers, key=lambda server: (-server.needs.get(MEMORY, 0), server.name, server.id))
+
+    def move(self, server: Server, closed: Collection[str] = (), avoided: Collection[str] = ()) -> Move:
+        """Move it to the compute with the most free memory: none of `closed`, and if possible none of `avoided`."""
+        others = [compute for name, compute in self._computes.items() if name != server.host and name not in closed]
+        refusals = {compute.name: self._refusal(compute, server) for compute in others}
+        willing = [compute for compute in others if not refusals[compute.name]]
+        if not willing:
+            reasons = [f"{name} {refusal}" for name, refusal in refusals.items()]
+            shown = ", ".join(reasons[:_SHOWN]) + (", and so on" if len(reasons) > _SHOWN else "")
+            return Move(server, obstacle=shown or "there is no other compute")
+        target = max(willing, key=lambda compute: (compute.name not in avoided, self._free_memory(compute))).name
+        self._used.setdefault(server.host, Counter()).subtract(server.needs)
+        self._used[target].update(server.needs)
+        self._servers[server.id] = replace(server, host=target)
+        return Move(server, target)
+
+    def limit(self, node: Node) -> None:
+        """Count with no more memory than the node has. A container reports that of its host."""
+        self._resize(node.name, MEMORY, node.memory, only_less=True)
+
+    def rebuild(self, node: Node) -> None:
+        """The compute is back with the size of this node. One that its operator has disabled stays so."""
+        compute = self._computes[node.name]
+        self._computes[node.name] = replace(compute, worker=replace(compute.worker, silence=0, forced_down=False))
+        self._resize(node.name, MEMORY, node.memory)
+        self._resize(node.name, VCPU, node.vcpus)
+
+    def _resize(self, name: str, resource: str, total: int, *, only_less: bool = False) -> None:
+        compute = self._computes.get(name)
+        if compute is None or compute.provider is None or resource not in compute.provider.inventories:
+            return
+        old = compute.provider.inventories[resource]
+        total = min(total, old.total) if only_less else total
+        inventories = {**compute.provider.inventories, resource: Inventory(total, old.reserved, old.ratio, total)}
+        self._computes[name] = replace(compute, provider=replace(compute.provider, inventories=inventories))
+
+    def _free_memory(self, compute: Compute) -> int:
+        inventory = compute.provider.inventories.get(MEMORY) if compute.provider else None
+        return (inventory.capacity if inventory else 0) - self._used[compute.name][MEMORY]
+
+    def _refusal(self, compute: Compute, server: Server) -> str:
+        if why := unavailable(compute):
+            return why
+        assert compute.provider is not None
+        if server.zone and server.zone != compute.zone:
+            return f"is not in the zone {server.zone}"
+        if missing := sorted(server.traits - compute.provider.traits):
+            return f"lacks the trait {missing[0]}"
+        if resource := lacking(compute.provider, self._used[compute.name], Counter(server.needs)):
+            return f"has no room for its {resource}"
+        return self._group_refusal(compute, server)
+
+    def _group_refusal(self, compute: Compute, server: Server) -> str:
+        group = server.group
+        if group is None:
+            return ""
+        peers = [peer for peer in self._servers.values() if peer.group == group and peer.id != server.id and peer.host]
+        there = sum(peer.host == compute.name for peer in peers)
+        if group.policy == "anti-affinity" and there >= group.per_host:
+            return "has a server of its anti-affinity group"
+        if group.policy == "affinity" and peers and not there:
+            return "lacks the other servers of its affinity group"
+        return ""
