@@ -90,6 +90,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
         _pipeline("pipeline", "meters", gnocchi),
         _pipeline("event_pipeline", "events", gnocchi, *alarms),
         PROGRAM,
+        openstack.ANSWERING,
         openstack.worker(CEILOMETER, CEILOMETER.unit, f"/usr/bin/python3 {PROGRAM.path} central", independent=True),
     )
 

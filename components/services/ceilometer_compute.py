@@ -40,6 +40,7 @@ def files(topology: Topology, node: Node) -> tuple[File, ...]:
         File(ceilometer.CONFIG, config, "root", CEILOMETER.user, 0o640),
         ceilometer.polling(_METERS, _TRAFFIC),
         ceilometer.PROGRAM,
+        openstack.ANSWERING,
         openstack.worker(CEILOMETER, Service.CEILOMETER_COMPUTE, command, independent=True, needs=ovn.METADATA_AGENT),
     )
 

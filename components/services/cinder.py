@@ -36,6 +36,7 @@ def common(topology: Topology, node: Node) -> dict[str, dict[str, str]]:
             # By default what it tells goes to an exchange of everybody's, to which `messaging.NOTIFIER` has no right.
             "control_exchange": "cinder",
             "rpc_response_timeout": str(topology.timing.work.call),
+            "rpc_ping_enabled": "true",
             "report_interval": "20",
             "service_down_time": "120",
             "glance_api_servers": openstack.endpoint(topology, openstack.GLANCE),

@@ -32,7 +32,8 @@ After=network-online.target
 User=hacluster
 Group=haclient
 Environment=no_proxy=*
-ExecStart=/usr/bin/python3 -I {_PROGRAM} {CONFIG}
+ExecStart=/usr/bin/python3 -BEs {_PROGRAM} {CONFIG}
+RuntimeDirectory=evacuator
 TimeoutStopSec=150
 CPUWeight=20
 NoNewPrivileges=yes
@@ -74,6 +75,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     files = (
         File(CONFIG, config(topology), "root", "haclient", 0o640),
         File(_PROGRAM, (_FILES / "evacuator.py").read_text()),
+        openstack.ANSWERING,
         File(f"/etc/systemd/system/{_UNIT}", _UNIT_TEXT),
     )
     env = {"CA_FILE": openstack.CA_FILE, "CONFIG": CONFIG, "PROGRAM": _PROGRAM, "UNIT": _UNIT}

@@ -43,6 +43,7 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> dict[s
             "my_ip": str(node.ip),
             "transport_url": messaging.url(topology, account),
             "rpc_response_timeout": str(topology.timing.work.call),
+            "rpc_ping_enabled": "true",
             "report_interval": "20",
             "service_down_time": "120",
         },

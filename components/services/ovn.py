@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from ipaddress import IPv4Network
+from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
 from halab.components.cluster import fencing
@@ -32,7 +32,7 @@ _PROBE = 60_000
 #: By it instances read their metadata, through what OVN makes for that.
 METADATA_AGENT = "neutron-ovn-metadata-agent"
 #: The name that neutron knows the floating IPs' network by, and the bridge to it.
-PHYSICAL_NETWORK, _BRIDGE = "outer", "br-ex"
+PHYSICAL_NETWORK, BRIDGE = "outer", "br-ex"
 #: Where containers have the ends of their tunnels: set aside for tests (RFC 2544), so no stack's network.
 _TUNNELS = IPv4Network("198.18.0.0/16")
 _TLS = f"--private-key={PEM} --certificate={PEM} --ca-cert={CA}"
@@ -115,6 +115,12 @@ def _central_files(topology: Topology, node: Node) -> tuple[File, ...]:
     )
 
 
+def _bfd(topology: Topology) -> str:
+    """The options of NB_Global by which chassis notice that a gateway is gone (ovn-nb(5)); "" for the defaults."""
+    bfd = topology.timing.bfd
+    return f"bfd-min-rx={bfd.interval} bfd-min-tx={bfd.interval} bfd-mult={bfd.missed}" if bfd else ""
+
+
 def central(topology: Topology) -> tuple[Step, ...]:
     """`ovn.configure@N`, `ovn.start@N`, the gate; `ovn.member@N` answers for the member before N, which a rebuild
     makes another one."""
@@ -146,16 +152,28 @@ def central(topology: Topology) -> tuple[Step, ...]:
         node=nodes[0].name,
         recipe=RECIPE,
         action="ready",
-        env=env,
+        env={**env, "BFD": _bfd(topology)},
         after=frozenset(on(RECIPE, "start", node.name) for node in nodes),
     )
     joined = {node.name: {**env, "MEMBERS": str(node.ip)} for node in nodes}
     return (*steps, ready, *memberships(RECIPE, "member", joined, ready.name))
 
 
-def _settings(topology: Topology, node: Node) -> dict[str, str]:
+def all_chassis(topology: Topology) -> tuple[Node, ...]:
+    """The gateway chassis, and then the computes."""
+    if not topology.running(Service.OVN):
+        return ()
+    return tuple(dict.fromkeys((*topology.running(Service.OVN), *topology.running(Service.COMPUTE))))
+
+
+def tunnel_end(node: Node) -> IPv4Address:
+    """Where a container's tunnels end. Those of a VM end at its own address."""
+    return _TUNNELS[int(node.ip) % _TUNNELS.num_addresses]
+
+
+def settings(topology: Topology, node: Node) -> dict[str, str]:
     """The external-ids of Open vSwitch that ovn-controller reads (ovn-controller(8))."""
-    settings = {
+    external_ids = {
         # By it neutron knows which chassis is nova's host.
         "hostname": node.name,
         "ovn-remote": remotes(topology, SOUTHBOUND_PORT),
@@ -164,14 +182,14 @@ def _settings(topology: Topology, node: Node) -> dict[str, str]:
         "ovn-encap-ip": str(node.ip),
     }
     if Service.OVN in node.services:
-        settings["ovn-bridge-mappings"] = f"{PHYSICAL_NETWORK}:{_BRIDGE}"
-        settings["ovn-cms-options"] = "enable-chassis-as-gw"
-    return settings
+        external_ids["ovn-bridge-mappings"] = f"{PHYSICAL_NETWORK}:{BRIDGE}"
+        external_ids["ovn-cms-options"] = "enable-chassis-as-gw"
+    return external_ids
 
 
 def chassis(topology: Topology) -> tuple[Step, ...]:
     """`chassis.configure@N` on gateway chassis and computes, and the gate: the southbound database knows them all."""
-    nodes = tuple(dict.fromkeys((*topology.running(Service.OVN), *topology.running(Service.COMPUTE))))
+    nodes = all_chassis(topology)
     controller = "/usr/bin/ovn-controller unix:/run/openvswitch/db.sock --unixctl=/run/ovn/ovn-controller.ctl"
     unit = _unit("OVN's controller of this chassis", controller, "openvswitch-switch.service")
     configure = tuple(
@@ -181,10 +199,10 @@ def chassis(topology: Topology) -> tuple[Step, ...]:
             env={
                 "PEM": PEM,
                 "CA": CA,
-                "SETTINGS": " ".join(f"external-ids:{key}={value}" for key, value in _settings(topology, node).items()),
-                "BRIDGE": _BRIDGE if Service.OVN in node.services else "",
+                "SETTINGS": " ".join(f"external-ids:{key}={value}" for key, value in settings(topology, node).items()),
+                "BRIDGE": BRIDGE if Service.OVN in node.services else "",
                 "PORT": provider.INTERFACE,
-                "TUNNEL": f"{_TUNNELS[int(node.ip) % _TUNNELS.num_addresses]}/{_TUNNELS.prefixlen}",
+                "TUNNEL": f"{tunnel_end(node)}/{_TUNNELS.prefixlen}",
             },
             files=(
                 # The chassis' name: one that is rebuilt is the same one again.

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # OVN's databases and northd on one node. PEM, CA (files), FOLDER, ELECTION (ms), RAFT (database/port ...), PORT (the
-# northbound database's), MEMBERS (addresses); start: ADDRESS, FIRST.
+# northbound database's), MEMBERS (addresses); start: ADDRESS, FIRST; ready: BFD (option=value ...).
 
 CONTROL=/run/ovn/ovn-databases.ctl
 
@@ -89,9 +89,16 @@ joined() {
     done
 }
 
+time_bfd() {
+    local option words=(remove NB_Global . options bfd-min-rx bfd-min-tx bfd-mult)
+    for option in $BFD; do words+=(-- set NB_Global . "options:$option"); done
+    ovn-nbctl --timeout=60 --no-leader-only "${words[@]}"
+}
+
 ready() {
     local database id place
     joined
+    retry_until 300 "the northbound database to take the timers of BFD" time_bfd
     for database in $RAFT; do
         while read -r id place; do
             place=${place#ssl:}

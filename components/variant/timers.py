@@ -101,6 +101,14 @@ class Silence:
 
 
 @dataclass(frozen=True, slots=True)
+class Bfd:
+    """A router leaves its gateway chassis when that has missed `missed` packets, which are `interval` ms apart."""
+
+    interval: int
+    missed: int
+
+
+@dataclass(frozen=True, slots=True)
 class Ceph:
     """Seconds. `interval`: between two heartbeats. `osd`: the silence after which an OSD is reported down, and after
     which a client chooses another monitor. `lease`: of the monitors, who elect a leader after two missed leases.
@@ -185,6 +193,7 @@ class Timing:
     cache_timeout: float
     token_cache_timeout: int
     ovn_election: int
+    bfd: Bfd | None
     ceph: Ceph | None
     silence: Silence
     unfenced: Silence
@@ -238,6 +247,7 @@ _PATIENT = Timing(
     cache_timeout=0.5,
     token_cache_timeout=1,
     ovn_election=10,
+    bfd=None,
     ceph=Ceph(interval=6, osd=60, lease=10, watch=60),
     silence=Silence(),
     unfenced=Silence(),
@@ -297,6 +307,7 @@ _FAST = replace(
     reconnect_delay=0.1,
     cache_timeout=0.25,
     ovn_election=2,
+    bfd=Bfd(interval=200, missed=5),
     ceph=Ceph(interval=1, osd=4, lease=2, watch=12),
     silence=Silence(ovn=5),
     unfenced=Silence(tick=5, heartbeat=4, ovn=5, neighbour=0.3),

@@ -358,8 +358,8 @@ def test_only_a_queue_that_is_still_there_a_second_later_is_reported(
 
 def test_only_a_full_poll_asks_for_stuck_resources(instances: Topology) -> None:
     controller = instances.node("controller-1")
-    assert "nova.instances" in script(instances, controller, 3)
-    assert "nova.instances" not in script(instances, controller, 3, gently=True)
+    assert "HAVING age" in script(instances, controller, 3)
+    assert "HAVING age" not in script(instances, controller, 3, gently=True)
 
 
 def test_glance_needs_its_shared_storage(topology: Topology, answers: Answers) -> None:

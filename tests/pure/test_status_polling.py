@@ -42,7 +42,10 @@ def test_a_gentle_poll_starts_the_nodes_scripts_one_after_another(monkeypatch: p
 
     monkeypatch.setattr(Poll, "_through_vip", answer)
     monkeypatch.setattr(Poll, "_request", lambda *_: None)
-    apis = SimpleNamespace(poll=answer, replies={}, through_vip={}, endpoints={}, reporting={}, listed=(), stranded=())
+    results = {
+        name: {} for name in ("replies", "through_vip", "endpoints", "reporting", "listed", "stranded", "undecided")
+    }
+    apis = SimpleNamespace(poll=answer, deciders=None, **results)
     running, spacing = {node.name: "running" for node in topology.nodes}, gentle_spacing(cores=8)
     began = time.monotonic()
     asyncio.run(Poll(topology, SimpleNamespace(execute=execute), None, None, running, 1.0, spacing).collect(apis))

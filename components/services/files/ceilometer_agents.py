@@ -11,8 +11,12 @@ from __future__ import annotations
 
 import sys
 import threading
+import time
 from collections.abc import Mapping
+from functools import partial
+from typing import Any
 
+import answering
 import tenacity
 from ceilometer import gnocchi_client, notification, service
 from ceilometer.compute import discovery
@@ -21,10 +25,14 @@ from cotyledon import ServiceManager
 from oslo_log import log
 
 LOG = log.getLogger("ceilometer.agents")
+#: Polls that may take long or fail before that is a problem.
+_MISSED = 3
 
 
 class Agent(manager.AgentManager):  # type: ignore[misc]
     """Tooz takes who was silent, like a suspended VM, for gone, and never back by itself: then nobody polls."""
+
+    polled = time.monotonic()
 
     def interval_task(self, task: manager.PollingTask) -> None:
         for group in self.hashrings or ():
@@ -32,6 +40,23 @@ class Agent(manager.AgentManager):  # type: ignore[misc]
             if coordinator._member_id not in coordinator.get_members(group).get():
                 coordinator.join_group_create(group, {"weight": 1})
         super().interval_task(task)
+        self.polled = time.monotonic()
+
+    def problem(self) -> str:
+        """Why it measures nothing, or "". Raises if Redis does not answer."""
+        for group in self.hashrings or ():
+            self.partition_coordinator.get_members(group).get()
+        silence = time.monotonic() - self.polled
+        interval = min(source.get_interval() for source in self.polling_manager.sources)
+        return f"has ended no poll for {silence:.0f} s" if silence > _MISSED * interval else ""
+
+
+def central_problem(gnocchi: Any, polling: Agent, listening: notification.NotificationService) -> str:
+    """Why nothing reaches gnocchi through this process, or "". Raises if gnocchi does not answer."""
+    if not all(listener.listener._listen_thread.is_alive() for listener in listening.listeners):
+        return "no longer reads its queues"
+    gnocchi.resource_type.get("generic")
+    return polling.problem()
 
 
 def complete(known: Mapping[str, Mapping[str, object]]) -> bool:
@@ -62,11 +87,14 @@ def main() -> None:
         # Only an admin may ask nova for others' instances; what libvirt knows of them is enough.
         discovery.InstanceDiscovery.get_server = lambda self, uuid: None
         agents = [Agent(0, conf, [kind])]
+        problem = agents[0].problem
     else:
         await_gnocchi(conf)
         agents = [Agent(0, conf, [kind]), notification.NotificationService(0, conf)]
+        problem = partial(central_problem, gnocchi_client.get_gnocchiclient(conf), *agents)
     for agent in agents:
         agent.run()
+    answering.serve(problem)
     ServiceManager._systemd_notify_once()
     threading.Event().wait()
 

@@ -356,9 +356,24 @@ class Evacuator:
         #: While the CIB stays as it was at a look that found nothing to do, nova is asked only every _PAUSE seconds.
         self._settled: tuple[Node, ...] | None = None
         self._next_look = 0.0
+        self._last_turn = time.monotonic()
+
+    def problem(self) -> str:
+        """Why it would move no instance now, or "". Another thread may ask."""
+        if (silence := time.monotonic() - self._last_turn) > _MOST + _ANSWER:
+            return f"has not looked at the cluster for {silence:.0f} s"
+        try:
+            cluster()
+            self._nova.ask("GET", "/os-services?binary=nova-compute")
+        except _PROBLEMS as error:
+            return f"sees nothing: {problem(error)}"
+        return "; ".join(
+            f"leaves the instances of {step.host}: {step.about}" for step in self._waits if step.do is Do.WAIT
+        )
 
     def turn(self) -> bool:
         """Whether anything was done. Raises one of _PROBLEMS where it sees nothing."""
+        self._last_turn = time.monotonic()
         nodes = cluster()
         if new := self._memory.new(nodes):
             for step in new:
@@ -441,6 +456,10 @@ def main() -> None:
     # A stop waits for the request that is out: nova may carry it out without having said so.
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
     evacuator, pause, said, poll = Evacuator(nova, rules), 0.0, "", config["poll"]
+    # Its neighbour is on the nodes only.
+    import answering  # type: ignore[import-not-found]
+
+    answering.serve(evacuator.problem)
     while signal.sigtimedwait({signal.SIGTERM}, pause) is None:
         try:
             pause, seen_problem = (_SOON if evacuator.turn() else poll), ""

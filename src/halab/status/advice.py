@@ -31,7 +31,7 @@ def _from_diagnosis(report: Report, cause: Trouble) -> tuple[str, str] | None:
         return None
     if diagnosis.repairable:
         return "up --repair", f"undoes the drift on {cause.node}"
-    if cause.reason in (Reason.FORBIDDEN, Reason.KEYS_DIFFER):
+    if cause.advice or cause.reason in (Reason.FORBIDDEN, Reason.KEYS_DIFFER):
         return None
     for error in diagnosis.errors:
         if not cause.subject or error.unit == unit_of(cause.subject):
@@ -42,6 +42,8 @@ def _from_diagnosis(report: Report, cause: Trouble) -> tuple[str, str] | None:
 
 def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, str]:
     node, subject = cause.node or topology.nodes[0].name, cause.subject
+    if cause.advice:
+        return cause.advice.command, cause.advice.why
     on_node = f"ssh {node} --"
     # The node itself may be unable to change its cluster's configuration.
     peers = {one.name for one in cluster.members} if (cluster := topology.cluster_of(topology.node(node))) else set()
@@ -97,6 +99,10 @@ def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, st
             return "recover", "gives the database a primary component"
         case Reason.RESOURCE_STOPPED:
             return f"{in_cluster} crm_mon -1 --inactive --pending --failcounts", "shows what Pacemaker is doing"
+        case Reason.READ_ONLY:
+            return f"{on_node} 'mysql -e \"SET GLOBAL read_only = OFF\"'", "lets it take writes again"
+        case Reason.FORMER_NODE:
+            return "up --repair", "evacuates its servers, if it has any, and removes it from all lists"
         case Reason.NOT_WRITABLE:
             return f"{on_node} mysqladmin --no-defaults processlist", "shows the client that holds a lock"
         case Reason.ALARM:

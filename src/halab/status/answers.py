@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from typing import Any
 
 from halab.status.model import Health, Reason, Trouble
 
@@ -63,10 +64,26 @@ class NodeAnswer:
 
 
 @dataclass(frozen=True, slots=True)
+class Deciders:
+    """None stands for a question that was not asked, or got no answer.
+
+    `candidates`: the ids of the providers that placement offers for the smallest server. `pools`: the capabilities of
+    each pool that cinder's scheduler knows. `default_type`: the extra specs of the default volume type, or else
+    why there is none.
+    """
+
+    candidates: frozenset[str] | None = None
+    pools: Mapping[str, Mapping[str, Any]] | None = None
+    default_type: Mapping[str, str] | str | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class CloudAnswer:
     """`vips`: a request through its VIP, by service. `reporting`: whether a worker has reported in, by binary and host,
     as the service lists have it; `listed`: the services whose list was read. `stranded`: instances that run nowhere.
-    `endpoints`: why the catalog does not lead to a service. `brokers`: why a member of RabbitMQ is cut off, by node."""
+    `endpoints`: why the catalog does not lead to a service. `brokers`: why a member of RabbitMQ is cut off, by node.
+    `calls`: the outcome of a call over RPC, by unit and host; the host is "" for the queue that its workers share.
+    `deciders`: what those say who decide where a server or volume goes; `undecided`: why a service did not."""
 
     vips: Mapping[str, Reply] = field(default_factory=dict)
     reporting: Mapping[tuple[str, str], bool] = field(default_factory=dict)
@@ -74,3 +91,6 @@ class CloudAnswer:
     stranded: tuple[Trouble, ...] = ()
     endpoints: Mapping[str, Reply] = field(default_factory=dict)
     brokers: Mapping[str, Reply] = field(default_factory=dict)
+    calls: Mapping[tuple[str, str], Reply] = field(default_factory=dict)
+    deciders: Deciders = field(default_factory=Deciders)
+    undecided: Mapping[str, Reply] = field(default_factory=dict)

@@ -9,7 +9,7 @@ from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology
 from halab.components.variant import Service
 from halab.status.answers import CloudAnswer, NodeAnswer
-from halab.status.assessment import clusters, instances, proxies, services, stuck
+from halab.status.assessment import clusters, instances, network, next_loss, proxies, scheduling, services, stuck
 from halab.status.assessment.members import frozen_units
 from halab.status.limits import limits
 from halab.status.model import Reason, Report, Trouble
@@ -27,6 +27,7 @@ def report(
     states, cloud = clusters.states(topology, answers), cloud or CloudAnswer()
     known = [(cluster, states.get(cluster.name)) for cluster in topology.clusters]
     settings = (trouble for cluster, state in known for trouble in clusters.problems(topology, cluster, state))
+    fleet = scheduling.fleet_of(topology, answers)
     return Report(
         stack=topology.stack.name,
         nodes=tuple(
@@ -38,7 +39,7 @@ def report(
         ),
         vips=tuple(proxies.vip_line(vip, answers, cloud) for vip in topology.vips),
         services=tuple(
-            services.service_line(topology, service, answers, states, cloud)
+            services.service_line(topology, service, answers, states, cloud, fleet)
             for service in Service
             if topology.running(service)
         ),
@@ -50,11 +51,15 @@ def report(
             *_frozen(topology, answers),
             *cloud.stranded,
             *instances.lost_kvm(topology, answers),
+            *network.paths(topology, answers),
+            *scheduling.troubles(topology, answers, fleet),
+            *(trouble for cluster, state in known for trouble in next_loss.troubles(topology, cluster, state, answers)),
         ),
         limits=limits(topology, kind),
         history=tuple(line for state in states.values() for line in clusters.history(state)),
         virtualization=tuple(instances.virtualization(topology, answers)),
         stuck=stuck.resources(answers.values()),
+        full=tuple(scheduling.full(fleet, cloud)),
     )
 
 

@@ -30,6 +30,7 @@ LASTING = (
     *(Reason.MAINTENANCE, Reason.STANDBY, Reason.FENCING_OFF, Reason.UNMANAGED, Reason.DISABLED, Reason.BANNED),
     *(Reason.RESOURCE_MISSING, Reason.LOGIN_REFUSED, Reason.INSTANCE_STRANDED),
     *(Reason.ENDPOINT_WRONG, Reason.ENDPOINT_ADDED, Reason.ROLE_MISSING, Reason.FORBIDDEN),
+    *(Reason.READ_ONLY, Reason.WORKER_DISABLED, Reason.FORMER_NODE),
 )
 _GRACE = 30.0
 _ONLY_ADMIN = "the APIs were checked as admin only; ./halab up adds the project in which halab is an ordinary member"

@@ -60,6 +60,7 @@ def screen(report: Report) -> RenderableType:
     parts += [Text(f"known limitation, {one.name}: {one.text}", style="dim") for one in report.limits]
     parts += [Text(f"warning: {line}", style="yellow") for line in report.warnings]
     parts += [Text(line, style="yellow") for line in stuck.lines(report.stuck)]
+    parts += [Text(f"full: {line}", style="yellow") for line in report.full]
     parts.append(_word(verdict(report), report.health))
     troubles = report.troubles
     listed = [*troubles[:_LISTED], *(text for text in troubles[_LISTED:] if text in {p.text for p in report.problems})]

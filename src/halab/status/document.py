@@ -24,4 +24,5 @@ def document(report: Report) -> dict[str, Any]:
 
 
 def _line(line: NodeLine | VipLine | ServiceLine | Member) -> dict[str, Any]:
-    return {**asdict(line), "well": line.health is Health.HEALTHY}
+    fields = {name: value for name, value in asdict(line).items() if name != "advice"}
+    return {**fields, "well": line.health is Health.HEALTHY}

@@ -50,6 +50,7 @@ class Reason(StrEnum):
     UNIT_STOPPED = auto()
     STARTING = auto()
     NOT_SYNCED = auto()
+    READ_ONLY = auto()
     NOT_WRITABLE = auto()
     ALARM = auto()
     QUEUES_STOPPED = auto()
@@ -66,11 +67,20 @@ class Reason(StrEnum):
     ENDPOINT_ADDED = auto()
     FORBIDDEN = auto()
     REQUEST_FAILED = auto()
+    SWITCH_WRONG = auto()
+    TUNNEL_DOWN = auto()
     QUEUE = auto()
     TIMEOUT = auto()
     NOT_IN_PROXY = auto()
+    FORCED_DOWN = auto()
+    WORKER_DISABLED = auto()
+    WORKER_PAUSED = auto()
     NOT_REPORTING = auto()
+    NOT_BUILDING = auto()
     UNIT_FAILED = auto()
+    FENCE_UNREACHABLE = auto()
+    NO_SUCCESSOR = auto()
+    FORMER_NODE = auto()
     INSTANCE_STRANDED = auto()
     NOT_CHECKED = auto()
 
@@ -86,13 +96,28 @@ DIAGNOSED = frozenset(
 
 
 @dataclass(frozen=True, slots=True)
+class Advice:
+    """The words after `./halab` of a command that cures a trouble or shows it, and what the command does."""
+
+    command: str
+    why: str
+
+
+REPAIR = "up --repair"
+
+
+@dataclass(frozen=True, slots=True)
 class Trouble:
-    """One thing that is not healthy. `node` and `subject` (a service, unit or resource) tell where to look."""
+    """One thing that is not healthy. `node` and `subject` (a service, unit or resource) tell where to look.
+
+    Without `advice` of its own, it gets the usual one for its reason.
+    """
 
     text: str
     reason: Reason
     node: str = ""
     subject: str = ""
+    advice: Advice | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,6 +154,7 @@ class Member:
     health: Health = Health.HEALTHY
     reason: Reason | None = None
     unit: str = ""
+    advice: Advice | None = None
 
     @property
     def only_lacks_peers(self) -> bool:
@@ -140,6 +166,7 @@ class ServiceLine:
     """`how`: who supervises it; `note`: what concerns all members; `queued`: requests that wait in HAProxy.
 
     `releases`: for a service of OpenStack, the releases that were seen running, each with its nodes.
+    `advice` is for the trouble that `note` tells of.
     """
 
     service: str
@@ -150,6 +177,7 @@ class ServiceLine:
     reason: Reason | None = None
     queued: int = 0
     releases: Mapping[str, tuple[str, ...]] = field(default_factory=dict, hash=False)
+    advice: Advice | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -220,8 +248,8 @@ class Diagnosis:
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """`problems` belong to no single line. `history` holds past failures, `warnings` dangers, and `stuck` users'
-    resources; none of these three counts against health."""
+    """`problems` belong to no single line. `history` holds past failures, `warnings` dangers, `stuck` users'
+    resources, and `full` what these have used up; none of the four counts against health."""
 
     stack: str
     nodes: tuple[NodeLine, ...]
@@ -236,6 +264,7 @@ class Report:
     virtualization: tuple[Virtualization, ...] = ()
     diagnoses: tuple[Diagnosis, ...] = ()
     stuck: tuple[Stuck, ...] = ()
+    full: tuple[str, ...] = ()
 
     @property
     def health(self) -> Health:
@@ -307,7 +336,9 @@ class Report:
             )
             if line.reason and line.reason not in {one.reason for one in line.members}:
                 nodes = [one.node for one in line.members if one.node not in silent]
-                yield Trouble(f"{line.service}: {line.note}", line.reason, next(iter(nodes), ""), line.service)
+                yield Trouble(
+                    f"{line.service}: {line.note}", line.reason, next(iter(nodes), ""), line.service, line.advice
+                )
             elif line.queued:
                 yield Trouble(f"{line.service}: {line.note}", Reason.QUEUE, subject=line.service)
         for vip in self.vips:
@@ -318,4 +349,4 @@ class Report:
 def _trouble(line: ServiceLine, member: Member) -> Trouble:
     assert member.reason is not None
     text = f"{line.service} on {member.node}: {member.state}"
-    return Trouble(text, member.reason, member.node, member.unit or line.service)
+    return Trouble(text, member.reason, member.node, member.unit or line.service, member.advice)

@@ -46,10 +46,19 @@ class Failure:
 
 
 @dataclass(frozen=True, slots=True)
+class Ban:
+    """A constraint, by its id, keeps a resource from a node."""
+
+    constraint: str
+    resource: str
+    node: str
+
+
+@dataclass(frozen=True, slots=True)
 class ClusterState:
     """What crm_mon says of a cluster; `dc` is the node that decides, "" without one.
 
-    `fencing` is stonith-enabled, `stopped` is stop-all-resources; `bans` are pairs of resource and node.
+    `fencing` is stonith-enabled, `stopped` is stop-all-resources.
     """
 
     quorum: bool
@@ -60,7 +69,7 @@ class ClusterState:
     maintenance: bool
     fencing: bool = True
     stopped: bool = False
-    bans: frozenset[tuple[str, str]] = frozenset()
+    bans: frozenset[Ban] = frozenset()
 
     def where(self, id_: str, role: str | None = None) -> tuple[str, ...]:
         """Sorted names of nodes on which the primitive or clone `id_` is active (in `role`, if given)."""
@@ -137,5 +146,7 @@ def parse(xml: str) -> ClusterState:
         maintenance=options is not None and options.get("maintenance-mode") == "true",
         fencing=options is None or options.get("stonith-enabled") != "false",
         stopped=options is not None and options.get("stop-all-resources") == "true",
-        bans=frozenset((ban.get("resource") or "", ban.get("node") or "") for ban in root.iterfind("bans/ban")),
+        bans=frozenset(
+            Ban(*(ban.get(key) or "" for key in ("id", "resource", "node"))) for ban in root.iterfind("bans/ban")
+        ),
     )

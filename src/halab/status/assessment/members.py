@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
 
 from halab.components.model.topology import Node, Topology
 from halab.components.services import cinder_volume, ovn
 from halab.components.variant import Membership, Service
+from halab.fleet.model import Fleet
 from halab.status.answers import UNREACHABLE, CloudAnswer, NodeAnswer, Reply
-from halab.status.assessment import ceph, crm, proxies
+from halab.status.assessment import ceph, crm, daemons, network, proxies, scheduling
 from halab.status.model import Health, Member, Reason
 from halab.status.polling.script import PROGRAMS, UNITS, mounts
 
@@ -36,10 +37,15 @@ class Evidence:
     topology: Topology
     service: Service
     node: Node
-    answer: NodeAnswer
+    answers: Mapping[str, NodeAnswer]
     cluster: crm.ClusterState | None
     cloud: CloudAnswer
     proxy: proxies.Proxy
+    fleet: Fleet | None
+
+    @property
+    def answer(self) -> NodeAnswer:
+        return self.answers[self.node.name]
 
     def member(self) -> Member:
         """The first finding counts: causes come before their effects."""
@@ -53,8 +59,10 @@ class Evidence:
         own = self._own()
         if own is None or not own.health.serves:
             found = self._unstarted(Health.FAILED) or self._mount() or self._units(Health.FAILED)
-            return found or self._workers(Health.FAILED, own) or own or Member(self.node.name, "active")
-        found = self._mount() or self._units(Health.DEGRADED) or self._workers(Health.DEGRADED, own)
+            return found or own or self._at_work() or Member(self.node.name, "active")
+        found = self._mount() or self._units(Health.DEGRADED)
+        if not found and (of_a_worker := self._at_work()):
+            found = replace(of_a_worker, health=Health.DEGRADED)
         if found or own.reason:
             return found or own
         return self._unstarted(Health.DEGRADED) or self._stopping() or self._excluded() or own
@@ -105,6 +113,8 @@ class Evidence:
             return self._is("outside a primary component", Health.FAILED, Reason.NOT_SYNCED)
         if state not in ("Synced", "Donor/Desynced"):
             return self._is(state, Health.FAILED, Reason.NOT_SYNCED)
+        if check.reason is Reason.NOT_WRITABLE and status.get("read_only", "OFF") != "OFF":
+            return self._is(f"{state}, but rejects writes: read_only is set", check.health, Reason.READ_ONLY)
         if check.reason is Reason.NOT_WRITABLE:
             return self._is(f"{state}, but rejects writes: {check.text}", check.health, check.reason)
         if check.reason:
@@ -121,7 +131,7 @@ class Evidence:
         if health is Health.FAILED and self._state(UNITS[self.service][0]) in _RUNNING:
             return None
         state = "stopped" if health is Health.FAILED else "answers, but Pacemaker has not started it"
-        if (f"{self.service}-clone", name) in cluster.bans:
+        if any((ban.resource, ban.node) == (f"{self.service}-clone", name) for ban in cluster.bans):
             return self._is(f"{state}: a constraint bans it here", health, Reason.BANNED)
         if any((one.resource, one.node) == (self.service, name) for one in cluster.failures):
             return self._is(f"{state} after a failure", health, Reason.RESOURCE_FAILED)
@@ -165,19 +175,33 @@ class Evidence:
                 return self._is(f"{unit} is {state}", health, Reason.UNIT_STOPPED, unit)
         return None
 
-    def _workers(self, health: Health, own: Member | None) -> Member | None:
-        """A unit that runs and does not report in. It cannot be the cause of a failed request."""
-        if own is not None and not own.health.serves:
+    def _at_work(self) -> Member | None:
+        """The first finding about the daemons behind the units, which all run."""
+        finding = next(filter(None, self._findings()), None)
+        # A gateway whose chassis or northd is in trouble still votes in the databases.
+        if finding and self.service is Service.OVN and finding.unit:
+            return replace(finding, health=Health.DEGRADED)
+        return finding
+
+    def _findings(self) -> Iterator[Member | None]:
+        topology, service, node = self.topology, self.service, self.node
+        yield from network.findings(topology, service, node, self.answers)
+        yield from daemons.findings(topology, service, node, self.answers, self.cloud)
+        for unit in UNITS[service]:
+            yield scheduling.switched_off(topology, unit, node, self.fleet) or self._silent(unit)
+        if service is Service.COMPUTE:
+            yield scheduling.unplaceable(node, self.fleet, self.cloud)
+
+    def _silent(self, unit: str) -> Member | None:
+        """A unit that runs and does not report in."""
+        if (service := _REPORTING.get(unit)) not in self.cloud.listed:
             return None
-        for unit in UNITS[self.service]:
-            if (service := _REPORTING.get(unit)) not in self.cloud.listed:
-                continue
-            # All nodes of cinder-volume report under one name. Neutron learns of an agent only with its next report.
-            backend = f"{self.topology.stack.cloud}@{cinder_volume.backend(self.topology)}"
-            host = backend if unit == Service.VOLUME else self.node.name
-            if not self.cloud.reporting.get((unit, host), service is Service.NEUTRON):
-                return self._is(f"{unit} does not report to {service}", health, Reason.NOT_REPORTING, unit)
-        return None
+        # All nodes of cinder-volume report under one name. Neutron learns of an agent only with its next report.
+        backend = f"{self.topology.stack.cloud}@{cinder_volume.backend(self.topology)}"
+        host = backend if unit == Service.VOLUME else self.node.name
+        if self.cloud.reporting.get((unit, host), service is Service.NEUTRON):
+            return None
+        return self._is(f"{unit} does not report to {service}", Health.FAILED, Reason.NOT_REPORTING, unit)
 
     def _excluded(self) -> Member | None:
         if status := self.proxy.excluded.get(self.node.name):

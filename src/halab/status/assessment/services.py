@@ -8,8 +8,9 @@ from halab.components.model.topology import TIE_BREAKERS, Topology
 from halab.components.own.programs import PROJECTS
 from halab.components.variant import SINGLETONS, Service
 from halab.components.variant.releases import CORE, DEBIAN
+from halab.fleet.model import Fleet
 from halab.status.answers import CloudAnswer, NodeAnswer
-from halab.status.assessment import crm, proxies
+from halab.status.assessment import crm, proxies, scheduling
 from halab.status.assessment.members import Evidence
 from halab.status.model import Health, Member, Reason, ServiceLine
 from halab.status.polling.script import core_units
@@ -26,10 +27,11 @@ def service_line(
     answers: Mapping[str, NodeAnswer],
     states: Mapping[str, crm.ClusterState],
     cloud: CloudAnswer,
+    fleet: Fleet | None,
 ) -> ServiceLine:
     proxy = proxies.proxy(topology, service, answers)
     members = tuple(
-        Evidence(topology, service, node, answers[node.name], states.get(node.cluster or ""), cloud, proxy).member()
+        Evidence(topology, service, node, answers, states.get(node.cluster or ""), cloud, proxy, fleet).member()
         for node in topology.running(service)
     )
     health, note = _health(members), ""
@@ -46,12 +48,19 @@ def service_line(
         note = f"{proxy.queued} {'request waits' if proxy.queued == 1 else 'requests wait'} in HAProxy's queue"
         if health is Health.HEALTHY:
             health, reason = Health.DEGRADED, Reason.QUEUE
+    advice = None
+    if health.serves and (obstacle := scheduling.obstacle(topology, service, fleet, cloud)):
+        health, reason, (note, advice) = Health.FAILED, Reason.NOT_BUILDING, obstacle
+    if health is Health.HEALTHY and (undecided := cloud.undecided.get(service)):
+        health, reason, note = undecided.health, undecided.reason, undecided.text
     if endpoint := cloud.endpoints.get(service):
         health, reason, note = Health.FAILED, endpoint.reason, endpoint.text
     if service in _PRECAUTIONS and not health.serves:
         health = Health.DEGRADED
     how = "Pacemaker" if topology.managed(service) else "systemd"
-    return ServiceLine(service, how, members, note, health, reason, proxy.queued, _releases(service, members, answers))
+    return ServiceLine(
+        service, how, members, note, health, reason, proxy.queued, _releases(service, members, answers), advice
+    )
 
 
 def _releases(

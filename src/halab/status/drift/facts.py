@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -101,6 +101,7 @@ def read(answer: str) -> Facts | None:
         return [row[1:] for row in found if row[0] == first] if first else found
 
     installed = {row[0]: row[1] for row in rows("installed")}
+    triggers = {row[0] for row in rows("triggers")}
     blocks = filter(None, text.get("units", "").split("\n\n"))
     shown = [dict(line.partition("=")[::2] for line in block.splitlines()) for block in blocks]
     return Facts(
@@ -110,7 +111,7 @@ def read(answer: str) -> Facts | None:
         readers=tuple(Reader(_full(unit), how, frozenset(files)) for unit, how, *files in rows("record", "reader")),
         found={path: Permissions(*rest) for path, *rest in rows("permissions")},
         changed=frozenset(row[0] for row in rows("changed")),
-        units={one["Id"]: _unit(one, installed.get(one["Id"], "not-found")) for one in shown},
+        units={one["Id"]: _unit(one, installed.get(one["Id"], "not-found"), triggers) for one in shown},
         overrides=tuple((line.partition(" ")[::2]) for line in text.get("overrides", "").splitlines()),
         stale={row[0]: row[1] for row in rows("stale") if row[1:]},
         image={row[0]: row[1] for row in rows("image") if row[1:]},
@@ -123,13 +124,14 @@ def _full(unit: str) -> str:
     return unit if "." in unit else f"{unit}.service"
 
 
-def _unit(shown: Mapping[str, str], installed: str) -> Unit:
+def _unit(shown: Mapping[str, str], installed: str, triggers: Set[str]) -> Unit:
+    """`triggers`: the sockets, timers and paths that are active."""
     once = shown.get("Type") == "oneshot" and shown.get("RemainAfterExit") == "no"
     skipped = shown.get("ConditionResult") == "no" and shown.get("ConditionTimestampMonotonic") != "0"
     return Unit(
         installed,
         running=shown["ActiveState"] not in ("inactive", "failed") or bool(shown.get("Job")),
-        on_demand=once or skipped or bool(shown.get("TriggeredBy")),
+        on_demand=once or skipped or not triggers.isdisjoint(shown.get("TriggeredBy", "").split()),
         wants=frozenset(shown.get("Wants", "").split()),
         needs=frozenset(name for key in ("Requires", "BindsTo", "PartOf") for name in shown.get(key, "").split()),
     )

@@ -45,6 +45,8 @@ if ((${#units[@]})); then
     # From the disk: `show` tells what systemd read at its last reload.
     section installed
     systemctl list-unit-files --no-legend --plain "${!units[@]}" || exit
+    section triggers
+    systemctl list-units --type=socket,timer,path --state=active --no-legend --plain || exit
     section overrides
     for unit in "${!units[@]}"; do
         for path in {"$ETC","$RUN"}/system{,.control}/"$unit"{,.d/*.conf}; do

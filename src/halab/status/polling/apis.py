@@ -5,17 +5,17 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
 from halab.components.model.topology import Node, Topology
-from halab.components.services import APIS, horizon, openstack
+from halab.components.services import APIS, cloud, horizon, openstack
 from halab.components.services.files.evacuator import FINISH
-from halab.components.services.openstack import KEYSTONE, NOVA, Api
+from halab.components.services.openstack import CINDER, KEYSTONE, NOVA, PLACEMENT, Api
 from halab.components.variant import Service
 from halab.stack.connection.account import Login
-from halab.status.answers import Reply
+from halab.status.answers import Deciders, Reply
 from halab.status.model import Reason, Trouble
 from halab.status.polling import catalog, clients, users
 from halab.status.polling.session import Session, Token
@@ -29,6 +29,11 @@ _LISTS: Mapping[Service, tuple[str, str, object]] = {
     Service.HEAT: ("/v1/%(project_id)s/services", "status", "up"),
     Service.NEUTRON: ("/v2.0/agents", "alive", True),
 }
+#: What nova's scheduler asks placement for the smallest flavor.
+_CANDIDATES = (
+    "/allocation_candidates?resources=VCPU:{vcpus},MEMORY_MB:{ram},DISK_GB:{disk}&root_required=!COMPUTE_STATUS_DISABLED"
+).format_map(cloud.SIZE)
+_POOLS, _DEFAULT_TYPE = "/v3/scheduler-stats/get_pools?detail=true", "/v3/types/default"
 _REFUSED = Reply("refuses a valid token (HTTP 401)", Reason.REQUEST_FAILED)
 
 
@@ -38,7 +43,7 @@ class Apis:
 
     `spacing`: seconds between the starts of two listings, which all need keystone's one process.
     The fields after it are its results: `replies` by service and node; `through_vip` and `endpoints`, the
-    failures of the stack's own URLs and of edited ones, by service.
+    failures of the stack's own URLs and of edited ones, by service; `undecided`, those of the questions in `deciders`.
     """
 
     topology: Topology
@@ -48,12 +53,16 @@ class Apis:
     timeout: float
     client: catalog.Client | None = None
     spacing: float = 0.0
+    #: Whether a scheduler of cinder runs. Otherwise a question for it would hold a thread of the API for a minute.
+    schedules: Callable[[], Awaitable[bool]] = lambda: asyncio.sleep(0, True)
     replies: dict[tuple[str, str], Reply] = field(default_factory=dict)
     through_vip: dict[str, Reply] = field(default_factory=dict)
     endpoints: dict[str, Reply] = field(default_factory=dict)
     reporting: dict[tuple[str, str], bool] = field(default_factory=dict)
     listed: set[str] = field(default_factory=set)
     stranded: list[Trouble] = field(default_factory=list)
+    undecided: dict[str, Reply] = field(default_factory=dict)
+    deciders: Deciders = field(default_factory=Deciders)
     _turns: asyncio.Lock = field(default_factory=asyncio.Lock, init=False)
 
     async def poll(self, obstacle: Callable[[Api], Awaitable[str]]) -> None:
@@ -76,7 +85,9 @@ class Apis:
                 return
             else:
                 await self._check_backends(api, admin, user)
-            await asyncio.gather(self._list(api, admin), self._check_endpoints(api, admin, user))
+            await asyncio.gather(
+                self._list(api, admin), self._check_endpoints(api, admin, user), self._ask_decider(api, admin)
+            )
 
         await asyncio.gather(*(check(api) for api in AUTHENTICATED if self._members(api)))
 
@@ -145,7 +156,10 @@ class Apis:
         return self.session.token
 
     async def _get(self, api: Api, node: Node, token: Token, path: str) -> clients.Response:
-        response = await clients.http(str(node.ip), api.port, token.expand(path), {"X-Auth-Token": token.value})
+        version = {"OpenStack-API-Version": "placement 1.39"} if path == _CANDIDATES else {}
+        response = await clients.http(
+            str(node.ip), api.port, token.expand(path), {"X-Auth-Token": token.value, **version}
+        )
         if response.status == 401:
             raise clients.RequestError(_REFUSED)
         return response
@@ -180,6 +194,41 @@ class Apis:
             return Reply("answers")
 
         self.replies[api.service, node.name] = await clients.within(self.timeout, read())
+
+    async def _ask_decider(self, api: Api, token: Token) -> None:
+        """Ask where a new server or volume would go. The last backend is asked, since the first lists the workers."""
+        answering = self._not_failed(api)
+        if self.client is None or not answering:
+            return
+        node = answering[-1]
+
+        async def candidates() -> Reply:
+            offer = clients.accepted(await self._get(api, node, token, _CANDIDATES)).json()
+            self.deciders = replace(self.deciders, candidates=frozenset(offer["provider_summaries"]))
+            return Reply("answers")
+
+        async def pools() -> Reply:
+            known = clients.accepted(await self._get(api, node, token, _POOLS)).json()["pools"]
+            self.deciders = replace(self.deciders, pools={pool["name"]: pool["capabilities"] for pool in known})
+            return Reply("answers")
+
+        async def default_type() -> Reply:
+            response = await self._get(api, node, token, _DEFAULT_TYPE)
+            specs = (
+                response.json()["volume_type"]["extra_specs"] if response.status == 200 else f"HTTP {response.status}"
+            )
+            self.deciders = replace(self.deciders, default_type=specs)
+            return Reply("answers")
+
+        questions = {}
+        if api is PLACEMENT and self.topology.running(Service.COMPUTE):
+            questions = {"candidates for a server": candidates}
+        elif api is CINDER and self.topology.running(Service.VOLUME) and await self.schedules():
+            questions = {"its scheduler's pools": pools, "the default volume type": default_type}
+        replies = await asyncio.gather(*(clients.within(self.timeout, ask()) for ask in questions.values()))
+        for question, reply in zip(questions, replies, strict=True):
+            if reply.reason:
+                self.undecided[api.service] = Reply(f"asked for {question}: {reply.text}", reply.reason)
 
     async def _find_stranded(self, node: Node, token: Token) -> None:
         response = await self._get(NOVA, node, token, f"{NOVA.path}/os-migrations?migration_type=evacuation")

@@ -16,7 +16,7 @@ from halab.status.answers import Reply
 from halab.status.model import Reason
 from halab.status.polling.clients import RequestError, failure
 
-_ERRORS = (OSError, RequestError, amqp.AMQPError, amqp.exceptions.MessageNacked)
+ERRORS = (OSError, RequestError, amqp.AMQPError, amqp.exceptions.MessageNacked)
 #: Seconds after which a member that only lagged knows of another member's new queue.
 _LAG = 0.5
 
@@ -29,13 +29,14 @@ class Client:
     user: str
     password: str = field(repr=False)
     timeout: float
+    virtual_host: str = "/"
 
     def publish(self, host: str) -> Reply:
         """Publishes a confirmed message that no queue receives."""
         try:
-            with self._channel(host) as channel:
+            with self.channel(host) as channel:
                 self._send(channel, "halab-status", "1")
-        except _ERRORS as error:
+        except ERRORS as error:
             return failure(error, self.timeout)
         return Reply("publishes")
 
@@ -50,7 +51,7 @@ class Client:
             with ExitStack() as opened:
                 channels = {}
                 for asked, host in hosts.items():
-                    channels[asked] = opened.enter_context(self._channel(host))
+                    channels[asked] = opened.enter_context(self.channel(host))
                     channels[asked].queue_declare(queues[asked], exclusive=True, arguments={"x-queue-type": "classic"})
                 for pause in (0.0, _LAG):
                     if not split(senders):
@@ -61,7 +62,7 @@ class Client:
                             self._send(channel, queues[receiver], asked)
                     for asked, channel in channels.items():
                         senders[asked].update(_received(channel, queues[asked]))
-        except _ERRORS as error:
+        except ERRORS as error:
             return {asked: failure(error, self.timeout)}
         return split(senders)
 
@@ -69,10 +70,16 @@ class Client:
         channel.basic_publish_confirm(amqp.Message(body), routing_key=queue, timeout=self.timeout)
 
     @contextmanager
-    def _channel(self, host: str) -> Iterator[Any]:
+    def channel(self, host: str) -> Iterator[Any]:
+        """A channel on a new connection to that member. Raises one of ERRORS."""
         # RabbitMQ does not read from a blocked connection: only a failed heartbeat tells it that the client has gone.
         connection = amqp.Connection(
-            f"{host}:{self.port}", self.user, self.password, connect_timeout=self.timeout, heartbeat=60
+            f"{host}:{self.port}",
+            self.user,
+            self.password,
+            virtual_host=self.virtual_host,
+            connect_timeout=self.timeout,
+            heartbeat=60,
         )
         connection.on_blocked = _blocked
         try:

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2329
 # What `halab status` reads on a node: sections that begin with "== name". MEMBER, SERVICES, UNITS, CORE (the units
-# that a release covers), MOUNTS, TIMEOUT (seconds) and STUCK (SQL) come as exports.
+# that a release covers), MOUNTS, TIMEOUT (seconds), STUCK and FLEET (SQL) come as exports.
 # Every program here is cheap: no rabbitmqctl, no pcs, and no Python but Ceph's client.
 set -u
 section() { printf '== %s\n' "$1"; }
@@ -86,6 +86,8 @@ builds() {
 }
 
 if [ "$MEMBER" = yes ]; then aside limited crm crm_mon -1 --inactive --output-as=xml; fi
+[ -z "$SIMULATE" ] || aside after_own_loss
+[ -z "$FENCE_DEVICES" ] || aside fence_daemons
 aside units
 for folder in $MOUNTS; do
     # The folders are /var/lib/USER/...
@@ -97,7 +99,9 @@ for service in $SERVICES; do
     case $service in
         galera)
             aside limited galera "${OWN_MYSQL[@]}" -N -B -e "SHOW GLOBAL STATUS WHERE Variable_name IN \
-                ('wsrep_local_state_comment', 'wsrep_cluster_size', 'wsrep_cluster_status')"
+                ('wsrep_local_state_comment', 'wsrep_cluster_size', 'wsrep_cluster_status', 'wsrep_incoming_addresses'); \
+                SHOW GLOBAL VARIABLES LIKE 'read_only'"
+            [ -z "$FLEET" ] || aside limited fleet "${OWN_MYSQL[@]}" --raw -N -B -e "$FLEET" 2>/dev/null
             [ -z "$STUCK" ] || aside limited stuck "${OWN_MYSQL[@]}" -N -B -e "$STUCK" 2>/dev/null
             ;;
         haproxy) aside haproxy_statistics ;;
@@ -113,7 +117,14 @@ for service in $SERVICES; do
             aside ceph_daemon ceph-osd status
             aside limited ceph-status ceph status --format json
             ;;
+        keepalived) aside vrrp ;;
+        evacuator | ceilometer | ceilometer-compute) aside own_daemon "$service" ;;
+        nova) aside nova_metadata ;;
+        cinder-volume) aside cinder_mounts /var/lib/cinder/mnt ;;
+        cinder-backup) aside cinder_mounts /var/lib/cinder/backup ;;
+        ovn) aside ovn_central ;;
         nova-compute)
+            aside libvirt
             section virtualization
             sed -n 's/^virt_type = /virt_type /p' /etc/nova/halab-virtualization.conf 2>/dev/null
             sed 's/^/why /' /var/lib/halab/no-kvm 2>/dev/null
@@ -123,6 +134,11 @@ for service in $SERVICES; do
             if [ /srv/halab -ef /srv/halab-shared ]; then section shared; fi
             ;;
     esac
+done
+if [[ " $SERVICES " =~ \ (ovn|nova-compute)\  ]]; then aside chassis; fi
+for peer in $PEERS; do
+    # shellcheck disable=SC2086
+    aside ping_peer ${peer//\// }
 done
 section link
 cat /run/halab-link-guard/out 2>/dev/null && echo

@@ -11,13 +11,23 @@ from statistics import median_low
 
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Node, Topology, Vip
-from halab.components.services import PARTS, galera, horizon, memcached, nova_novncproxy, rabbitmq, redis, swift_storage
+from halab.components.services import (
+    PARTS,
+    galera,
+    horizon,
+    memcached,
+    messaging,
+    nova_novncproxy,
+    rabbitmq,
+    redis,
+    swift_storage,
+)
 from halab.components.services.openstack import CHECK_PATH, HEAT, KEYSTONE, Api
 from halab.components.variant import Service
 from halab.stack.connection.remote import Remote, RemoteError
 from halab.stack.keys import Keys
 from halab.status.answers import CloudAnswer, NodeAnswer, Reply
-from halab.status.polling import brokers, clients
+from halab.status.polling import brokers, calls, clients
 from halab.status.polling.apis import AUTHENTICATED, Apis
 from halab.status.polling.script import script, sections
 
@@ -95,9 +105,17 @@ class Poll:
                         return "no heat-engine runs"
                 return ""
 
-            group.create_task(apis.poll(obstacle))
+            async def schedules() -> bool:
+                outcome = (await cinder_calls).get(("cinder-scheduler", ""))
+                return outcome is not None and outcome.reason is None
+
             publishes = [task for (service, _), task in members.items() if service in _BROKERS]
             cut_off = group.create_task(self._cut_off(publishes))
+            nova_calls, cinder_calls = (
+                group.create_task(self._calls(account, scripts, publishes)) for account in calls.ACCOUNTS
+            )
+            apis.schedules = schedules
+            group.create_task(apis.poll(obstacle))
         replies = {(str(service), name): task.result() for (service, name), task in members.items()} | apis.replies
         answers = {
             name: replace(task.result(), replies={key[0]: reply for key, reply in replies.items() if key[1] == name})
@@ -106,7 +124,36 @@ class Poll:
         through = {str(service): task.result() for service, task in vips.items()}
         through |= {service: reply for service, reply in apis.through_vip.items() if not through[service].reason}
         listed, stranded = frozenset(apis.listed), tuple(apis.stranded)
-        return answers, CloudAnswer(through, apis.reporting, listed, stranded, apis.endpoints, cut_off.result())
+        called = {**nova_calls.result(), **cinder_calls.result()}
+        return answers, CloudAnswer(
+            through,
+            apis.reporting,
+            listed,
+            stranded,
+            apis.endpoints,
+            cut_off.result(),
+            called,
+            apis.deciders,
+            apis.undecided,
+        )
+
+    async def _calls(
+        self,
+        account: messaging.Account,
+        scripts: Mapping[str, Awaitable[NodeAnswer]],
+        publishes: Sequence[Awaitable[Reply]],
+    ) -> Mapping[tuple[str, str], Reply]:
+        """Only to workers that run, and only while all brokers answer: a new queue waits for one that is gone."""
+        if self.spacing or not self.topology.running(account.service):
+            return {}
+        answering = [reply for reply in await asyncio.gather(*publishes) if reply.reason is None]
+        if len(answering) < len(self.topology.voters(Service.RABBITMQ)):
+            return {}
+        answers = {name: await answer for name, answer in scripts.items()}
+        callees = list(calls.callees(self.topology, account, lambda node, unit: _runs(answers[node], unit)))
+        password = self.keys.secrets.value(account.secret)
+        client = brokers.Client(rabbitmq.PORT, account.name, password, self.timeout, account.host)
+        return await asyncio.to_thread(calls.call, client, str(self.topology.running(Service.RABBITMQ)[0].ip), callees)
 
     async def _cut_off(self, publishes: Sequence[Awaitable[Reply]]) -> Mapping[str, Reply]:
         """Only among members that all answer: a new queue waits for one that is gone."""
@@ -128,7 +175,8 @@ class Poll:
         if vm != "running":
             return NodeAnswer(vm, problem=vm)
         limit = self.timeout + _SCRIPT + _EACH_NODE * len(self.vms)
-        questions = script(self.topology, node, self.timeout, gently=bool(self.spacing))
+        off = [name for name, state in self.vms.items() if state != "running"]
+        questions = script(self.topology, node, self.timeout, gently=bool(self.spacing), off=off)
         try:
             done = await self.remote.execute(node.name, questions, timeout=limit)
         except RemoteError as error:

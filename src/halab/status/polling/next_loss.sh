@@ -1,0 +1,30 @@
+# shellcheck shell=bash disable=SC2329
+# What gather.sh asks a cluster's member about the next loss. SIMULATE and FENCE_DEVICES (ids) come as exports.
+
+# The cluster as Pacemaker's scheduler would leave it after the loss of this member.
+after_own_loss() {
+    local result
+    result=$(mktemp --tmpdir=/run) || return
+    if timeout -k 1 "$TIMEOUT" crm_simulate --quiet --live-check --simulate "--node-fail=$HOSTNAME" "--save-output=$result" &>/dev/null; then
+        section "after loss"
+        CIB_file=$result crm_mon -1 --inactive --output-as=xml
+    fi
+    rm -f "$result"
+}
+
+# The request of Pacemaker's own monitor, with the device's parameters as the CIB has them. A failure is repeated:
+# the agent listens on the daemon's port, and so collides with any other that runs in this moment.
+fence_daemons() {
+    local resources device port key listed
+    resources=$(timeout -k 1 "$TIMEOUT" cibadmin --query --scope resources 2>/dev/null) || return
+    for device in $FENCE_DEVICES; do
+        [[ $resources =~ \"$device-params-ipport\"[^\>]*\ value=\"([0-9]+) ]] && port=${BASH_REMATCH[1]} || continue
+        [[ $resources =~ \"$device-params-key_file\"[^\>]*\ value=\"([^\"]+) ]] && key=${BASH_REMATCH[1]} || continue
+        for _ in 1 2; do
+            listed=$(fence_xvm -o list -r 2 -t $(((TIMEOUT + 1) / 2)) -p "$port" -k "$key" 2>/dev/null) && break
+            listed=
+        done
+        section "fence $device"
+        printf '%s\n' "$listed"
+    done
+}
