@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 import random
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -14,7 +14,7 @@ import pytest
 
 import halab.fault
 from halab.backend.kinds import NodeKind
-from halab.fault import standard
+from halab.fault import standard, workloads
 from halab.fault.explore import playing, writing
 from halab.fault.explore.plan import Plan, planned
 from halab.fault.explore.schedule import Harm, Role, Schedule, Step
@@ -61,7 +61,8 @@ def notes(monkeypatch: pytest.MonkeyPatch) -> list[object]:
 
     monkeypatch.setattr(playing, "Scenario", Noted)
     monkeypatch.setattr(halab.fault, "Scenario", Noted)
-    monkeypatch.setattr(standard, "clients", lambda cloud, victims: list(dict.fromkeys(victims)))
+    monkeypatch.setattr(standard, "clients", lambda cloud, victims, canary=None: [*dict.fromkeys(victims), canary])
+    monkeypatch.setattr(workloads, "canary", lambda cloud: nullcontext("the canary"))
     monkeypatch.setattr(standard, "operate", lambda run, timeout: taken.append(("operate", timeout)))
     monkeypatch.setattr(standard, "report", report)
     return taken
@@ -82,13 +83,14 @@ def run_written(plan: Plan, cloud: StandIn) -> None:
     names[writing.test_name(plan.schedule)](cloud)
 
 
-@pytest.mark.parametrize("stack", ["collapsed", "keepalived", "endpoint"])
+@pytest.mark.parametrize("stack", ["collapsed", "keepalived", "endpoint", "instances"])
 def test_a_written_test_takes_the_steps_of_its_trial(stack: str, state: Path, notes: list[object]) -> None:
     cloud = stand_in(stack, state)
     for schedule in schedules(cloud):
         plan = planned(schedule, cloud.topology, NodeKind.CONTAINERS, 15)
         victims = playing.prepare(cloud, plan)
-        playing.play(playing.scenario(cloud, victims, 7), plan, victims)
+        with playing.canary(cloud, plan) as canary:
+            playing.play(playing.scenario(cloud, victims, 7, canary), plan, victims)
         played = notes.copy()
         notes.clear()
         run_written(plan, cloud)

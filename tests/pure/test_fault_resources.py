@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -20,7 +21,7 @@ def stuck(*listings: list[SimpleNamespace]) -> list[str]:
     answers, found = iter(listings), SimpleNamespace(id="tiny")
     compute = SimpleNamespace(servers=lambda **_: next(answers), find_flavor=lambda *_, **__: found)
     image, session = SimpleNamespace(find_image=compute.find_flavor), SimpleNamespace(additional_headers={})
-    network = SimpleNamespace(create_network=compute.find_flavor, create_subnet=compute.find_flavor)
+    network = Mock(**{"get_network.return_value.subnet_ids": ["subnet"]})
     api = SimpleNamespace(compute=compute, image=image, network=network, session=session)
     cloud: Any = SimpleNamespace(openstack=lambda **_: api, connection=SimpleNamespace(kind=NodeKind.CONTAINERS))
     workload = Servers()

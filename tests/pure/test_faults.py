@@ -94,13 +94,17 @@ class Client(Workload):
         self.calls.append("teardown")
 
 
+#: test_data_plane.py has these.
+WITH_CANARY = ("gateway-off", "migration-source-off", "migration-target-off")
+
+
 def plan(name: str, cloud: StandIn, seed: int = 1) -> Any:
     return find(name).plan(Targets(cloud), random.Random(seed))
 
 
 def test_planning_any_fault_changes_nothing_and_names_its_victims_whatever_the_seed(every: StandIn) -> None:
     for entry in FAULTS:
-        if not entry.lacking(every.topology):
+        if not entry.lacking(every.topology) and entry.name not in WITH_CANARY:
             fault = plan(entry.name, every)
             assert fault.nodes
             assert all(node.name in str(fault) for node in fault.nodes), entry.name
@@ -113,7 +117,7 @@ def test_every_fault_does_something_and_leaves_every_node_running_and_no_undo_pe
 ) -> None:
     with Scenario(every) as run:
         for entry in FAULTS:
-            if not entry.lacking(every.topology):
+            if not entry.lacking(every.topology) and entry.name not in WITH_CANARY:
                 before = len(every.hypervisor.done) + len(on_host)
                 with run.inject(plan(entry.name, every)):
                     assert len(every.hypervisor.done) + len(on_host) > before, entry.name
@@ -122,7 +126,7 @@ def test_every_fault_does_something_and_leaves_every_node_running_and_no_undo_pe
 
 
 def test_goals_name_probes_or_the_recovery(every: StandIn) -> None:
-    probes = {"ping", "api", "token", "login", "listing", "database", "message", "rpc", "instance", "disk"}
+    probes = {"ping", "api", "token", "login", "listing", "database", "message", "rpc", "instance", "peer", "disk"}
     assert {name for entry in FAULTS for name in entry.goals(every.topology)} <= {*probes, "well"}
 
 
@@ -592,7 +596,7 @@ def test_a_fault_that_would_do_something_else_than_was_confirmed_is_not_injected
 
 
 def test_a_compute_that_does_not_answer_runs_the_canary_until_it_was_off(state: Path) -> None:
-    cloud, counts = stand_in("instances", state), {"compute-1": "1", "compute-2": "0"}
+    cloud, counts = stand_in("instances", state), {"compute-1": "1", "compute-2": "\n"}
 
     def answer(node: str, script: str) -> str:
         if not counts[node]:

@@ -269,13 +269,18 @@ def single_instance_host(history: History, hosts: str) -> Verdict:
 
 @_factory
 def instance_survived(history: History, requests: str, hosts: str) -> Verdict:
-    """The canary is ACTIVE and answers, and it has rebooted if and only if its compute was restarted."""
+    """The canary is ACTIVE and answers, and it has rebooted if and only if its compute was restarted.
+
+    One that has migrated away from a compute need not notice that compute's restart.
+    """
     answers, track = _successes(history[requests]), history[requests]
-    host = next((sample.value[0] for sample in history[hosts].ok if sample.value), None)
-    if host is None:
+    visited = list(dict.fromkeys(sample.value[0] for sample in history[hosts].ok if sample.value))
+    if not visited:
         return Verdict(None, "no compute was seen to run it")
-    lost, rebooted = host in {event.node for event in history.of(Kind.RESTART)}, answers[0].value != answers[-1].value
+    restarted = {event.node for event in history.of(Kind.RESTART)}
+    host = next((compute for compute in visited if compute in restarted), visited[0])
+    lost, rebooted = host in restarted, answers[0].value != answers[-1].value
     answering = track.operations[-1].ok
     evidence = f"{track.final}, {'answers' if answering else 'does not answer'}, {'' if rebooted else 'not '}rebooted"
-    ok = track.final == "ACTIVE" and answering and rebooted == lost
+    ok = track.final == "ACTIVE" and answering and (rebooted == lost or (not rebooted and len(visited) > 1))
     return Verdict(ok, f"{evidence}; its compute {host} was {'' if lost else 'not '}restarted")

@@ -23,6 +23,7 @@ from halab.fault.result import Result
 from halab.fault.scenario import Scenario, prepare
 from halab.fault.targets import Targets, fencing_cluster
 from halab.fault.verdict import Report, Verdict, judge
+from halab.fault.workloads.canary import separate
 from halab.fault.workloads.resources import KINDS, lifecycles
 from halab.snapshot import golden
 from halab.stack import hypervisors, provenance
@@ -70,7 +71,7 @@ def run(
         canary = None
         if cloud.topology.running(Service.COMPUTE):
             say("booting a canary instance (a quarter of an hour on emulated VMs)")
-            canary = held.enter_context(workloads.canary(cloud))
+            canary = held.enter_context(workloads.canary(cloud, peer=True))
         for entry in entries:
             say(f"{entry.name}: {entry.does}; seed {options.seed}")
             found = _run(cloud, entry, options, canary, say)
@@ -91,10 +92,15 @@ def _restore(cloud: Cloud, snapshot: str) -> None:
 def _run(
     cloud: Cloud, entry: Entry, options: Options, canary: workloads.Canary | None, say: Callable[[str], None]
 ) -> Result:
-    began, targets = now(), Targets(cloud, options.node)
+    began, targets = now(), Targets(cloud, options.node, canary)
     prepare(cloud)
+    if canary:
+        separate(cloud, canary)
     fault = entry.plan(targets, random.Random(options.seed))
-    if options.confirmed and options.confirmed != str(fault):
+    # It was confirmed before there was a canary.
+    if options.confirmed and options.confirmed != str(
+        entry.plan(Targets(cloud, options.node), random.Random(options.seed))
+    ):
         raise RefusedError(f"{entry.name}: no fault was injected: {options.confirmed!r} was confirmed, not '{fault}'")
     held = {node.name: targets.roles(node) for node in fault.nodes}
     load, commentary = standard.clients(cloud, (*fault.nodes, *fault.suspects), canary), display.commentary(say)

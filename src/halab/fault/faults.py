@@ -6,6 +6,7 @@ import secrets
 import shlex
 from collections.abc import Iterable, Sequence
 from pathlib import Path
+from typing import Any
 
 from halab.api.node import Node
 from halab.components.cluster import fencing
@@ -21,7 +22,9 @@ from halab.stack.connection.undo import Action, Undo
 __all__ = [
     "BlockPorts",
     "ClockSkew",
+    "CutTunnels",
     "DisableFencing",
+    "DropLargeFrames",
     "FillDisk",
     "Hang",
     "HostCut",
@@ -29,6 +32,7 @@ __all__ = [
     "Kill",
     "LinkCut",
     "LinkDown",
+    "Migrate",
     "MoveVip",
     "Netem",
     "Partition",
@@ -37,6 +41,7 @@ __all__ = [
     "Reboot",
     "Restart",
     "Script",
+    "Slow",
     "Together",
 ]
 
@@ -212,6 +217,53 @@ class Hang(_OnNode):
         kind, name = ("unit", unit) if unit else ("process", process)
         description = f"{name} on {node} stopped by SIGSTOP"
         super().__init__(node, description, [f"signal_{kind}", "STOP", name], [f"continue_{kind}", name])
+
+
+class Slow(_OnNode):
+    """A systemd unit, or all processes of a name, stand still for the fraction `stopped` of every second."""
+
+    def __init__(self, node: Node, unit: str = "", *, process: str = "", stopped: float = 0.9) -> None:
+        if bool(process) == bool(unit):
+            raise RefusedError(f"unit, process: {unit!r}, {process!r}: exactly one of them is needed")
+        if not 0 < stopped < 1:
+            raise RefusedError(f"stopped: {stopped!r}: a fraction between 0 and 1 is needed")
+        kind, name = ("unit", unit) if unit else ("process", process)
+        description = f"{name} on {node} stopped for {stopped:g} s of every second"
+        do = ["slow", kind, name, f"{stopped:.3f}", f"{1 - stopped:.3f}"]
+        super().__init__(node, description, do, ["end_slowness", kind, name])
+
+
+class DropLargeFrames(_OnNode):
+    """Drop the frames of more than `size` bytes that the node sends, as a switch with too small an MTU does."""
+
+    def __init__(self, node: Node, size: int = 600) -> None:
+        if not isinstance(size, int) or not 200 <= size <= 1500:
+            raise RefusedError(f"size: {size!r}: bytes from 200 to 1500 are needed")
+        super().__init__(
+            node, f"{node} drops its frames of over {size} bytes", ["limit_frames", size], ["unlimit_frames"]
+        )
+
+
+class CutTunnels(_OnNode):
+    """No traffic of instances leaves the chassis. The node's services still reach their peers."""
+
+    def __init__(self, node: Node) -> None:
+        super().__init__(node, f"the tunnels of {node} cut", ["cut_tunnels"], ["mend_tunnels"])
+
+
+class Migrate(Fault):
+    """Begin a slow live migration of a server, until its memory is on the way. Add the fault that meets it."""
+
+    def __init__(self, server: str, source: Node, target: Node) -> None:
+        super().__init__((), f"a live migration from {source} to {target} begun")
+        self._server, self._source, self._target = server, source, target
+
+    def inject(self, injection: Injection) -> None:
+        _call(injection, self._source, ["brake_migration", self._server], ["release_migration", self._server])
+        nova: Any = injection.cloud.openstack().compute
+        nova.live_migrate_server(self._server, host=self._target.name, block_migration="auto")
+        patience = injection.cloud.connection.kind.paced(120, emulated=900)
+        _call(injection, self._source, ["await_migration", self._server, patience])
 
 
 class BlockPorts(_OnNode):

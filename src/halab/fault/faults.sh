@@ -12,6 +12,24 @@ free_disk() { rm -f "/var/lib/$ID"; }
 add_netem() { tc qdisc add dev eth0 root netem loss "$1%" delay "$2ms"; }
 remove_netem() { if [[ $(tc qdisc show dev eth0 root) == *netem* ]]; then tc qdisc delete dev eth0 root; fi; }
 
+# A token bucket drops every frame that is larger than the bucket.
+limit_frames() { tc qdisc add dev eth0 root tbf rate 10gbit burst "$1" limit 1000000; }
+unlimit_frames() { if [[ $(tc qdisc show dev eth0 root) == *tbf* ]]; then tc qdisc delete dev eth0 root; fi; }
+
+# A container's tunnels have a NIC of their own, which Open vSwitch drives past the kernel's rules.
+cut_tunnels() { if [ -e /sys/class/net/tunnel ]; then ip link set tunnel down; else block 'ipproto udp dport 6081'; fi; }
+mend_tunnels() { if [ -e /sys/class/net/tunnel ]; then ip link set tunnel up; else unblock 'ipproto udp dport 6081'; fi; }
+
+# brake_migration SERVER: a tiny guest would have arrived before any fault could meet it on its way.
+brake_migration() { virsh --connect qemu:///system migrate-setspeed "$1" 2; }
+release_migration() { virsh --connect qemu:///system migrate-setspeed "$1" 1000000 || :; }
+await_migration() { # SERVER SECONDS
+    until [[ $(virsh --connect qemu:///system domjobinfo "$1" 2>&1) =~ Memory\ processed:\ +[1-9] ]]; do
+        ((SECONDS < $2)) || { echo "no memory of $1 was sent within $2 s" >&2 && false; }
+        sleep 0.3
+    done
+}
+
 # Each argument selects packets, in the words of ip-rule(8).
 # shellcheck disable=SC2086
 block() { for packets; do ip rule add $packets blackhole; done; }
@@ -30,10 +48,22 @@ restore_clock() {
     rm -f "/run/$ID" "/run/halab-time-held.$ID"
 }
 
-signal_process() { pkill "-$1" -x "$2" || { echo "no process is named $2" >&2 && false; }; }
-continue_process() { pkill -CONT -x "$1" || :; }
+# The kernel keeps fifteen characters of a process's name.
+signal_process() { pkill "-$1" -x "${2:0:15}" || { echo "no process is named $2" >&2 && false; }; }
+continue_process() { pkill -CONT -x "${1:0:15}" || :; }
 signal_unit() { systemctl kill --kill-whom=all --signal="$1" "$2"; }
 continue_unit() { signal_unit CONT "$1" || ! systemctl is-active --quiet "$1"; }
+# slow KIND NAME STOPPED RUNNING: a unit or process stands still and runs in turns, for so many seconds each.
+# shellcheck disable=SC2016
+slow() {
+    "signal_$1" CONT "$2"
+    systemd-run --quiet --collect "--unit=$ID" --expand-environment=no bash -c "$(declare -f signal_process signal_unit)"'
+        while :; do "signal_$0" STOP "$1"; sleep "$2"; "signal_$0" CONT "$1"; sleep "$3"; done' "$@"
+}
+end_slowness() { # KIND NAME
+    systemctl stop "$ID" 2>/dev/null || :
+    "continue_$1" "$2"
+}
 stop_unit() { systemctl stop "$1"; }
 start_unit() { systemctl start --no-block "$1"; }
 restart_until_listening() { # UNIT PORT

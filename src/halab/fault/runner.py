@@ -40,6 +40,15 @@ class Pace:
     usual: float = 0.0
 
 
+@dataclass(frozen=True, slots=True)
+class Relayed:
+    """A request that somebody else sent `age` seconds ago. It took `seconds`, and has failed if it has an `error`."""
+
+    age: float
+    seconds: float
+    error: str = ""
+
+
 class Workload:
     """A client of the cloud. All its methods run where the cloud's addresses can be reached.
 
@@ -54,6 +63,8 @@ class Workload:
     `probe`: whether a failed request is an outage, for whose end a scenario waits.
     `spares_victim`: whether it hurries only once a fault is in place, so that its extra request is a new request and
     not work under way on the victim.
+    `relays`: whether `invoke` only fetches the outcomes of requests that are sent elsewhere, as a list of `Relayed`.
+    Those are recorded in its place, and a fetch that fails is no outage.
     """
 
     interval: float = 0.5
@@ -66,6 +77,7 @@ class Workload:
     usual: float = 0.0
     needs: tuple[str, ...] = ()
     costly: bool = False
+    relays: bool = False
 
     def pace(self, cloud: Cloud) -> Pace:
         """Emulated nodes get fewer requests, and more time for each."""
@@ -113,6 +125,7 @@ class Runner:
         #: The start of each request that has neither ended nor timed out.
         self._pending: dict[int, float] = {}
         self._threads, self._ending, self._interval = 0, False, pace.interval
+        self._relayed = count(1)
         self._is_due, self._first = False, -math.inf
         self._hurry_until = self._last_failure = -math.inf
         #: The start of the latest successful request, the latest error, and why the workload stopped by itself.
@@ -200,7 +213,19 @@ class Runner:
             self._changed.notify()
 
     def _finish(self, n: int, outcome: Outcome, value: object, error: str) -> None:
-        start, end, pace = self._pending.pop(n), self._clock(), self._pace
+        start, end = self._pending.pop(n), self._clock()
+        if not self._workload.relays:
+            self._count(n, start, end, outcome, value, error)
+        elif isinstance(value, list):
+            for request in value:
+                sent = max(0.0, end - request.age)
+                result = Outcome.UNKNOWN if request.error else Outcome.OK
+                self._count(next(self._relayed), sent, sent + request.seconds, result, None, request.error)
+        else:
+            self.error = error
+
+    def _count(self, n: int, start: float, end: float, outcome: Outcome, value: object, error: str) -> None:
+        pace = self._pace
         if outcome is Outcome.OK:
             self.last_success, self._interval = max(self.last_success, start), pace.interval
             self._failures_in_a_row = 0

@@ -51,6 +51,7 @@ def clients(cloud: Cloud, victims: Iterable[Node] = (), canary: workloads.Canary
     }
     if canary:
         load |= {"instance": workloads.CanaryRequests(canary), "hosts": workloads.CanaryHosts(canary)}
+        load |= {"peer": workloads.PeerPings(canary)} if canary.peer else {}
         load |= {"disk": workloads.CanaryWrites(canary)} if canary.volume else {}
     return load
 

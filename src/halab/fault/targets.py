@@ -7,15 +7,19 @@ import json
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from functools import cached_property
+from typing import TYPE_CHECKING, Any
 
 from halab.api.cloud import Cloud
 from halab.api.node import Node
 from halab.components.cluster import fencing
-from halab.components.model.topology import Cluster
+from halab.components.model.topology import Cluster, Topology
 from halab.components.recipes.recipe import PLAIN_CLIENTS
 from halab.components.services import ceph
 from halab.components.variant import Service
 from halab.errors import HalabError, RefusedError
+
+if TYPE_CHECKING:
+    from halab.fault.workloads.canary import Canary
 
 #: Seconds for a node to answer.
 _TIMEOUT = 60.0
@@ -34,6 +38,33 @@ def galera_writer(cloud: Cloud) -> Node:
 def busiest_compute(cloud: Cloud) -> Node:
     """The compute that runs the most instances."""
     return Targets(cloud).busiest_compute
+
+
+def gateway_chassis(cloud: Cloud, canary: Canary) -> Node:
+    """The node on which the canary's router meets the outside."""
+    southbound = "ovn-sbctl --no-leader-only --bare"
+    binding = f"{southbound} --columns=chassis find Port_Binding logical_port=cr-lrp-{canary.gateway_port}"
+    script = f'{southbound} --columns=name list Chassis "$({binding})" || :'
+    names = {output.strip() for output in _outputs(running(cloud, Service.OVN), script).values()}
+    if len(names) != 1 or not (name := names.pop()):
+        raise HalabError(f"the canary's router has no single gateway chassis; see ./halab status --stack {cloud.name}")
+    return cloud.node(name)
+
+
+def coordinator(cloud: Cloud) -> Node:
+    """The member that decides in the database's Pacemaker cluster, or else in the first with several members."""
+    members = map(cloud.node, ring(cloud.topology))
+    for output in _outputs(members, "crmadmin --quiet --dc_lookup || :").values():
+        if output.strip():
+            return cloud.node(output.strip())
+    raise HalabError(f"no cluster of several members has a coordinator; see ./halab status --stack {cloud.name}")
+
+
+def ring(topology: Topology) -> list[str]:
+    """The members of a cluster with more than one: of the database's cluster, if that is such a cluster."""
+    clusters = [cluster.members for cluster in topology.clusters if len(cluster.members) > 1]
+    with_database = [members for members in clusters if any(Service.GALERA in node.services for node in members)]
+    return [node.name for members in (with_database or clusters)[:1] for node in members]
 
 
 def ceph_leader(cloud: Cloud) -> Node:
@@ -81,11 +112,11 @@ def fencing_cluster(cloud: Cloud, node: Node) -> Cluster | None:
 class Targets:
     """The roles at one moment: each is looked up once. Raises HalabError where a role has no single node.
 
-    `chosen` names the victim of a fault that can hit any of several nodes.
+    `chosen` names the victim of a fault that can hit any of several nodes. `canary` is the instance that is measured.
     """
 
-    def __init__(self, cloud: Cloud, chosen: str = "") -> None:
-        self.cloud, self.chosen = cloud, chosen
+    def __init__(self, cloud: Cloud, chosen: str = "", canary: Canary | None = None) -> None:
+        self.cloud, self.chosen, self.canary = cloud, chosen, canary
 
     @cached_property
     def holders(self) -> dict[str, list[Node]]:
@@ -113,6 +144,10 @@ class Targets:
 
     @cached_property
     def busiest_compute(self) -> Node:
+        """The canary has booted there, and is the reason for choosing it."""
+        if self.canary:
+            nova: Any = self.cloud.openstack().compute
+            return self.cloud.node(nova.get_server(self.canary.server).compute_host)
         computes = running(self.cloud, Service.COMPUTE)
         counts = _outputs(computes, "pgrep -c qemu-system || :")
         return max(computes, key=lambda node: int(counts.get(node) or 0))

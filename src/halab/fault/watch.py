@@ -80,7 +80,12 @@ def watched(command: Sequence[str], name: str = UNNAMED, goals: dict[str, float]
 
 def goals(arguments: Sequence[str], topology: Topology) -> dict[str, float]:
     """The values of `--goal`, by the keys of a result. Raises RefusedError."""
-    of_instances = ("instance", *(["disk"] if writes(topology) else []), *lifecycles(topology))
+    of_instances = (
+        "instance",
+        *(["peer"] if len(topology.running(Service.COMPUTE)) > 1 else []),
+        *(["disk"] if writes(topology) else []),
+        *lifecycles(topology),
+    )
     probes = (*PROBES, *(of_instances if topology.running(Service.COMPUTE) else ()))
     listed = {label(measure): measure for measure in (*probes, "well")}
     known, found = listed | {probe + SPAN: probe + SPAN for probe in probes}, {}

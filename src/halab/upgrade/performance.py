@@ -21,6 +21,7 @@ from halab.fault.runner import Workload
 from halab.fault.scenario import Scenario
 from halab.fault.targets import Targets
 from halab.fault.verdict import Verdict
+from halab.fault.workloads.canary import Canary
 from halab.fault.workloads.resources import Servers
 from halab.upgrade import observer
 from halab.upgrade.findings import AFTERWARDS, STAGING, Course
@@ -31,10 +32,11 @@ _INJECTION, _AFTER_FAILURE = 300.0, 5.0
 
 @dataclass(frozen=True, slots=True)
 class Trouble:
-    """A fault of the catalog, and the step that it precedes."""
+    """A fault of the catalog, the step that it precedes, and the canary of a cloud with instances."""
 
     entry: Entry
     before: str
+    canary: Canary | None = None
 
 
 class Performance(Scenario):
@@ -101,7 +103,9 @@ class Performance(Scenario):
         return list(self._beginnings)[-1]
 
     def _play(self, entry: Entry, timeout: float) -> None:
-        self.fault = entry.plan(Targets(self.cloud), random.Random(self.seed))
+        self.fault = entry.plan(
+            Targets(self.cloud, canary=self._trouble and self._trouble.canary), random.Random(self.seed)
+        )
         injected = self.clock()
         self.observed = experiment.play(self, entry, self.fault, timeout)
         self._fault_time = Interval(injected, self.clock())

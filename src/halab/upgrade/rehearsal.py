@@ -71,6 +71,7 @@ def rehearse(
         if cloud.topology.running(Service.COMPUTE):
             reporter.say("booting a canary instance")
             canary = held.enter_context(workloads.canary(cloud))
+            plan = replace(plan, trouble=plan.trouble and replace(plan.trouble, canary=canary))
         result = _measure(cloud, plan, _workloads(cloud, plan.trouble, canary), timeout)
     result = replace(result, until=until, fault=fault, at=at, snapshot=saved)
     write_json(path(cloud.workspace, result), asdict(result))

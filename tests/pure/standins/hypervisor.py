@@ -80,6 +80,8 @@ class Hypervisor:
             text = "".join(f" {vip.ip}/24" for vip in topology.vips if vip.nodes[0] == node)
         elif "show stat" in script:
             text = f"# pxname,svname,scur,status,act\ngalera,{topology.running(Service.GALERA)[1].name},3,UP,0\n"
+        elif "dc_lookup" in script:
+            text = node
         elif "pgrep -c" in script:
             text = str(int(node == topology.running(Service.COMPUTE)[-1].name))
         elif "grep ^replicaof" in script:

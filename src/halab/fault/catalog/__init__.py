@@ -1,4 +1,4 @@
-"""The named faults of `halab fault run`. Those of half-dead members come from a table of their own."""
+"""The named faults of `halab fault run`. Those of half-dead members and of the data plane have their own modules."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from halab.components.services import ceph, messaging, openstack, rbd
 from halab.components.variant import PROXIED, Membership, Role, Service
 from halab.errors import RefusedError
 from halab.fault import faults, hosts
-from halab.fault.catalog import half_dead
+from halab.fault.catalog import data_plane, half_dead
 from halab.fault.catalog.entry import BRIEF, Entry, Goals
 from halab.fault.injection import Fault, Together
-from halab.fault.targets import Targets, running
+from halab.fault.targets import Targets, coordinator, ring, running
 
 #: Seconds that timed faults last. A lost node stays off for longer than oslo.messaging needs to give up on it.
 _BLIP, _STORAGE_AWAY, _LONG = 10.0, 60.0, 180.0
@@ -85,6 +85,14 @@ def _restart_brokers(targets: Targets, chance: random.Random) -> Fault:
         faults.Restart(node, "rabbitmq-server", messaging.PORT) for node in chance.sample(members, len(members))
     )
     return Together(restarts, f"RabbitMQ restarted on {', '.join(map(str, members))}")
+
+
+def _deafen_coordinator(targets: Targets, chance: random.Random) -> Fault:
+    """The other member is the one with the most VIPs."""
+    deciding = coordinator(targets.cloud)
+    others = [targets.cloud.node(name) for name in ring(targets.cloud.topology) if name != deciding.name]
+    lost = max(others, key=lambda node: len(targets.roles(node)))
+    return faults.Hang(deciding, process="pacemaker-controld") + faults.PowerOff(lost)
 
 
 def _goals(**seconds: float) -> Callable[[Topology], Goals]:
@@ -327,6 +335,16 @@ FAULTS = (
     ),
     *half_dead.FAULTS,
     Entry(
+        "coordinator-deaf",
+        f"the coordinator's pacemaker-controld hangs, and another member loses power, both for {BRIEF:.0f} s",
+        "nobody fences the lost member or moves its VIPs until Pacemaker has restarted the hung daemon",
+        _deafen_coordinator,
+        _goals(well=300),
+        lasts=BRIEF,
+        until_steady=_LONG,
+        lacking=_needs_cluster,
+    ),
+    Entry(
         "compute-off",
         "hard power-off of the compute that runs the most instances",
         "a cluster fences the compute, and the evacuator, if there is one, moves its instances",
@@ -381,6 +399,7 @@ FAULTS = (
         lacking=_needs_remotes,
         without_fencing=_LONG,
     ),
+    *data_plane.FAULTS,
     Entry(
         "storage-cut",
         f"all links of the storage node go down for {_STORAGE_AWAY:.0f} s",

@@ -14,7 +14,7 @@ from halab.components.variant import Service
 from halab.fault import faults
 from halab.fault.catalog.entry import BRIEF, Entry
 from halab.fault.injection import Fault
-from halab.fault.targets import Targets
+from halab.fault.targets import Targets, coordinator, ring
 
 _PROBES = ("ping", "api", "token", "login", "listing", "database", "message", "rpc")
 #: A probe may lose twice the seconds that the loss of a whole node may cost it.
@@ -71,11 +71,21 @@ def _impair(member: Member, targets: Targets) -> Fault:
     return faults.Netem(member.victim(targets), loss=0.1, delay=0.1)
 
 
+def _slow(member: Member, targets: Targets) -> Fault:
+    return faults.Slow(member.victim(targets), member.unit, process=member.process)
+
+
+def _drop_frames(member: Member, targets: Targets) -> Fault:
+    return faults.DropLargeFrames(member.victim(targets))
+
+
 HANG = Kind("hang", "SIGSTOP to {member}", _hang, needs=1)
 PORT_CUT = Kind("port-cut", "{member} is cut off on its own port", _cut_port)
 PEER_CUT = Kind("peer-cut", "the node of {member} loses one peer, while the others reach both", _cut_peer)
 LOSSY = Kind("lossy", "the node of {member} loses 10% of its packets and delays the rest 100 ms", _impair, needs=1)
-KINDS = (HANG, PORT_CUT, PEER_CUT, LOSSY)
+SLOW = Kind("slow", "{member} is stopped for 0.9 s of every second", _slow, needs=1)
+LARGE_FRAMES = Kind("large-frames", "the node of {member} drops its frames of over 600 bytes", _drop_frames, needs=1)
+KINDS = (HANG, PORT_CUT, PEER_CUT, LOSSY, SLOW, LARGE_FRAMES)
 
 
 def _running(service: Service) -> Callable[[Topology], list[str]]:
@@ -86,15 +96,8 @@ def _bystander(service: Service) -> Callable[[Targets], Node]:
     return lambda targets: targets.bystander(service)
 
 
-def _ring(topology: Topology) -> list[str]:
-    """The members of a cluster with more than one: of the database's cluster, if that is such a cluster."""
-    clusters = [cluster.members for cluster in topology.clusters if len(cluster.members) > 1]
-    with_database = [members for members in clusters if any(Service.GALERA in node.services for node in members)]
-    return [node.name for members in (with_database or clusters)[:1] for node in members]
-
-
 def ring_bystander(targets: Targets) -> Node:
-    return targets.least_busy(map(targets.cloud.node, _ring(targets.cloud.topology)))
+    return targets.least_busy(map(targets.cloud.node, ring(targets.cloud.topology)))
 
 
 MEMBERS = (
@@ -106,6 +109,14 @@ MEMBERS = (
         KINDS,
         process="mariadbd",
         ports=(galera.REPLICATION_PORT,),
+    ),
+    Member(
+        "replica",
+        "a MariaDB that takes no writes",
+        lambda topology: [node.name for node in topology.running(Service.GALERA)[1:]],
+        _bystander(Service.GALERA),
+        (HANG, SLOW),
+        process="mariadbd",
     ),
     Member(
         "queue",
@@ -121,7 +132,7 @@ MEMBERS = (
         "the HAProxy with the database's VIP",
         _running(Service.HAPROXY),
         Targets.vip_owner,
-        (HANG, PEER_CUT, LOSSY),
+        (HANG, PEER_CUT, LOSSY, SLOW, LARGE_FRAMES),
         unit="haproxy",
     ),
     Member(
@@ -139,7 +150,7 @@ MEMBERS = (
         "one memcached",
         _running(Service.MEMCACHED),
         _bystander(Service.MEMCACHED),
-        (HANG, PORT_CUT),
+        (HANG, PORT_CUT, SLOW),
         unit="memcached",
         ports=(memcached.PORT,),
         clustered=False,
@@ -149,7 +160,7 @@ MEMBERS = (
         "Redis's master",
         _running(Service.REDIS),
         lambda targets: targets.redis_master,
-        (HANG, PORT_CUT),
+        (HANG, PORT_CUT, SLOW),
         unit="redis-server",
         ports=(redis.PORT,),
         clustered=False,
@@ -157,19 +168,27 @@ MEMBERS = (
     Member(
         "corosync",
         "one corosync",
-        _ring,
+        ring,
         ring_bystander,
-        (HANG, PORT_CUT),
+        (HANG, PORT_CUT, SLOW),
         unit="corosync",
         ports=(_COROSYNC_PORT,),
         udp=True,
+    ),
+    Member(
+        "pacemaker",
+        "the coordinator's Pacemaker",
+        ring,
+        lambda targets: coordinator(targets.cloud),
+        (HANG, SLOW),
+        unit="pacemaker",
     ),
     Member(
         "ovn",
         "one server of OVN's databases",
         _running(Service.OVN),
         _bystander(Service.OVN),
-        (HANG, PORT_CUT),
+        (HANG, PORT_CUT, SLOW),
         unit="ovn-databases",
         ports=tuple(ovn.RAFT_PORTS.values()),
     ),

@@ -2,8 +2,8 @@
 # What a node tells before and after a scenario, as lines of `key value`.
 set -u
 
-# corosync, and MariaDB under Pacemaker, write only to files, in whole seconds. The journal stamps their lines precisely.
-FILES=(/var/log/corosync/corosync.log /var/log/mysql/error.log)
+# These write only to files; corosync, and MariaDB under Pacemaker, in whole seconds. The journal stamps them precisely.
+FILES=(/var/log/corosync/corosync.log /var/log/mysql/error.log /var/log/openvswitch/ovs-vswitchd.log)
 FORWARDER=halab-events
 FIELDS=MESSAGE,SYSLOG_IDENTIFIER
 

@@ -20,6 +20,7 @@ class Topic(StrEnum):
     BACKEND = auto()
     VIP = auto()
     DAEMON = auto()
+    INSTANCE = auto()
     ERROR = auto()
 
 
@@ -37,6 +38,8 @@ class Pattern:
 
 _CONTROLLER, _SYSTEMD, _ANY = "pacemaker-controld", "systemd", ""
 _GALERA, _RABBITMQ = Service.GALERA, Service.RABBITMQ
+_UUID = "[0-9a-f-]{36}"
+_TENANTS = "tenant:"
 #: The kind of an error that no other pattern knows.
 ERROR = "error"
 
@@ -101,6 +104,15 @@ PATTERNS = (
         r"^(?:Backup )?Server ([^/ ]*[a-z])/\S+ is UP.* (?:1 active and 0|0 active and 1) backup servers online",
     ),
     Pattern("backend-up", Topic.BACKEND, "haproxy", r"^(?:Backup )?Server ([^/ ]+)/\S+ is UP, reason"),
+    Pattern("instance-leaving", Topic.INSTANCE, _ANY, rf"^\S+ instance ({_UUID}) leaves$"),
+    Pattern("instance-scheduled", Topic.INSTANCE, _ANY, rf"\[instance: ({_UUID})\] Evacuating instance"),
+    Pattern("port-plugged", Topic.INSTANCE, _ANY, r"Successfully plugged vif \S*address=([0-9a-f:]+)"),
+    Pattern("instance-spawned", Topic.INSTANCE, _ANY, rf"\[instance: ({_UUID})\] Instance spawned successfully"),
+    Pattern("guest-leased", Topic.INSTANCE, "ovn-controller", r"\|INFO\|DHCPACK ([0-9a-f:]+) "),
+    Pattern("gateway-silent", Topic.SUSPICION, _ANY, r"\|INFO\|\S+ BFD state change: up->down"),
+    Pattern(
+        "router-moved", Topic.INSTANCE, "ovn-controller", rf"(?:Claiming|Changing chassis for) lport cr-lrp-({_UUID})"
+    ),
     # Templates start for each connection or login, and are no daemons.
     Pattern("unit-stopping", Topic.DAEMON, _SYSTEMD, r"^Stopping ([^@ ]+)\.service"),
     Pattern("unit-started", Topic.DAEMON, _SYSTEMD, r"^Started ([^@ ]+)\.service"),
@@ -125,6 +137,15 @@ _COMPILED = tuple((pattern, re.compile(pattern.message)) for pattern in PATTERNS
 def vip_of(service: str) -> str:
     """In place of a service: its VIP alone."""
     return f"vip:{service}"
+
+
+def tenants(subject: str) -> str:
+    """In place of a service: one instance or router, by an id or a MAC address."""
+    return _TENANTS + subject
+
+
+def is_tenants(service: str) -> bool:
+    return service.startswith(_TENANTS)
 
 
 def recognise(program: str, message: str) -> tuple[Pattern, str] | None:

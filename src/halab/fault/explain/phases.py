@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
+from halab.fault.explain.patterns import is_tenants
 from halab.fault.explain.rules import RULES, UNDONE, Rule
 from halab.fault.history import History, Kind, NodeEvent, Timer
 from halab.fault.measure import pressure
@@ -139,8 +140,12 @@ class _Walk:
         partial = sum(interval.start < episode.end for interval in lost) >= _PIECES
         earliest = max(history.injected, episode.start - _EARLY)
         latest = episode.end + (_LONGEST_PAUSE if partial else _LATE)
-        undone = (NodeEvent(event.at, "", UNDONE, event.text) for event in history.of(Kind.UNDO))
-        logged = history.logs.events if history.logs else ()
+        logged = [event for event in (history.logs.events if history.logs else ()) if not self._is_of_others(event)]
+        undone = (
+            NodeEvent(undo.at, "", UNDONE, undo.text)
+            for undo in history.of(Kind.UNDO)
+            if not self._took_over(logged, undo.at)
+        )
         since = (event for event in (*logged, *undone) if earliest <= event.at)
         nearby = (event for event in since if event.at <= latest or self._ends_sporadic_harm(event))
         self._events = sorted(nearby, key=lambda event: event.at)
@@ -156,11 +161,26 @@ class _Walk:
             earlier = [event for event in self._events if event.at <= start and event.at < step.event.at]
             step = (step.cause and self._step(step.cause)) or self._nearest(start, earlier)
 
+    def _is_of_others(self, event: NodeEvent) -> bool:
+        """Whether it is about an instance or a router that the workload does not use."""
+        return any(map(is_tenants, event.services)) and self._needs.isdisjoint(event.services)
+
+    def _concerns(self, event: NodeEvent) -> bool:
+        """Whether the workload's service can return with it. An instance does not wait for the control plane."""
+        if self._needs.intersection(event.services) or event.kind == UNDONE:
+            return True
+        return not any(map(is_tenants, self._needs)) and not (self._needs and event.services)
+
+    def _took_over(self, events: Sequence[NodeEvent], until: float) -> bool:
+        """Whether the cloud has acted on the fault by then. If so, it is wrong to say that nothing took over."""
+        injected = max((at for at in self._injections if at < until), default=0.0)
+        reactions = (event.at for event in events if event.kind == "fenced" or any(map(is_tenants, event.services)))
+        return any(injected < at < until - _LATE for at in (*reactions, *(restart.at for restart in self._restarts)))
+
     def _nearest(self, moment: float, events: Sequence[NodeEvent]) -> _Step | None:
         """The step to the event nearest to that moment, of those that can end a wait of this workload."""
         for event in sorted(events, key=lambda event: abs(event.at - moment)):
-            concerned = not self._needs or not event.services or self._needs.intersection(event.services)
-            step = self._step(event) if concerned and event.at > self._episode.start else None
+            step = self._step(event) if self._concerns(event) and event.at > self._episode.start else None
             if step and step.rule.restores and step.start < moment:
                 return step
         return None

@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 
 from halab import debug
 from halab.components.model.topology import Topology
-from halab.fault.explain.patterns import ERROR, Pattern, Topic, recognise, vip_of
+from halab.fault.explain.patterns import ERROR, Pattern, Topic, recognise, tenants, vip_of
 from halab.fault.history import NodeEvent
 
 _LONGEST_TEXT = 400
@@ -132,6 +132,8 @@ def _stamp(line: str, year: int) -> float | None:
 def _services(topology: Topology, pattern: Pattern, subject: str) -> tuple[str, ...]:
     if pattern.service:
         return (str(pattern.service),)
+    if pattern.topic is Topic.INSTANCE:
+        return (tenants(subject),)
     if pattern.topic is Topic.VIP:
         served = [str(service) for vip in topology.vips if vip.name == subject for service in vip.services]
         return (*served, *map(vip_of, served)) or (subject,)

@@ -95,5 +95,12 @@ RULES: Mapping[str, tuple[Rule, ...]] = {
     "rabbitmq-started": (Rule("the daemon restarts", (*_ENDED, "rabbitmq-paused"), same_node=True, same_service=True),),
     "broker-unreachable": (*_RECONNECTS, _TOLD, Rule("oslo.messaging waits for its broker", (), "heartbeat")),
     "broker-reconnected": _RECONNECTS,
+    "instance-leaving": (Rule("the evacuator turns to nova", ("fenced",), restores=False),),
+    "instance-scheduled": (Rule("nova chooses a compute", ("instance-leaving",), restores=False, same_service=True),),
+    "port-plugged": (Rule("the port moves there", ("instance-scheduled",), restores=False, same_node=True),),
+    "instance-spawned": (Rule("nova spawns the instance", ("port-plugged",), same_node=True),),
+    "guest-leased": (Rule("the guest boots", ("instance-spawned",), same_node=True),),
+    "gateway-silent": (Rule("BFD waits for the silent chassis", (), "bfd", restores=False),),
+    "router-moved": (Rule("OVN moves the router", ("gateway-silent",), same_node=True, within=10),),
     UNDONE: (Rule("nothing takes over until the fault ends"),),
 }

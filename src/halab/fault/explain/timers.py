@@ -7,6 +7,7 @@ import re
 from halab.components.cluster import fencing
 from halab.components.model.topology import Topology
 from halab.components.variant import effective
+from halab.components.variant.timers import Bfd
 from halab.fault.history import Timer
 
 _PROFILE = "timers.profile"
@@ -46,6 +47,7 @@ def _generated(topology: Topology) -> dict[str, Timer]:
     exclusion = timing.haproxy_check + proxy.fall * (between_checks + (proxy.connect + proxy.answer) / 1000)
     checks = f"{timing.haproxy_check} s, then {proxy.fall} failed checks of up to {proxy.answer / 1000:g} s"
     heartbeat = silence.heartbeat or 60
+    bfd = timing.bfd or Bfd(interval=1000, missed=3)
 
     def of_profile(value: str, at_most: float | None = None) -> Timer:
         return Timer(_PROFILE, f"{timing.profile}: {value}", at_most)
@@ -63,6 +65,7 @@ def _generated(topology: Topology) -> dict[str, Timer]:
         "raft": of_profile(f"raft heartbeat {timing.raft_heartbeat} ms", 15),
         "tick": of_profile(f"net_ticktime {silence.tick} s", 1.25 * silence.tick),
         "heartbeat": of_profile(f"heartbeat_timeout_threshold {heartbeat} s", 2 * heartbeat),
+        "bfd": of_profile(f"BFD, {bfd.missed} packets {bfd.interval} ms apart", bfd.missed * bfd.interval / 1000),
         "reconnect": of_profile(
             f"kombu_reconnect_delay {timing.reconnect_delay or 1:g} s", timing.reconnect_delay or 1
         ),

@@ -13,14 +13,15 @@ from typing import Any
 from halab.components.variant import Stack, document
 from halab.components.variant.own import Setting
 from halab.components.variant.timers import Profile
-from halab.fault.explore.schedule import NODE
+from halab.fault.explore.schedule import COMPUTE, NODE
 
 #: By a pattern of `SERVICE.SECTION.OPTION`, the parts whose faults put it to the test. The first that matches counts.
 _CONCERNS = (
     (r"galera\.|haproxy\.listen galera", ("database",)),
     (r"rabbitmq\.", ("queue",)),
     (r"memcached\.", ("cache",)),
-    (r"(corosync|pacemaker)\.", (NODE, "corosync")),
+    (r"pacemaker\.", (NODE, "corosync", "pacemaker")),
+    (r"corosync\.", (NODE, "corosync")),
     (r"keepalived\.", (NODE, "proxy")),
     (r"haproxy\.(global|defaults)", ("api", "database", "proxy")),
     (r"haproxy\.", ("api", "proxy")),
@@ -29,9 +30,10 @@ _CONCERNS = (
     (r"[^.]+\.(oslo_messaging_|DEFAULT\.rpc_)", ("queue",)),
     (r"[^.]+\.coordination\.", ("redis",)),
     (r"neutron\.ovn\.", ("ovn",)),
+    (r"nova\.(libvirt|compute|workarounds)\.", (COMPUTE,)),
     (r"", ("api",)),
 )
-_OF_TIMERS = {"galera_suspect": ("database",), "haproxy_check": ("api", "database")}
+_OF_TIMERS = {"galera_suspect": ("database",), "haproxy_check": ("api", "database"), "remote_monitor": (COMPUTE, NODE)}
 
 
 @dataclass(frozen=True, slots=True)

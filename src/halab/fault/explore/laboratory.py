@@ -9,18 +9,21 @@ from __future__ import annotations
 import hashlib
 import time
 from collections.abc import Sequence
+from contextlib import ExitStack
 from dataclasses import replace
 
 from halab import debug
 from halab.api.cloud import Cloud
+from halab.api.node import Node
 from halab.errors import HalabError, RefusedError
 from halab.fault import standard
 from halab.fault.explore import changes, playing, trial
 from halab.fault.explore.changes import Change
-from halab.fault.explore.plan import planned
+from halab.fault.explore.plan import Plan, planned
+from halab.fault.explore.schedule import Step
 from halab.fault.explore.trial import Attempt, Outcome, Trial
 from halab.fault.history import Kind, NotReachedError
-from halab.fault.scenario import prepare
+from halab.fault.scenario import Scenario, prepare
 from halab.screen.progress import Reporter
 from halab.screen.text import counted
 from halab.stack.record import known_record
@@ -117,11 +120,15 @@ class Laboratory:
         # The user's timers set the limits on a control too, or its trials would be stricter.
         plan = planned(attempt.schedule, self._own.workspace.topology, cloud.connection.kind, self._outage)
         self._is_unused = self._is_sound = False
-        try:
-            victims = playing.prepare(cloud, plan)
-        except HalabError as error:
-            return Trial(attempt, Outcome.UNKNOWN, remark=_line(error))
-        run = playing.scenario(cloud, victims, self._seed)
+        with ExitStack() as held:
+            try:
+                victims = playing.prepare(cloud, plan)
+                instance = held.enter_context(playing.canary(cloud, plan))
+            except HalabError as error:
+                return Trial(attempt, Outcome.UNKNOWN, remark=_line(error))
+            return self._judge(attempt, plan, playing.scenario(cloud, victims, self._seed, instance), victims)
+
+    def _judge(self, attempt: Attempt, plan: Plan, run: Scenario, victims: dict[Step, list[Node]]) -> Trial:
         try:
             report = playing.play(run, plan, victims)
         except HalabError as error:
@@ -135,7 +142,7 @@ class Laboratory:
             outcome = trial.judged(attempt, run.history, report)
             self._is_sound = all(map(trial.is_outage, outcome.failed))
         if self._is_sound:
-            standard.clear_failures(cloud)
+            standard.clear_failures(run.cloud)
         return replace(outcome, history=str(run.path))
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology
 from halab.components.variant import Service
-from halab.fault.explore.schedule import MEMBERS, NODE, Schedule, spares_majority
+from halab.fault.explore.schedule import COMPUTE, MEMBERS, NODE, Schedule, needs_canary, spares_majority
 from halab.fault.scenario import slowest_detector
 
 #: Seconds for a recovery, beyond those of the slowest failure detector: with a majority, and without.
@@ -32,7 +32,9 @@ class Plan:
 def planned(schedule: Schedule, topology: Topology, kind: NodeKind, outage: int) -> Plan:
     """`outage`: the seconds of service that one fault may cost a probe."""
     majority, slower = spares_majority(schedule), kind.paced(1, emulated=_EMULATED)
-    recovery = slower * (_RECOVERY if majority else _RESTART) + math.ceil(slowest_detector(topology))
+    recovery = slower * (_RECOVERY if majority and not needs_canary(schedule) else _RESTART) + math.ceil(
+        slowest_detector(topology)
+    )
     serves = majority and all(_is_redundant(step.part, topology) for step in schedule)
     return Plan(
         schedule=schedule,
@@ -44,6 +46,8 @@ def planned(schedule: Schedule, topology: Topology, kind: NodeKind, outage: int)
 
 
 def _is_redundant(part: str, topology: Topology) -> bool:
-    """corosync's loss ends in the loss of its node, and with that of any service."""
+    """corosync's loss ends in the loss of its node, and with that of any service. An instance has one compute."""
+    if part == COMPUTE:
+        return False
     members = MEMBERS.values() if part in (NODE, "corosync") else [MEMBERS[part]]
     return all(len(member.nodes(topology)) != 1 for member in members)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from contextlib import ExitStack
+from contextlib import AbstractContextManager, ExitStack, nullcontext
 
 from halab.api.cloud import Cloud
 from halab.api.node import Node
-from halab.fault import faults, standard, targets
+from halab.fault import faults, standard, targets, workloads
 from halab.fault.explore.plan import Plan
-from halab.fault.explore.schedule import AFTERMATH, PATIENCE, Role, Step, is_last_of_its_block
+from halab.fault.explore.schedule import AFTERMATH, PATIENCE, Role, Step, is_last_of_its_block, needs_canary
 from halab.fault.injection import Fault
 from halab.fault.scenario import Scenario
 from halab.fault.verdict import Report
@@ -24,9 +24,16 @@ def prepare(cloud: Cloud, plan: Plan) -> dict[Step, list[Node]]:
     return victims
 
 
-def scenario(cloud: Cloud, victims: dict[Step, list[Node]], seed: int) -> Scenario:
+def canary(cloud: Cloud, plan: Plan) -> AbstractContextManager[workloads.Canary | None]:
+    """It boots on the busiest compute, which thus stays the busiest."""
+    return workloads.canary(cloud) if needs_canary(plan.schedule) else nullcontext()
+
+
+def scenario(
+    cloud: Cloud, victims: dict[Step, list[Node]], seed: int, instance: workloads.Canary | None = None
+) -> Scenario:
     nodes = dict.fromkeys(node for its_nodes in victims.values() for node in its_nodes)
-    return Scenario(cloud, standard.clients(cloud, nodes), seed=seed)
+    return Scenario(cloud, standard.clients(cloud, nodes, instance), seed=seed)
 
 
 def play(run: Scenario, plan: Plan, victims: dict[Step, list[Node]]) -> Report:

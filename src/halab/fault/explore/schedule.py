@@ -23,7 +23,10 @@ PATIENCE = 60
 MOST_STEPS = 3
 #: In place of a member: the whole node.
 NODE = "node"
-MEMBERS = {member.name: member for member in half_dead.MEMBERS}
+#: And a compute with its instances.
+COMPUTE = "compute"
+#: A role tells the database's members apart.
+MEMBERS = {member.name: member for member in half_dead.MEMBERS if member.name != "replica"}
 #: By part of the cloud, the service among whose nodes its victims are chosen.
 SERVICES = {
     "database": Service.GALERA,
@@ -34,10 +37,13 @@ SERVICES = {
     "redis": Service.REDIS,
     "ovn": Service.OVN,
     "corosync": Service.GALERA,
+    "pacemaker": Service.GALERA,
     NODE: Service.GALERA,
+    COMPUTE: Service.COMPUTE,
 }
 _PROGRAMS = {"database": "MariaDB", "queue": "RabbitMQ", "proxy": "HAProxy", "api": "keystone", "cache": "memcached"}
-_PROGRAMS |= {"redis": "Redis", "ovn": "OVN's databases", "corosync": "corosync"}
+_PROGRAMS |= {"redis": "Redis", "ovn": "OVN's databases", "corosync": "corosync", "pacemaker": "Pacemaker"}
+_PROGRAMS |= {COMPUTE: "nova-compute"}
 
 
 class Harm(StrEnum):
@@ -52,6 +58,9 @@ class Harm(StrEnum):
     ONE_WAY = "one-way"
     PEER_CUT = "peer-cut"
     LOSSY = auto()
+    SLOW = auto()
+    LARGE_FRAMES = "large-frames"
+    TUNNEL_CUT = "tunnel-cut"
 
 
 class Role(StrEnum):
@@ -60,6 +69,8 @@ class Role(StrEnum):
     WRITER = auto()
     OWNER = auto()
     MASTER = auto()
+    COORDINATOR = auto()
+    BUSIEST = auto()
     BYSTANDER = auto()
     REPORTER = auto()
     PAIR = auto()
@@ -83,11 +94,16 @@ _HARM_WORDS = {
     Harm.ONE_WAY: "drop what {victims} sends to the other nodes",
     Harm.PEER_CUT: "cut the link between {victims}",
     Harm.LOSSY: "make the link of {victims} lossy",
+    Harm.SLOW: "slow {program} down on {victims}",
+    Harm.LARGE_FRAMES: "drop the large frames of {victims}",
+    Harm.TUNNEL_CUT: "cut the tunnels of {victims}",
 }
 _ROLE_WORDS = {
     Role.WRITER: "the writer",
     Role.OWNER: "the VIP's owner",
     Role.MASTER: "the master",
+    Role.COORDINATOR: "the coordinator",
+    Role.BUSIEST: "the busiest compute",
     Role.BYSTANDER: "a bystander",
     Role.REPORTER: "that node",
     Role.PAIR: "the writer and a bystander",
@@ -129,14 +145,16 @@ class Step:
     @property
     def fault(self) -> Call:
         """It is called once for each victim, except for a pair."""
-        if self.part == NODE:
+        if self.harm in _NODE_FAULTS:
             return _NODE_FAULTS[self.harm]
+        if self.part == COMPUTE:
+            return Call(_PROCESS_FAULTS[self.harm], (), {"unit": str(Service.COMPUTE)})
         member = MEMBERS[self.part]
         if self.harm is Harm.PORT_CUT:
             switches = {"udp": member.udp, "server_only": not member.clustered}
             return Call("BlockPorts", member.ports, {name: True for name, is_on in switches.items() if is_on})
         processes = {"process": member.process} if member.process else {"unit": member.unit}
-        return Call("Kill" if self.harm is Harm.KILL else "Hang", (), processes)
+        return Call(_PROCESS_FAULTS[self.harm], (), processes)
 
     @property
     def target(self) -> Call:
@@ -151,7 +169,14 @@ class Step:
         return f"at {self.event}, {action}" if self.event else action
 
 
-_SINGLE_TARGETS = {Role.WRITER: "galera_writer", Role.OWNER: "vip_owner", Role.MASTER: "redis_master"}
+_SINGLE_TARGETS = {
+    Role.WRITER: "galera_writer",
+    Role.OWNER: "vip_owner",
+    Role.MASTER: "redis_master",
+    Role.COORDINATOR: "coordinator",
+    Role.BUSIEST: "busiest_compute",
+}
+_PROCESS_FAULTS = {Harm.KILL: "Kill", Harm.HANG: "Hang", Harm.SLOW: "Slow"}
 _NODE_FAULTS = {
     Harm.LOSS: Call("PowerOff", (), {"stay_off": True}),
     Harm.RESET: Call("PowerOff"),
@@ -161,6 +186,8 @@ _NODE_FAULTS = {
     Harm.ONE_WAY: Call("Partition", (), {"one_way": True}),
     Harm.PEER_CUT: Call("LinkCut"),
     Harm.LOSSY: Call("Netem", (), {"loss": 0.1, "delay": 0.1}),
+    Harm.LARGE_FRAMES: Call("DropLargeFrames"),
+    Harm.TUNNEL_CUT: Call("CutTunnels"),
 }
 Schedule: TypeAlias = tuple[Step, ...]
 
@@ -169,6 +196,11 @@ def described(schedule: Schedule) -> str:
     """For example `kill MariaDB on the writer; then at galera-donor, power-cycle that node`."""
     later = (f"{'meanwhile' if step.overlaps else 'then'} {step}" for step in schedule[1:])
     return "; ".join((str(schedule[0]), *later))
+
+
+def needs_canary(schedule: Schedule) -> bool:
+    """Whether it harms a compute, whose instance is then measured."""
+    return any(step.part == COMPUTE for step in schedule)
 
 
 def spares_majority(schedule: Schedule) -> bool:

@@ -11,10 +11,22 @@ from itertools import cycle, zip_longest
 
 from halab.components.model.topology import Topology
 from halab.components.variant import Service
-from halab.fault.explore.schedule import MEMBERS, MOST_STEPS, NEED_ROOT, NODE, SERVICES, Harm, Role, Schedule, Step
+from halab.fault.explore.schedule import (
+    COMPUTE,
+    MEMBERS,
+    MOST_STEPS,
+    NEED_ROOT,
+    NODE,
+    SERVICES,
+    Harm,
+    Role,
+    Schedule,
+    Step,
+)
 
 #: By part, the member whose loss clients feel most. Of the others any member will do.
-_LEADS = {"database": Role.WRITER, "proxy": Role.OWNER, "redis": Role.MASTER}
+_LEADS = {"database": Role.WRITER, "proxy": Role.OWNER, "redis": Role.MASTER, "pacemaker": Role.COORDINATOR}
+_OF_THE_RING = ("corosync", "pacemaker")
 #: The events at which a further fault strikes, each with the part that is then at work.
 MOMENTS = {
     "token-lost": NODE,
@@ -33,12 +45,12 @@ MOMENTS = {
 
 
 def parts(topology: Topology) -> list[str]:
-    """Those that the stack has. corosync counts where it runs on all of the database's nodes."""
+    """Those that the stack has. corosync and Pacemaker count where they run on all of the database's nodes."""
     present = [name for name, member in MEMBERS.items() if member.nodes(topology)]
     ring = MEMBERS["corosync"].nodes(topology)
     if not all(node.name in ring for node in topology.running(Service.GALERA)):
-        present = [name for name in present if name != "corosync"]
-    return [*present, NODE]
+        present = [name for name in present if name not in _OF_THE_RING]
+    return [*present, *([COMPUTE] if topology.running(Service.COMPUTE) else []), NODE]
 
 
 def singles(topology: Topology, part: str) -> tuple[list[Step], list[Step]]:
@@ -46,12 +58,19 @@ def singles(topology: Topology, part: str) -> tuple[list[Step], list[Step]]:
     count = len(topology.running(SERVICES[part]))
     if part == NODE:
         return _of_nodes(count)
+    if part == COMPUTE:
+        plain = [Step(COMPUTE, harm, Role.BUSIEST) for harm in (Harm.RESET, Harm.FREEZE, Harm.TUNNEL_CUT)]
+        harms = [Harm.REBOOT, Harm.PARTITION, Harm.LARGE_FRAMES, Harm.KILL, Harm.HANG, Harm.SLOW]
+        return plain, [Step(COMPUTE, harm, Role.BUSIEST) for harm in harms]
     lead = _LEADS.get(part, Role.BYSTANDER)
     harms = [Harm.KILL, Harm.HANG, *([Harm.PORT_CUT] if MEMBERS[part].ports and count > 1 else [])]
     plain = [Step(part, harm, lead) for harm in harms]
-    if count == 1 or part == "corosync":
+    if count == 1:
         return plain, []
-    others = [Step(part, harm, Role.BYSTANDER) for harm in harms if part == "database"]
+    others = [Step(part, Harm.SLOW, lead)]
+    if part in _OF_THE_RING:
+        return plain, others
+    others += [Step(part, harm, Role.BYSTANDER) for harm in (*harms, Harm.SLOW) if part == "database"]
     others += [Step(part, harm, Role.MAJORITY) for harm in (Harm.KILL, Harm.HANG) if _has_quorum(part) and count > 2]
     return [*plain, Step(part, Harm.KILL, Role.ALL)], [*others, Step(part, Harm.HANG, Role.ALL)]
 
@@ -65,7 +84,11 @@ def _of_nodes(count: int) -> tuple[list[Step], list[Step]]:
         return [Step(NODE, harm, Role.WRITER) for harm in (Harm.RESET, Harm.REBOOT)], []
     plain = [Step(NODE, harm, Role.OWNER) for harm in (Harm.LOSS, Harm.PARTITION, Harm.FREEZE)]
     others = [Step(NODE, harm, Role.WRITER) for harm in (Harm.LOSS, Harm.RESET, Harm.REBOOT, Harm.ONE_WAY, Harm.LOSSY)]
-    others += [Step(NODE, Harm.PEER_CUT, Role.PAIR), Step(NODE, Harm.RESET, Role.ALL)]
+    others += [
+        Step(NODE, Harm.LARGE_FRAMES, Role.WRITER),
+        Step(NODE, Harm.PEER_CUT, Role.PAIR),
+        Step(NODE, Harm.RESET, Role.ALL),
+    ]
     return plain, [*others, *([Step(NODE, Harm.RESET, Role.MAJORITY)] if count > 2 else [])]
 
 

@@ -18,6 +18,7 @@ from halab.fault.explore.schedule import (
     Step,
     described,
     is_last_of_its_block,
+    needs_canary,
 )
 
 _INDENT = "    "
@@ -38,7 +39,8 @@ def test_file(stack: str, plan: Plan, seed: int, remarks: Sequence[str]) -> str:
     docstring = '"""' + "\n\n".join(map(_paragraph, remarks)) + '\n"""'
     heading = f'@pytest.mark.halab("{stack}")\ndef {test_name(plan.schedule)}(cloud: Cloud) -> None:'
     body = textwrap.indent("\n".join(_body(plan, seed)), _INDENT)
-    return f"{docstring}\n\n{_IMPORTS}\n\n\n{heading}\n{body}\n"
+    imports = _IMPORTS + ", workloads" * needs_canary(plan.schedule)
+    return f"{docstring}\n\n{imports}\n\n\n{heading}\n{body}\n"
 
 
 def _paragraph(remark: str) -> str:
@@ -51,8 +53,13 @@ def _body(plan: Plan, seed: int) -> Iterator[str]:
     for variable, step in with_role.items():
         yield f"{variable} = targets.{_call(step.target, 'cloud')}"
     victims = ", ".join("*" * step.hits_several + variable for variable, step in with_role.items())
-    yield f"with Scenario(cloud, standard.clients(cloud, [{victims}]), seed={seed}) as run:"
-    yield from (_INDENT + line for line in _scenario(plan))
+    has_canary = needs_canary(plan.schedule)
+    if has_canary:
+        yield "with workloads.canary(cloud) as canary:"
+    margin = _INDENT * has_canary
+    clients = f"standard.clients(cloud, [{victims}]{', canary' * has_canary})"
+    yield f"{margin}with Scenario(cloud, {clients}, seed={seed}) as run:"
+    yield from (margin + _INDENT + line for line in _scenario(plan))
     limits = [f"outage={plan.outage}"] * (plan.outage is not None) + ["majority=False"] * (not plan.majority)
     yield f"report = standard.report({', '.join(['run', *limits])})"
     yield "assert report.ok, report"

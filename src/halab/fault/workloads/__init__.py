@@ -3,6 +3,7 @@
 from halab.fault.workloads.api import ApiListings, ApiRequests, Keystone, Listings, Logins, Tokens
 from halab.fault.workloads.canary import Canary, CanaryHosts, CanaryRequests, CanaryWrites, canary
 from halab.fault.workloads.messages import Messages
+from halab.fault.workloads.peer import PeerPings
 from halab.fault.workloads.ping import Pings
 from halab.fault.workloads.projects import ProjectUpdates
 from halab.fault.workloads.resources import Ports, Servers, Volumes
@@ -20,6 +21,7 @@ __all__ = [
     "Listings",
     "Logins",
     "Messages",
+    "PeerPings",
     "Pings",
     "Ports",
     "ProjectUpdates",

@@ -6,13 +6,15 @@ import secrets
 from collections.abc import Iterable
 from typing import Any
 
+import urllib3
+
 from halab.api.cloud import Cloud
 from halab.components.model.topology import Topology
-from halab.components.services.cloud import GUEST
+from halab.components.services.cloud import GUEST, OUTER
 from halab.components.variant import Service
 from halab.debug import ignoring
-from halab.fault.runner import Workload
-from halab.host.waiting import wait_for
+from halab.fault.runner import FailedError, Workload
+from halab.host.waiting import Wait, wait_for
 
 #: Seconds between two looks at a resource, and for which the final read waits for a resource to leave its transition.
 _POLL, _GRACE = 1.0, 30.0
@@ -124,7 +126,7 @@ class Volumes(_Lifecycle):
 
 
 class Servers(_Lifecycle):
-    """Servers of the tiny image and flavor, on a network of their own: a server waits for its port's event.
+    """Servers of the tiny image and flavor, on a network of their own. One is ready when it answers at its floating IP.
 
     Their requests overlap, so that one which hangs hides no other.
     """
@@ -138,13 +140,34 @@ class Servers(_Lifecycle):
         self._image = self._api.image.find_image(GUEST, ignore_missing=False).id
         self._flavor = self._api.compute.find_flavor(GUEST, ignore_missing=False).id
         self._network = self._own_network()
+        neutron = self._api.network
+        self._outer = neutron.find_network(OUTER, ignore_missing=False).id
+        self._group = neutron.create_security_group(name=self._name)
+        neutron.create_security_group_rule(security_group_id=self._group.id, direction="ingress", protocol="tcp")
+        self._router = neutron.create_router(name=self._name, external_gateway_info={"network_id": self._outer})
+        (self._subnet,) = neutron.get_network(self._network).subnet_ids
+        neutron.add_interface_to_router(self._router, subnet_id=self._subnet)
 
     def invoke(self, n: int) -> str:
-        compute = self._api.compute
-        ports = [{"uuid": self._network.id}]
-        server = compute.create_server(name=self._name, image_id=self._image, flavor_id=self._flavor, networks=ports)
+        compute, neutron = self._api.compute, self._api.network
+        wait = Wait("a new server to answer", self._timeout, _POLL)
+        server = compute.create_server(
+            name=self._name,
+            image_id=self._image,
+            flavor_id=self._flavor,
+            networks=[{"uuid": self._network.id}],
+            security_groups=[{"name": self._group.id}],
+        )
         compute.wait_for_server(server, interval=_POLL, wait=self._timeout)
-        self._remove(server)
+        (port,) = neutron.ports(device_id=server.id)
+        floating = neutron.create_ip(floating_network_id=self._outer, port_id=port.id, description=self._name)
+        try:
+            while not _answers(floating.floating_ip_address):
+                if not wait.again():
+                    raise FailedError(f"server {server.id} is ACTIVE, but does not answer")
+        finally:
+            neutron.delete_ip(floating)
+            self._remove(server)
         compute.wait_for_delete(server, _POLL, self._timeout)
         return str(server.id)
 
@@ -157,13 +180,30 @@ class Servers(_Lifecycle):
             _POLL,
             awaited="the servers to be gone",
         )
-        self._api.network.delete_network(self._network)
+        neutron = self._api.network
+        for floating in neutron.ips(description=self._name):
+            neutron.delete_ip(floating)
+        with ignoring(Exception):  # A setup that failed may not have come so far.
+            neutron.remove_interface_from_router(self._router, subnet_id=self._subnet)
+        for router in neutron.routers(name=self._name):
+            neutron.delete_router(router)
+        neutron.delete_network(self._network)
+        neutron.delete_security_group(self._group)
 
     def _all(self) -> Iterable[Any]:
         return list(self._api.compute.servers(all_projects=True))
 
     def _remove(self, resource: Any) -> None:
         self._api.compute.delete_server(resource)
+
+
+def _answers(address: str) -> bool:
+    with (
+        ignoring(urllib3.exceptions.HTTPError),
+        urllib3.HTTPConnectionPool(address, timeout=2 * _POLL, retries=False) as pool,
+    ):
+        return pool.request("GET", "/boot-id").status == 200
+    return False
 
 
 _NEEDS = {Ports: Service.COMPUTE, Servers: Service.COMPUTE, Volumes: Service.VOLUME}
