@@ -29,6 +29,8 @@ def assert_evacuated(cloud: Cloud, instance: workloads.Canary) -> None:
             run.wait_fenced(victim)
         run.wait_recovered()
     print(f"[lab] evacuation: {run.check(checkers.max_lost('instance', seconds=600))}")
+    named = {phase.name for phase in run.explain("instance")}
+    assert {"fencing", "nova chooses a compute", "nova spawns the instance", "the guest boots"} <= named
     server = nova.get_server(instance.server)
     assert server.status == "ACTIVE"
     assert {victim.name, server.compute_host} == {"compute-1", "compute-2"}

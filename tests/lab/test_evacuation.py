@@ -1,15 +1,24 @@
-"""The reference architectures' main feature on the smallest cloud that has it: an instance outlives its compute."""
+"""The reference architectures' main feature on the smallest cloud that has it: an instance outlives its compute.
 
+The tests share that instance, and run in order.
+"""
+
+import math
 from functools import partial
 
 import pytest
 
 from halab import Cloud
+from halab.components.services import cinder_volume
+from halab.components.services.nfs import CINDER_ID
 from halab.fault import faults, workloads
 from halab.host.waiting import wait_for
 from tests.lab.cli import LIMIT, cli
-from tests.lab.cloud import own_cloud, sh
+from tests.lab.cloud import own_cloud, sh, undone
+from tests.lab.day_two import hosts, services_that_list, undisturbed
+from tests.lab.incidents.health import follow, members, status
 from tests.lab.instances import assert_evacuated, assert_outlives
+from tests.lab.support.own_changes import UP, change
 
 STACK = """
 config:
@@ -19,15 +28,17 @@ config:
     roles:
       controller:
         count: 1
-        memory: 3072
+        memory: 3584
         cluster: core
         membership: full
-        services: [galera, rabbitmq, memcached, haproxy, keystone, glance, placement, nova, neutron, ovn, evacuator]
+        services:
+          [galera, rabbitmq, memcached, haproxy, keystone, glance, placement, nova, neutron, ovn, evacuator, cinder,
+           cinder-volume]
       compute: {count: 2, memory: 1536, cluster: core, membership: remote, services: [nova-compute]}
       storage: {count: 1, services: [nfs]}
       gateway: {count: 1, services: [gateway]}
     cluster:
-      manages: [galera, rabbitmq, memcached, haproxy, evacuator]
+      manages: [galera, rabbitmq, memcached, haproxy, evacuator, cinder-volume]
 """
 #: A verification would boot a second instance.
 pytestmark = [
@@ -36,6 +47,20 @@ pytestmark = [
     pytest.mark.timeout(LIMIT),
     own_cloud("evacuation", STACK, fence_proof=False, golden=False, verify=False),
 ]
+
+
+@pytest.fixture(scope="module")
+def booted() -> list[tuple[object, workloads.Canary]]:
+    """The canary, with the block that is never left: it goes with the cloud."""
+    return []
+
+
+@pytest.fixture
+def instance(cloud: Cloud, booted: list[tuple[object, workloads.Canary]]) -> workloads.Canary:
+    if not booted:
+        block = workloads.canary(cloud)
+        booted.append((block, block.__enter__()))
+    return booted[0][1]
 
 
 def test_status_says_that_instances_are_emulated_and_why(cloud: Cloud) -> None:
@@ -60,10 +85,61 @@ def test_neutron_reads_its_hash_ring_for_each_event_and_a_silent_member_leaves_i
         sql("SET GLOBAL general_log = OFF")
 
 
-def test_an_instance_outlives_a_blip_of_the_controller_and_then_the_power_loss_of_its_compute(cloud: Cloud) -> None:
-    with workloads.canary(cloud) as instance:
-        assert_outlives(cloud, instance, faults.LinkDown(cloud.node("controller-1")), 10)
-        assert_evacuated(cloud, instance)
+def test_status_and_a_repair_find_a_stopped_libvirt(cloud: Cloud) -> None:
+    sh(cloud, "compute-2", "systemctl stop 'libvirtd*.socket' libvirtd")
+    report = status(cloud)
+    assert (report["health"], members(report, "nova-compute")) == ("degraded", {"compute-1": None, "compute-2": "request_failed"})
+    assert report["troubles"][0].startswith("nova-compute on compute-2: libvirt does not answer: ")
+    assert report["next"].startswith("./halab up --repair")
+    assert wait_for(lambda: cloud.sql("SELECT 1 FROM nova.services WHERE disabled"), 60, 0.5)
+    assert "repaired: compute-2: libvirtd.service is stopped" in cli(cloud).run(*UP, "--no-verify", "--repair")
+    assert cloud.sql("SELECT 1 FROM nova.services WHERE disabled") == []
+    cloud.wait_healthy(120)
+
+
+def test_status_fails_if_cinder_cannot_write_to_its_export(cloud: Cloud) -> None:
+    export = cinder_volume.EXPORT
+    damage, repair = f"chown 0:0 {export}; chmod 755 {export}", f"chown {CINDER_ID}:{CINDER_ID} {export}; chmod 770 {export}"
+    with undone(cloud, "storage-1", damage, repair):
+        report = status(cloud)
+    assert (report["health"], report["reason"]) == ("failed", "store_read_only")
+    assert report["troubles"][0].startswith("cinder-volume on controller-1: cannot write to /var/lib/cinder/mnt/")
+
+
+def test_an_instance_outlives_a_blip_of_the_controller_and_then_the_power_loss_of_its_compute(
+    cloud: Cloud, instance: workloads.Canary
+) -> None:
+    assert_outlives(cloud, instance, faults.LinkDown(cloud.node("controller-1")), 10)
+    assert_evacuated(cloud, instance)
     said = sh(cloud, "controller-1", "journalctl --identifier halab-unanswered --output cat")
     assert set(said.splitlines()) > {f"compute-{number} answers again, and is not fenced" for number in (1, 2)}
     assert said.count("has not answered for 3 s, and is fenced") == 1
+
+
+def test_a_disabled_compute_is_reported_and_the_other_is_then_not_removed(cloud: Cloud, instance: workloads.Canary) -> None:
+    assert hosts(cloud, [instance]) == ["compute-2"]
+    nova = cloud.openstack().compute
+    (service,) = nova.services(host="compute-1")
+    nova.disable_service(service, disabled_reason="new disks")
+    report = status(cloud)
+    assert (report["health"], report["troubles"]) == (
+        "degraded",
+        [
+            "nova-compute on compute-1: nova-compute is disabled in nova: new disks",
+            "if compute-2 were lost, 1 server would have nowhere to go: compute-1 is disabled",
+        ],
+    )
+    change(cli(cloud), "roles: {compute: {count: 1}}")
+    assert f"({instance.server}) cannot leave compute-2: compute-1 is disabled" in cli(cloud).run(*UP, code=2)
+    assert "compute-2" in cli(cloud).containers()
+    follow(cloud, report)
+
+
+def test_a_compute_is_removed_after_its_instance_has_moved_live_and_is_forgotten(
+    cloud: Cloud, instance: workloads.Canary
+) -> None:
+    with undisturbed(cloud, [instance], most_lost=math.inf):
+        output = cli(cloud).run(*UP, "--no-verify")
+    assert f"({instance.server}) has moved live from compute-2 to compute-1" in output
+    assert services_that_list(cloud, "compute-2") == set() != services_that_list(cloud, "compute-1")
+    cloud.wait_healthy(120)

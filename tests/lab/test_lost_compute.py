@@ -38,7 +38,7 @@ def test_status_finds_stopped_workers(cloud: Cloud) -> None:
     assert members(report, "heat") == members(report, "neutron") == dict.fromkeys(nodes, "unit_stopped")
 
 
-def test_status_finds_a_worker_that_runs_but_is_down_in_its_service_list(cloud: Cloud) -> None:
+def test_status_finds_a_compute_that_runs_but_is_forced_down(cloud: Cloud) -> None:
     change = "--os-compute-api-version 2.53 compute service set compute-2 nova-compute"
     cli(cloud).openstack(f"{change} --down")
     try:
@@ -46,7 +46,7 @@ def test_status_finds_a_worker_that_runs_but_is_down_in_its_service_list(cloud: 
     finally:
         cli(cloud).openstack(f"{change} --up")
     cloud.wait_healthy(300)
-    assert members(report, "nova-compute") == {"compute-1": None, "compute-2": "not_reporting"}
+    assert members(report, "nova-compute") == {"compute-1": None, "compute-2": "forced_down"}
 
 
 def test_the_api_refuses_a_volume_snapshot_which_could_only_fail(cloud: Cloud) -> None:

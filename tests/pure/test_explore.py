@@ -189,7 +189,7 @@ def test_a_schedule_is_reduced_to_the_step_that_matters_and_loses_a_needless_eve
         is_hit = any(step.harm is Harm.RESET and step.role in (Role.REPORTER, Role.BYSTANDER) for step in schedule)
         return [LOST] * is_hit
 
-    (finding,) = explored(Imagined(topology_with(PLANTED), weakness)).findings
+    (finding,) = explored(Imagined(topology_with(PLANTED), weakness, budget=120)).findings
     assert finding.schedule == (reset,)
     assert [trial.attempt.schedule for trial in finding.replays] == [(reset,)] * 3
 

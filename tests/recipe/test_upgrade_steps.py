@@ -119,3 +119,29 @@ _set_compute() { event "$1"; echo "$DISABLED" >reason; }"""
     for action in ("drain", "admit"):
         assert run(tmp_path, f"upgrade-nova.{action}-compute-1@controller-1", fakes).returncode == 0
     assert events(tmp_path) == changes
+
+
+CHECK_RESULTS = """+---------------------------------------------+
+| Upgrade Check Results                       |
++---------------------------------------------+
+| Check: Cells v2                             |
+| Result: Success                             |
+| Details: None                               |
++---------------------------------------------+
+| Check: Older than N-1 computes              |
+| Result: Failure                             |
+| Details: The minimum service level is 68,   |
+|   and the oldest supported is 72.           |
++---------------------------------------------+"""
+
+
+def test_a_failed_upgrade_check_is_named_with_its_reason(tmp_path: Path) -> None:
+    done = run(tmp_path, "upgrade-expand.nova@controller-1", f"as_user() {{ echo '{CHECK_RESULTS}'; return 2; }}")
+    reason = "The minimum service level is 68, and the oldest supported is 72."
+    assert f'exit code 2: the check "Older than N-1 computes" failed: {reason};' in done.stderr
+
+
+@pytest.mark.parametrize(("host", "passes"), [("compute-2", True), ("ironic-3", True), ("compute-3", False)])
+def test_the_checks_refuse_the_row_of_a_former_node(tmp_path: Path, host: str, passes: bool) -> None:
+    done = run(tmp_path, "upgrade-checks.nova-nodes@controller-1", f"database() {{ echo controller-1 {host}; }}")
+    assert (done.returncode == 0, f"nova still lists {host}" in done.stderr) == (passes, not passes)

@@ -121,7 +121,7 @@ class Compute:
 
 @dataclass(frozen=True)
 class Fleet:
-    """`leaked`: the consumers that have had allocations for minutes, and are neither a server nor a migration."""
+    """`leaked`: the consumers that have allocations, and are neither a server nor a migration."""
 
     computes: Mapping[str, Compute] = field(default_factory=dict)
     servers: tuple[Server, ...] = ()

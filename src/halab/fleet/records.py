@@ -17,6 +17,7 @@ from halab.components.variant import Role, Service
 from halab.fleet.model import Compute, Fleet, Group, Inventory, Migration, Provider, Server, Worker
 
 _REPORT_AGE = "TIMESTAMPDIFF(SECOND, {}, UTC_TIMESTAMP())"
+_LATELY = "UTC_TIMESTAMP() - INTERVAL 2 MINUTE"
 _SPEC = """JSON_EXTRACT(spec, '$."nova_object.data".{}')"""
 _EXTRA_SPECS = _SPEC.format('flavor."nova_object.data".extra_specs')
 _ENDED = ("completed", "confirmed", "reverted", "cancelled", "error", "failed", "done")
@@ -49,6 +50,13 @@ _ROWS: Mapping[Service, Mapping[str, tuple[str, str]]] = {
             "uuid, instance_uuid, source_compute, dest_compute, status",
             f"nova.migrations WHERE deleted = 0 AND status NOT IN {_ENDED}",
         ),
+        # A claim is made before its server is, and released after its server or migration has ended.
+        "claimant": (
+            "uuid",
+            "(SELECT instance_uuid AS uuid FROM nova_api.build_requests "
+            f"UNION SELECT uuid FROM nova.instances WHERE deleted_at > {_LATELY} "
+            f"UNION SELECT uuid FROM nova.migrations WHERE updated_at > {_LATELY}) AS claimants",
+        ),
         "provider": ("id, uuid, HEX(name)", "placement.resource_providers"),
         "inventory": (
             "resource_provider_id, name, total, reserved, allocation_ratio, max_unit",
@@ -60,7 +68,7 @@ _ROWS: Mapping[Service, Mapping[str, tuple[str, str]]] = {
             "GROUP BY resource_provider_id",
         ),
         "allocation": (
-            f"resource_provider_id, consumer_id, name, used, {_REPORT_AGE.format('allocations.created_at')}",
+            "resource_provider_id, consumer_id, name, used",
             "placement.allocations JOIN placement.resource_classes AS classes ON classes.id = resource_class_id",
         ),
     },
@@ -78,8 +86,6 @@ _ROWS: Mapping[Service, Mapping[str, tuple[str, str]]] = {
     },
 }
 _END = "end"
-#: Seconds after which an allocation has its server, if it will ever have one.
-_CLAIM = 300
 _NODE_NAME = re.compile(r"[a-z-]+-[1-9][0-9]*")
 
 _Rows = Mapping[str, Sequence[Sequence[Any]]]
@@ -112,13 +118,14 @@ def parse(output: str) -> Fleet | None:
     migrations = tuple(Migration(*(field or "" for field in row)) for row in rows["migration"])
     servers = _servers(rows, providers)
     consumers = {*(server.id for server in servers), *(migration.id for migration in migrations)}
+    consumers |= {claimant for (claimant,) in rows["claimant"]}
     return Fleet(
         computes=_computes(rows, workers, providers),
         servers=servers,
         migrations=migrations,
         workers=workers,
         providers=providers,
-        leaked=frozenset(consumer for _, consumer, _, _, age in rows["allocation"] if age > _CLAIM) - consumers,
+        leaked=frozenset(consumer for provider in providers for consumer in provider.allocations) - consumers,
         disabled_cells=tuple(cell for (cell,) in rows["cell"]),
     )
 
@@ -149,7 +156,7 @@ def _providers(rows: _Rows) -> tuple[Provider, ...]:
     for provider, name, *amounts in rows["inventory"]:
         inventories[provider][name] = Inventory(*amounts)
     allocations: dict[int, dict[str, dict[str, int]]] = defaultdict(dict)
-    for provider, consumer, name, used, _ in rows["allocation"]:
+    for provider, consumer, name, used in rows["allocation"]:
         allocations[provider].setdefault(consumer, {})[name] = used
     traits = {provider: frozenset(names.split(",")) for provider, names in rows["traits"]}
     return tuple(

@@ -9,7 +9,7 @@ from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology
 from halab.components.variant import Service
 from halab.status.answers import CloudAnswer, NodeAnswer
-from halab.status.assessment import clusters, instances, network, next_loss, proxies, scheduling, services, stuck
+from halab.status.assessment import clusters, instances, network, neutron, next_loss, proxies, scheduling, services, stuck
 from halab.status.assessment.members import frozen_units
 from halab.status.limits import limits
 from halab.status.model import Reason, Report, Trouble
@@ -28,6 +28,7 @@ def report(
     known = [(cluster, states.get(cluster.name)) for cluster in topology.clusters]
     settings = (trouble for cluster, state in known for trouble in clusters.problems(topology, cluster, state))
     fleet = scheduling.fleet_of(topology, answers)
+    networks = neutron.records(topology, answers)
     return Report(
         stack=topology.stack.name,
         nodes=tuple(
@@ -52,6 +53,8 @@ def report(
             *cloud.stranded,
             *instances.lost_kvm(topology, answers),
             *network.paths(topology, answers),
+            *neutron.troubles(topology, answers, networks),
+            *next_loss.thin_queues(topology, answers),
             *scheduling.troubles(topology, answers, fleet),
             *(trouble for cluster, state in known for trouble in next_loss.troubles(topology, cluster, state, answers)),
         ),
@@ -59,7 +62,7 @@ def report(
         history=tuple(line for state in states.values() for line in clusters.history(state)),
         virtualization=tuple(instances.virtualization(topology, answers)),
         stuck=stuck.resources(answers.values()),
-        full=tuple(scheduling.full(fleet, cloud)),
+        full=(*scheduling.full(fleet, cloud), *neutron.full(networks)),
     )
 
 

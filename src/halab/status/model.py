@@ -77,6 +77,7 @@ class Reason(StrEnum):
     WORKER_PAUSED = auto()
     NOT_REPORTING = auto()
     NOT_BUILDING = auto()
+    OUT_OF_STEP = auto()
     UNIT_FAILED = auto()
     FENCE_UNREACHABLE = auto()
     NO_SUCCESSOR = auto()

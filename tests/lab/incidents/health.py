@@ -6,13 +6,15 @@ import json
 import shlex
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import Any
 
 import pytest
 
 from halab import Cloud, children
+from halab.components.cluster import fencing
 from halab.components.services.openstack import KEYSTONE
+from halab.fault import targets
 from halab.host.waiting import wait_for
 from halab.project import ROOT
 from halab.status import failures
@@ -71,6 +73,39 @@ class TestHealth:
             "haproxy-clone is not managed (is-managed=false)",
         ]
         assert report["next"].startswith("./halab up --repair")
+
+    @pytest.mark.thorough
+    def test_status_names_the_bans_that_leave_a_vip_no_successor_and_its_advice_lifts_them(self, cloud: Cloud) -> None:
+        owner = targets.vip_owner(cloud, "keystone").name
+        others = [node.name for node in cloud.topology.clusters[0].members if node.name != owner]
+        sh(cloud, owner, "; ".join(f"crm_resource --quiet --ban --resource vip-keystone --node {node}" for node in others))
+        report = status(cloud)
+        follow(cloud, report)
+        bans = " and ".join(f"cli-ban-vip-keystone-on-{node}" for node in others)
+        assert (report["health"], report["troubles"]) == (
+            "degraded",
+            [f"if {owner} were lost, vip-keystone would run nowhere: it is banned by {bans}"],
+        )
+        cloud.wait_healthy(60)
+
+    @pytest.mark.thorough
+    def test_status_finds_members_that_cannot_fence_and_a_database_member_that_is_read_only(self, cloud: Cloud) -> None:
+        key, reader = fencing.KEY_FILE, targets.bystander(cloud, "galera").name
+        with ExitStack() as damage:
+            for node in cloud.topology.clusters[0].members:
+                damage.enter_context(undone(cloud, node.name, f"cp -p {key} /root/key; yes | head -c 512 >{key}", f"mv /root/key {key}"))
+            cloud.sql("SET GLOBAL read_only = ON", reader)
+            report = status(cloud)
+            follow(cloud, report)
+        assert (report["health"], report["troubles"]) == (
+            "degraded",
+            [
+                f"galera on {reader}: Synced, but rejects writes: read_only is set",
+                "cluster core: controller-1, controller-2 and controller-3 could fence no node: the fence daemon does not "
+                "answer",
+            ],
+        )
+        cloud.wait_healthy(60)
 
     @pytest.mark.thorough
     def test_status_finds_a_memory_alarm_of_rabbitmq(self, cloud: Cloud) -> None:

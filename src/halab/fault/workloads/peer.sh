@@ -5,11 +5,12 @@ cat >/www/cgi-bin/pings <<'END'
 #!/bin/sh
 IFS='&'
 set -- $QUERY_STRING
+# The shell would take BusyBox's ping, which has no time stamps.
 if [ ! -e "/run/pings.$2" ]; then
 	killall -q ping
 	rm -f /run/pings.*
 	: >"/run/pings.$2"
-	setsid ping -n -D -O -i 0.1 "$1" >"/run/pings.$2" 2>&1 </dev/null &
+	setsid /usr/bin/ping -n -D -O -i 0.1 "$1" >"/run/pings.$2" 2>&1 </dev/null &
 fi
 printf 'Content-Type: text/plain\r\n\r\n'
 read -r boot </run/boot-id

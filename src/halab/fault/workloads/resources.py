@@ -144,9 +144,9 @@ class Servers(_Lifecycle):
         self._outer = neutron.find_network(OUTER, ignore_missing=False).id
         self._group = neutron.create_security_group(name=self._name)
         neutron.create_security_group_rule(security_group_id=self._group.id, direction="ingress", protocol="tcp")
-        self._router = neutron.create_router(name=self._name, external_gateway_info={"network_id": self._outer})
-        (self._subnet,) = neutron.get_network(self._network).subnet_ids
-        neutron.add_interface_to_router(self._router, subnet_id=self._subnet)
+        router = neutron.create_router(name=self._name, external_gateway_info={"network_id": self._outer})
+        (subnet,) = neutron.get_network(self._network).subnet_ids
+        neutron.add_interface_to_router(router, subnet_id=subnet)
 
     def invoke(self, n: int) -> str:
         compute, neutron = self._api.compute, self._api.network
@@ -173,22 +173,25 @@ class Servers(_Lifecycle):
 
     def teardown(self) -> None:
         super().teardown()
-        # A network with a server's port cannot be deleted.
-        wait_for(
-            lambda: all(server.name != self._name for server in self._all()),
-            _GRACE,
-            _POLL,
-            awaited="the servers to be gone",
-        )
+        wait_for(self._remove_network, 2 * _GRACE, _POLL, awaited="the servers' network to be gone")
+
+    def _remove_network(self) -> bool:
+        """Returns whether it is gone. Neutron refuses that while a server or a floating IP is left."""
+        from openstack.exceptions import ConflictException  # The SDK is slow to import.
+
         neutron = self._api.network
-        for floating in neutron.ips(description=self._name):
-            neutron.delete_ip(floating)
-        with ignoring(Exception):  # A setup that failed may not have come so far.
-            neutron.remove_interface_from_router(self._router, subnet_id=self._subnet)
-        for router in neutron.routers(name=self._name):
-            neutron.delete_router(router)
-        neutron.delete_network(self._network)
-        neutron.delete_security_group(self._group)
+        with ignoring(ConflictException):
+            for floating in neutron.ips(description=self._name):
+                neutron.delete_ip(floating)
+            for router in neutron.routers(name=self._name):
+                for port in neutron.ports(device_id=router.id, device_owner="network:router_interface"):
+                    neutron.remove_interface_from_router(router, port_id=port.id)
+                neutron.delete_router(router)
+            neutron.delete_network(self._network)
+            for group in neutron.security_groups(name=self._name):
+                neutron.delete_security_group(group)
+            return True
+        return False
 
     def _all(self) -> Iterable[Any]:
         return list(self._api.compute.servers(all_projects=True))

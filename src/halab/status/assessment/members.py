@@ -190,7 +190,7 @@ class Evidence:
         for unit in UNITS[service]:
             yield scheduling.switched_off(topology, unit, node, self.fleet) or self._silent(unit)
         if service is Service.COMPUTE:
-            yield scheduling.unplaceable(node, self.fleet, self.cloud)
+            yield scheduling.unplaceable(topology, node, self.fleet, self.cloud)
 
     def _silent(self, unit: str) -> Member | None:
         """A unit that runs and does not report in."""

@@ -1,4 +1,4 @@
-"""Whether a cluster would survive the loss of each of its members, by their answers to next_loss.sh."""
+"""Whether the clusters and the workers' queues would survive the loss of any one member."""
 
 from __future__ import annotations
 
@@ -6,12 +6,17 @@ from collections.abc import Iterator, Mapping
 
 from halab.components.cluster import fencing
 from halab.components.model.topology import Cluster, Topology
+from halab.components.variant import Service
 from halab.debug import ignoring
-from halab.screen.text import listed
+from halab.screen.text import counted, listed
 from halab.status.answers import NodeAnswer
 from halab.status.assessment import crm
 from halab.status.assessment.clusters import own_resources
 from halab.status.model import Advice, Reason, Trouble
+from halab.status.polling import calls
+
+#: The fewest replicas with which a quorum queue survives the loss of one.
+_REPLICAS = 3
 
 
 def troubles(
@@ -25,6 +30,24 @@ def troubles(
             with ignoring(ValueError):
                 after = crm.parse(answers[member.name].said.get("after loss", ""))
                 yield from _without_successor(topology, cluster, member.name, state, after)
+
+
+def thin_queues(topology: Topology, answers: Mapping[str, NodeAnswer]) -> Iterator[Trouble]:
+    """The workers' queues that would lose their majority with one broker."""
+    brokers = topology.voters(Service.RABBITMQ)
+    listings = {broker.name: answers[broker.name].said.get("replicas") for broker in brokers}
+    if len(brokers) < _REPLICAS or not all(listings.values()):
+        return
+    for account in calls.ACCOUNTS:
+        for callee in calls.callees(topology, account, lambda node, unit: True):
+            queue = f"queue '{callee.queue}' in vhost '{account.host}'"
+            holders = [name for name, listing in listings.items() if queue in (listing or "")]
+            if 0 < len(holders) < _REPLICAS:
+                lacking = next(name for name in listings if name not in holders)
+                advice = Advice(f"ssh {lacking} -- rabbitmq-queues grow rabbit@{lacking} all", "adds the replicas there")
+                text = f"if {holders[0]} were lost, RabbitMQ's {queue} would stop: it has {counted(len(holders), 'replica')}"
+                yield Trouble(text, Reason.NO_SUCCESSOR, lacking, Service.RABBITMQ, advice)
+                break
 
 
 def _fence_daemons(topology: Topology, cluster: Cluster, answers: Mapping[str, NodeAnswer]) -> Iterator[Trouble]:

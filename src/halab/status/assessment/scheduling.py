@@ -53,7 +53,7 @@ def switched_off(topology: Topology, unit: str, node: Node, fleet: Fleet | None)
     return Member(node.name, state, Health.FAILED, Reason.WORKER_DISABLED, unit, advice)
 
 
-def unplaceable(node: Node, fleet: Fleet | None, cloud_answer: CloudAnswer) -> Member | None:
+def unplaceable(topology: Topology, node: Node, fleet: Fleet | None, cloud_answer: CloudAnswer) -> Member | None:
     """Why a compute that runs and is enabled would get no server, unless users' own servers have filled it."""
     compute = fleet.computes.get(node.name) if fleet else None
     if fleet is None or compute is None:
@@ -61,12 +61,12 @@ def unplaceable(node: Node, fleet: Fleet | None, cloud_answer: CloudAnswer) -> M
     offered = cloud_answer.deciders.candidates
     if compute.provider and compute.mapped and offered is not None and compute.provider.id in offered:
         return None
-    if (cause := _why_not_offered(node, compute, fleet)) is None:
+    if (cause := _why_not_offered(topology, node, compute, fleet)) is None:
         return None
     return Member(node.name, cause[0], Health.FAILED, Reason.NOT_BUILDING, str(Service.COMPUTE), cause[1])
 
 
-def _why_not_offered(node: Node, compute: Compute, fleet: Fleet) -> tuple[str, Advice] | None:
+def _why_not_offered(topology: Topology, node: Node, compute: Compute, fleet: Fleet) -> tuple[str, Advice] | None:
     provider = compute.provider
     report_anew = restart(node, Service.COMPUTE, "makes it report to placement at once; the instances keep running")
     if provider is None:
@@ -75,9 +75,8 @@ def _why_not_offered(node: Node, compute: Compute, fleet: Fleet) -> tuple[str, A
             return "placement has another provider under its name", Advice(command, "shows it, to delete or rename it")
         return "placement has no resource provider for it", report_anew
     if not compute.mapped:
-        command = "ssh {} -- nova-manage cell_v2 discover_hosts --by-service"
-        controller = next(worker.host for worker in fleet.workers if worker.binary == "nova-conductor")
-        return "it is mapped to no cell of nova", Advice(command.format(controller), "maps it again")
+        command = f"ssh {topology.running(Service.NOVA)[0].name} -- nova-manage cell_v2 discover_hosts --by-service"
+        return "it is mapped to no cell of nova", Advice(command, "maps it again")
     if _DISABLED_TRAIT in provider.traits:
         return f"placement has it as disabled ({_DISABLED_TRAIT}), although nova does not", report_anew
     if resource := lacking(provider, Counter(), _SMALLEST):
@@ -86,7 +85,7 @@ def _why_not_offered(node: Node, compute: Compute, fleet: Fleet) -> tuple[str, A
     owned = sum((Counter(held) for name, held in provider.allocations.items() if name not in leaked), Counter[str]())
     if lacking(provider, provider.used, _SMALLEST) and not lacking(provider, owned, _SMALLEST):
         advice = Advice(f"{_CLIENT} resource provider allocation delete {leaked[0]}", "frees what the first one holds")
-        return f"it is full in placement, where {counted(len(leaked), 'allocation')} of it belong to no server", advice
+        return f"placement has it filled with {counted(len(leaked), 'allocation')} of no server", advice
     return None
 
 
@@ -123,7 +122,8 @@ def obstacle(
 def full(fleet: Fleet | None, cloud_answer: CloudAnswer) -> Iterator[str]:
     """What users' own servers and volumes have used up."""
     taking = [compute for compute in fleet.computes.values() if not unavailable(compute)] if fleet else []
-    if taking and all(
+    is_leaking = fleet is not None and any(_leaked(compute.provider, fleet) for compute in taking if compute.provider)
+    if taking and not is_leaking and all(
         compute.provider and lacking(compute.provider, compute.provider.used, _SMALLEST) for compute in taking
     ):
         yield "no compute has room for another server"

@@ -58,6 +58,8 @@ ovn_central() {
     answer northbound ovn-nbctl "${tls[@]}" --no-leader-only "--db=ssl:$ADDRESS:6641" get NB_Global . nb_cfg
     answer southbound ovn-sbctl "${tls[@]}" --no-leader-only "--db=ssl:$ADDRESS:6642" get SB_Global . nb_cfg
     answer northd ovn-appctl -t /run/ovn/ovn-northd.ctl status
+    limited northbound ovn-nbctl --no-leader-only --bare --columns=name list Logical_Switch \
+        -- --columns=name list Logical_Router -- --columns=name list Logical_Switch_Port -- get NB_Global . nb_cfg 2>/dev/null
     limited registered ovn-sbctl --no-leader-only --bare --columns=name list Chassis 2>/dev/null
 }
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2329
 # What `halab status` reads on a node: sections that begin with "== name". MEMBER, SERVICES, UNITS, CORE (the units
-# that a release covers), MOUNTS, TIMEOUT (seconds), STUCK and FLEET (SQL) come as exports.
+# that a release covers), MOUNTS, TIMEOUT (seconds), STUCK, FLEET and NEUTRON (SQL) come as exports.
 # Every program here is cheap: no rabbitmqctl, no pcs, and no Python but Ceph's client.
 set -u
 section() { printf '== %s\n' "$1"; }
@@ -102,6 +102,7 @@ for service in $SERVICES; do
                 ('wsrep_local_state_comment', 'wsrep_cluster_size', 'wsrep_cluster_status', 'wsrep_incoming_addresses'); \
                 SHOW GLOBAL VARIABLES LIKE 'read_only'"
             [ -z "$FLEET" ] || aside limited fleet "${OWN_MYSQL[@]}" --raw -N -B -e "$FLEET" 2>/dev/null
+            [ -z "$NEUTRON" ] || aside limited neutron "${OWN_MYSQL[@]}" -N -B -e "$NEUTRON" 2>/dev/null
             [ -z "$STUCK" ] || aside limited stuck "${OWN_MYSQL[@]}" -N -B -e "$STUCK" 2>/dev/null
             ;;
         haproxy) aside haproxy_statistics ;;
@@ -111,6 +112,8 @@ for service in $SERVICES; do
             ss -Htn state established '( sport = :25672 or dport = :25672 )' |
                 awk '{sub(":[0-9]+$", "", $4); gsub(/[][]|::ffff:/, "", $4); print $4}'
             if raft_stopped && sleep 0.5 && raft_stopped; then section "raft stopped"; fi
+            section replicas
+            grep -hos "queue '[^']*' in vhost '\(nova\|cinder\)'" /var/lib/rabbitmq/mnesia/*/quorum/*/*/config
             ;;
         ceph)
             aside ceph_daemon ceph-mon mon_status

@@ -14,6 +14,8 @@ from halab.status.model import Reason, Report
 Ask = Callable[[], Awaitable[tuple[Mapping[str, NodeAnswer], Report]]]
 #: Starting a node's services takes no longer than this many polls of the node.
 _POLLS = 150
+#: Beside a timeout, these come from answers of different moments, between which a user may have changed something.
+_DOUBTFUL = (Reason.TIMEOUT, Reason.OUT_OF_STEP, Reason.TUNNEL_DOWN)
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +34,8 @@ class Round:
 async def confirmed(ask: Ask) -> Report:
     """One poll, and a second if a request timed out or a node may only be slow: that is no fault of the cloud."""
     answers, report = await ask()
-    return (await ask())[1] if _timed_out(report) or any(map(_only_script_failed, answers.values())) else report
+    is_doubtful = any(cause.reason in _DOUBTFUL for cause in report.causes)
+    return (await ask())[1] if is_doubtful or any(map(_only_script_failed, answers.values())) else report
 
 
 async def rounds(ask: Ask, timeout: float) -> AsyncIterator[Round]:

@@ -12,7 +12,7 @@ from halab.components.services import APIS, ceph, glance, nova_compute, ovn
 from halab.components.variant import Membership, Service
 from halab.components.variant.releases import CORE
 from halab.fleet import records
-from halab.status.assessment import stuck
+from halab.status.assessment import neutron, stuck
 
 #: gather.sh calls the functions of the others.
 _SCRIPTS = tuple(Path(__file__).with_name(name) for name in ("daemons.sh", "next_loss.sh", "gather.sh"))
@@ -92,6 +92,7 @@ def script(topology: Topology, node: Node, timeout: float, *, gently: bool = Fal
         "TIMEOUT": f"{timeout:.0f}",
         "STUCK": "" if gently else stuck.query(topology),
         "FLEET": records.query(topology) if Service.GALERA in node.services else "",
+        "NEUTRON": neutron.query(topology) if Service.GALERA in node.services and not gently else "",
         "FENCE_DEVICES": " ".join(_fence_devices(topology, cluster)) if cluster and looks_ahead else "",
         "SIMULATE": "yes" if cluster and looks_ahead and len(cluster.members) > 1 else "",
         "ADDRESS": str(node.ip),
