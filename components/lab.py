@@ -122,6 +122,8 @@ class Lab(pulumi.ComponentResource):
             )
             for node in topology.nodes
         }
+        # What the first turn's steps wait for cannot wait for a later turn.
+        self._first_domains = [machine.domain for name, machine in self.machines.items() if name not in waiting]
         before_steps = []
         if topology.stack.hosts:
             before_steps.append(self._tunnels({host.name: fabric for host, fabric in fabrics.items() if host}))
@@ -250,7 +252,7 @@ class Lab(pulumi.ComponentResource):
             add_previous_output_in_env=False,
             # `stop` reminds of the keys that a destroy leaves, but a nested cloud leaves none.
             logging=local.Logging.NONE if self._prefix else local.Logging.STDERR,
-            opts=self._tied_to([network], after=[machine.domain for machine in self.machines.values()]),
+            opts=self._tied_to([network], after=self._first_domains),
         )
 
     def _tunnels(self, fabrics: Mapping[str, Fabric]) -> local.Command:
@@ -259,7 +261,6 @@ class Lab(pulumi.ComponentResource):
         """
         topology = self._topology
         halab = invocation.project_halab()
-        domains = [machine.domain for machine in self.machines.values()]
         attached = []
         for attachment in hosts.attachments(topology, self._secrets):
             networks = list(fabrics[attachment.host].networks.values()) if attachment.uri else []
@@ -271,7 +272,7 @@ class Lab(pulumi.ComponentResource):
                     stdin=pulumi.Output.secret(attachment.json()),
                     add_previous_output_in_env=False,
                     logging=local.Logging.STDERR,
-                    opts=self._tied_to(networks, after=domains),
+                    opts=self._tied_to(networks, after=self._first_domains),
                 )
             )
         return local.Command(

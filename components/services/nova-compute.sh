@@ -94,7 +94,10 @@ mapped() {
     local seen
     seen=$(database nova_api NOVA_API_DB -e 'SELECT COUNT(*) FROM host_mappings') || return 1
     printf '%s of %s computes are in the cell\n' "$seen" "$COUNT"
-    ((seen >= COUNT))
+    ((seen < COUNT)) || return 0
+    # A compute that was removed gets its old row back, which says that it is mapped, and so nova's discovery skips it.
+    database nova NOVA_DB -e 'UPDATE compute_nodes SET mapped = 0 WHERE deleted = 0'
+    return 1
 }
 
 ready() {

@@ -44,14 +44,19 @@ PROCEDURES: Mapping[str, Procedure] = {
     ),
     "neutron": Procedure(
         # A pending contraction would need all servers to stop at once.
-        checks=("neutron-db-manage has_offline_migrations",),
+        checks=("neutron-status upgrade check", "neutron-db-manage has_offline_migrations"),
         expand=("neutron-db-manage upgrade --expand",),
         groups={"api": (), "agent": (ovn.METADATA_AGENT,)},
     ),
     "cinder": Procedure(
         checks=("cinder-status upgrade check",),
         expand=("cinder-manage db sync",),
-        groups={"scheduler": ("cinder-scheduler",), "volume": ("cinder-volume",), "api": ()},
+        groups={
+            "scheduler": ("cinder-scheduler",),
+            "volume": ("cinder-volume",),
+            "backup": ("cinder-backup",),
+            "api": (),
+        },
         pinned=True,
         migrations=("cinder-manage db online_data_migrations",),
     ),

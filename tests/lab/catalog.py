@@ -20,7 +20,7 @@ _COLLAPSED = derive(load(ROOT, "collapsed"))
 #: Each fault is in exactly one of these: test_faults.py, test_ceph.py, test_lost_compute.py, test_emulated.py,
 #: test_hosts_cloud.py, test_half_dead.py.
 ON_HOSTS = ["host-off", "host-cut"]
-WITH_REDIS = ["redis-hang", "redis-port-cut"]
+WITH_REDIS = ["redis-hang", "redis-port-cut", "redis-slow"]
 _ELSEWHERE = [entry for entry in FAULTS if entry.name not in ON_HOSTS + WITH_REDIS]
 IN_CONTAINERS = [entry.name for entry in FAULTS if not entry.why_not(_COLLAPSED, NodeKind.CONTAINERS)]
 WITH_CEPH = [entry.name for entry in _ELSEWHERE if entry.lacking(derive(load(ROOT, "instances")))]

@@ -1,10 +1,31 @@
-"""What a running instance must survive."""
+"""The smallest cloud that evacuates instances, and what a running instance must survive."""
 
 from __future__ import annotations
 
 from halab import Cloud
 from halab.fault import Fault, Scenario, checkers, faults, workloads
 from halab.fault.catalog import core
+
+ONE_CONTROLLER = """
+config:
+  halab:stack:
+    variant: collapsed
+    trial: true
+    roles:
+      controller:
+        count: 1
+        memory: 3584
+        cluster: core
+        membership: full
+        services:
+          [galera, rabbitmq, memcached, haproxy, keystone, glance, placement, nova, neutron, ovn, evacuator, cinder,
+           cinder-volume]
+      compute: {count: 2, memory: 1536, cluster: core, membership: remote, services: [nova-compute]}
+      storage: {count: 1, services: [nfs]}
+      gateway: {count: 1, services: [gateway]}
+    cluster:
+      manages: [galera, rabbitmq, memcached, haproxy, evacuator, cinder-volume]
+"""
 
 
 def assert_outlives(cloud: Cloud, instance: workloads.Canary, fault: Fault, seconds: float) -> None:

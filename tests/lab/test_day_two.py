@@ -66,7 +66,7 @@ def test_with_nowhere_to_go_a_refusal_changes_nothing(lab: Cli, attached: Cloud,
     assert obstacle in lab.run("replace", "compute-1", "--yes", code=2)
     change(lab, "roles: {compute: {memory: 1664}}")
     assert obstacle in lab.run(*UP, code=2)
-    assert obstacle in pulumi(lab, PULUMI_UP, code=1)
+    assert obstacle in pulumi(lab, f"{PULUMI_UP} --stack {lab.stack}", code=1)
     assert observed() == before
     assert attached.status().troubles[0] == "nova-compute on compute-2: nova-compute is disabled in nova"
     lab.openstack("compute service set --enable compute-2 nova-compute")
@@ -75,7 +75,8 @@ def test_with_nowhere_to_go_a_refusal_changes_nothing(lab: Cli, attached: Cloud,
 def test_more_memory_rebuilds_one_compute_after_the_other(lab: Cli, attached: Cloud, servers: Servers) -> None:
     before = lab.containers()
     with undisturbed(attached, servers):
-        lab.run(*UP, "--no-verify")
+        output = lab.run(*UP, "--no-verify")
+    assert "has moved live from compute-2 to compute-1" in output
     assert {node for node, pid in lab.containers().items() if pid != before[node]} == {"compute-1", "compute-2"}
     attached.wait_healthy()
 
@@ -83,11 +84,13 @@ def test_more_memory_rebuilds_one_compute_after_the_other(lab: Cli, attached: Cl
 def test_plain_pulumi_removes_a_compute_and_rebuilds_the_others(lab: Cli, attached: Cloud, servers: Servers) -> None:
     change(lab, "roles: {compute: {count: 3}}")
     lab.run(*UP, "--no-verify")
-    lab.openstack(f"--os-compute-api-version 2.74 server migrate --live-migration --host compute-3 --wait {servers[2].server}")
+    lab.openstack(
+        f"--os-compute-api-version 2.74 server migrate --live-migration --host compute-3 --wait {servers[2].server}"
+    )
     assert hosts(attached, servers)[2] == "compute-3"
     change(lab, "roles: {compute: {count: 2, memory: 1536}}")
     with undisturbed(attached, servers):
-        output = pulumi(lab, PULUMI_UP)
+        output = pulumi(lab, f"{PULUMI_UP} --stack {lab.stack}")
     assert f"({servers[2].server}) has moved live from compute-3" in output
     assert services_that_list(attached, "compute-3") == set()
     attached.wait_healthy()

@@ -17,35 +17,15 @@ from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh, undone
 from tests.lab.day_two import hosts, services_that_list, undisturbed
 from tests.lab.incidents.health import follow, members, status
-from tests.lab.instances import assert_evacuated, assert_outlives
+from tests.lab.instances import ONE_CONTROLLER, assert_evacuated, assert_outlives
 from tests.lab.support.own_changes import UP, change
 
-STACK = """
-config:
-  halab:stack:
-    variant: collapsed
-    trial: true
-    roles:
-      controller:
-        count: 1
-        memory: 3584
-        cluster: core
-        membership: full
-        services:
-          [galera, rabbitmq, memcached, haproxy, keystone, glance, placement, nova, neutron, ovn, evacuator, cinder,
-           cinder-volume]
-      compute: {count: 2, memory: 1536, cluster: core, membership: remote, services: [nova-compute]}
-      storage: {count: 1, services: [nfs]}
-      gateway: {count: 1, services: [gateway]}
-    cluster:
-      manages: [galera, rabbitmq, memcached, haproxy, evacuator, cinder-volume]
-"""
 #: A verification would boot a second instance.
 pytestmark = [
     pytest.mark.thorough,
     pytest.mark.early(5),
     pytest.mark.timeout(LIMIT),
-    own_cloud("evacuation", STACK, fence_proof=False, golden=False, verify=False),
+    own_cloud("evacuation", ONE_CONTROLLER, fence_proof=False, golden=False, verify=False),
 ]
 
 
@@ -88,7 +68,10 @@ def test_neutron_reads_its_hash_ring_for_each_event_and_a_silent_member_leaves_i
 def test_status_and_a_repair_find_a_stopped_libvirt(cloud: Cloud) -> None:
     sh(cloud, "compute-2", "systemctl stop 'libvirtd*.socket' libvirtd")
     report = status(cloud)
-    assert (report["health"], members(report, "nova-compute")) == ("degraded", {"compute-1": None, "compute-2": "request_failed"})
+    assert (report["health"], members(report, "nova-compute")) == (
+        "degraded",
+        {"compute-1": None, "compute-2": "request_failed"},
+    )
     assert report["troubles"][0].startswith("nova-compute on compute-2: libvirt does not answer: ")
     assert report["next"].startswith("./halab up --repair")
     assert wait_for(lambda: cloud.sql("SELECT 1 FROM nova.services WHERE disabled"), 60, 0.5)
@@ -99,7 +82,10 @@ def test_status_and_a_repair_find_a_stopped_libvirt(cloud: Cloud) -> None:
 
 def test_status_fails_if_cinder_cannot_write_to_its_export(cloud: Cloud) -> None:
     export = cinder_volume.EXPORT
-    damage, repair = f"chown 0:0 {export}; chmod 755 {export}", f"chown {CINDER_ID}:{CINDER_ID} {export}; chmod 770 {export}"
+    damage, repair = (
+        f"chown 0:0 {export}; chmod 755 {export}",
+        f"chown {CINDER_ID}:{CINDER_ID} {export}; chmod 770 {export}",
+    )
     with undone(cloud, "storage-1", damage, repair):
         report = status(cloud)
     assert (report["health"], report["reason"]) == ("failed", "store_read_only")
@@ -116,7 +102,9 @@ def test_an_instance_outlives_a_blip_of_the_controller_and_then_the_power_loss_o
     assert said.count("has not answered for 3 s, and is fenced") == 1
 
 
-def test_a_disabled_compute_is_reported_and_the_other_is_then_not_removed(cloud: Cloud, instance: workloads.Canary) -> None:
+def test_a_disabled_compute_is_reported_and_the_other_is_then_not_removed(
+    cloud: Cloud, instance: workloads.Canary
+) -> None:
     assert hosts(cloud, [instance]) == ["compute-2"]
     nova = cloud.openstack().compute
     (service,) = nova.services(host="compute-1")

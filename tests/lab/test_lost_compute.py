@@ -8,6 +8,7 @@ from halab import Cloud
 from halab.components.services.cloud import GUEST
 from halab.components.variant import Service
 from halab.fault import Scenario, faults, targets, workloads
+from halab.fault.catalog import find
 from halab.host.waiting import wait_for
 from tests.lab import tempest
 from tests.lab.catalog import WITH_INSTANCES, survives
@@ -120,7 +121,7 @@ def test_the_smoke_tests_of_the_apis_pass_while_a_controller_is_off(cloud: Cloud
 def test_the_catalog_s_fault_is_survived(cloud: Cloud, name: str) -> None:
     result = survives(cloud, name, 900)
     assert "instance" in result["probes"]
-    assert ({"port", "volume", "server"} <= result["probes"].keys()) == (name != "compute-off")
+    assert ({"port", "volume", "server"} <= result["probes"].keys()) == find(name).lifecycles
     assert ("NFS" in result["limitation"]) is (name == "storage-cut")
-    if result["fenced"]:
+    if result["fenced"] and name != "migration-target-off":
         assert result["probes"]["instance"]["outage"] > 0

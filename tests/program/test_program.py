@@ -19,6 +19,8 @@ from halab.components.plan import plan
 from halab.components.recipes.steps import StepGraph
 from halab.components.variant import Service, Variant, load
 from halab.components.variant.timers import Profile
+from halab.departure import departure
+from halab.engines import TURNS_VARIABLE
 from halab.stack.keys import Keys
 from tests.program.recorder import PROJECT, Recorded, Registration, is_secret, record, stack_config
 
@@ -338,3 +340,19 @@ def _fixed_keys(cls: type[Keys], stack: str, state: Path | None = None) -> Keys:
     from halab.components.model.secrets import Secrets
 
     return cls(Path("/nonexistent"), Secrets(b"s" * 32, datetime(2026, 1, 1, tzinfo=UTC)))
+
+
+@pytest.mark.timeout(120)
+@pytest.mark.parametrize("example", ["instances", "three-hosts"])
+def test_a_compute_s_turn_comes_after_all_steps_of_the_one_before_it(
+    example: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A step of the first that waited for the second, if only through the fence daemon, would wait for ever."""
+    prepared: list[str] = []
+    monkeypatch.setenv(TURNS_VARIABLE, "compute-1 compute-2")
+    monkeypatch.setattr(departure, "hand_over", lambda workspace, turns, node, say: prepared.append(node))
+    described = yaml.safe_load((PROJECT / "stacks/examples" / f"Pulumi.{example}.yaml").read_text())
+    names = [one.name for one in record(example, described["config"]["halab:stack"]).registrations]
+    last_step = max(position for position, name in enumerate(names) if name.endswith("@compute-1"))
+    assert last_step < names.index("compute-2-root")
+    assert prepared == ["compute-2"]

@@ -26,9 +26,9 @@ from halab.fault.targets import Targets
 from halab.fault.workloads.peer import PingLog
 from halab.host.waiting import wait_for
 from halab.project import ROOT
-from tests.pure.support.faults import stand_in
 from tests.pure.support.fault_harm import requests
 from tests.pure.support.fault_runner import running
+from tests.pure.support.faults import stand_in
 
 SERVER, PORT, MAC = "0b7e6c1a-52f4-4c0e-9d55-7a1f3e9b2c48", "a1d013c3-ab50-4d28-bde1-ec274b174e9c", "fa:16:3e:00:00:01"
 CANARY = workloads.Canary(SERVER, "192.0.2.9", mac=MAC, gateway_port=PORT)
@@ -59,7 +59,10 @@ def test_a_relay_records_what_it_has_fetched_and_nothing_of_a_fetch_that_fails()
 
     with running(fetch, Pace(0.01, 0.01, 600), concurrency=1, relays=True) as (_, recorded):
         assert wait_for(lambda: len(recorded) == 2, 60)
-    assert [(operation.n, operation.ok, operation.error) for operation in recorded] == [(1, True, ""), (2, False, "no answer")]
+    assert [(operation.n, operation.ok, operation.error) for operation in recorded] == [
+        (1, True, ""),
+        (2, False, "no answer"),
+    ]
 
 
 def test_the_probe_between_instances_needs_a_peer() -> None:
@@ -107,12 +110,27 @@ def test_the_new_kinds_of_harm_refuse_values_that_make_no_sense(state: Path) -> 
     ("program", "line", "kind", "subject"),
     [
         ("python3", f"compute-1: instance {SERVER} leaves", "instance-leaving", SERVER),
-        ("nova-compute", f"INFO nova.compute.manager [-] [instance: {SERVER}] Evacuating instance", "instance-scheduled", SERVER),
-        ("nova-compute", f"Successfully plugged vif VIFOpenVSwitch(active=False,address={MAC},id=1)", "port-plugged", MAC),
+        (
+            "nova-compute",
+            f"INFO nova.compute.manager [-] [instance: {SERVER}] Evacuating instance",
+            "instance-scheduled",
+            SERVER,
+        ),
+        (
+            "nova-compute",
+            f"Successfully plugged vif VIFOpenVSwitch(active=False,address={MAC},id=1)",
+            "port-plugged",
+            MAC,
+        ),
         ("nova-compute", f"[instance: {SERVER}] Instance spawned successfully.", "instance-spawned", SERVER),
         ("ovn-controller", f"|00021|pinctrl(ovn_pinctrl0)|INFO|DHCPACK {MAC} 10.0.0.5", "guest-leased", MAC),
         ("ovn-controller", f"|binding|INFO|Claiming lport cr-lrp-{PORT} for this chassis.", "router-moved", PORT),
-        ("halab-events", '|bfd(monitor1)|INFO|ovn-contro-0: BFD state change: up->down "No Diagnostic"', "gateway-silent", ""),
+        (
+            "halab-events",
+            '|bfd(monitor1)|INFO|ovn-contro-0: BFD state change: up->down "No Diagnostic"',
+            "gateway-silent",
+            "",
+        ),
     ],
 )
 def test_the_lines_of_nova_and_ovn_are_recognised(program: str, line: str, kind: str, subject: str) -> None:

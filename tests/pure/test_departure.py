@@ -58,11 +58,19 @@ def one_refuge(**options: Any) -> Rows:
         (one_refuge(disabled="").server("a", "compute-3"), "compute-1 is disabled"),
         (one_refuge(silence=500).server("a", "compute-3"), "compute-1 is down"),
         (one_refuge().without("mapped", "compute-1").server("a", "compute-3"), "compute-1 is unknown to the scheduler"),
-        (one_refuge().server("b", "compute-1", memory=1000).server("a", "compute-3"), "compute-1 has no room for its memory"),
-        (one_refuge().server("a", "compute-3", zone="east"), "compute-1 is not in the zone east"),
-        (one_refuge().server("a", "compute-3", specs={"trait:CUSTOM_X": "required"}), "compute-1 lacks the trait CUSTOM_X"),
         (
-            one_refuge().server("b", "compute-1", policy="anti-affinity").server("a", "compute-3", policy="anti-affinity"),
+            one_refuge().server("b", "compute-1", memory=1000).server("a", "compute-3"),
+            "compute-1 has no room for its memory",
+        ),
+        (one_refuge().server("a", "compute-3", zone="east"), "compute-1 is not in the zone east"),
+        (
+            one_refuge().server("a", "compute-3", specs={"trait:CUSTOM_X": "required"}),
+            "compute-1 lacks the trait CUSTOM_X",
+        ),
+        (
+            one_refuge()
+            .server("b", "compute-1", policy="anti-affinity")
+            .server("a", "compute-3", policy="anti-affinity"),
             "compute-1 has a server of its anti-affinity group",
         ),
         (
@@ -113,10 +121,24 @@ def test_in_turns_the_servers_move_to_the_computes_that_are_back_and_at_once_the
     assert len(planned(topology, rows, Going(rebuilt=THREE)).obstacles) == 2
 
 
+def test_a_compute_whose_turn_was_interrupted_is_finished_first_and_then_takes_the_servers(topology: Topology) -> None:
+    fleet = Rows.of("compute-2").compute("compute-1", disabled=DRAINED, silence=500).server("a", "compute-2").fleet
+    going = Going(rebuilt=("compute-2",), in_turns=True).within(fleet, topology)
+    assert (going.turns, going.first) == (("compute-1", "compute-2"), ())
+    assert plan(fleet, topology, topology, going) == Plan(("a (id-a) moves live from compute-2 to compute-1",))
+
+
+def test_a_compute_that_is_off_takes_servers_after_its_turn(topology: Topology) -> None:
+    going = Going(rebuilt=THREE[:2], in_turns=True, off=frozenset({"compute-1"}))
+    assert planned(topology, Rows.of(*THREE[:2]).server("a", "compute-2"), going).obstacles == ()
+
+
 def test_the_rebuilt_computes_count_with_their_new_size(topology: Topology) -> None:
     smaller = replace(topology, nodes=tuple(replace(node, memory=600) for node in topology.nodes))
     fleet = Rows.of("compute-1", "compute-2").server("a", "compute-2").fleet
-    assert "compute-1 has no room" in plan(fleet, topology, smaller, Going(rebuilt=THREE[:2], in_turns=True)).obstacles[0]
+    assert (
+        "compute-1 has no room" in plan(fleet, topology, smaller, Going(rebuilt=THREE[:2], in_turns=True)).obstacles[0]
+    )
 
 
 def test_a_user_s_name_stays_on_one_line_and_an_answer_that_is_cut_short_is_none() -> None:
@@ -185,7 +207,9 @@ class Nova:
     async def fleet(self) -> Fleet:
         return self.now
 
-    async def set_service(self, worker: Worker, status: str = "", disabled_reason: str | None = None, **_: bool) -> None:
+    async def set_service(
+        self, worker: Worker, status: str = "", disabled_reason: str | None = None, **_: bool
+    ) -> None:
         compute = self.now.computes[worker.host]
         changed = replace(compute, worker=replace(worker, disabled=disabled_reason))
         self.now = replace(self.now, computes={**self.now.computes, worker.host: changed})

@@ -182,6 +182,7 @@ UNOBSERVED: list[tuple[str, History]] = [
     ("delivered_once", history(message=unread(SOUND["message"]))),
     ("nothing_stuck", history(port=unread(SOUND["port"]))),
     ("single_instance_host", history(hosts=track([]))),
+    ("single_instance_host", history(hosts=track(["a"], Outcome.UNKNOWN, Outcome.UNKNOWN))),
     ("instance_survived", history(hosts=track([]))),
 ]
 

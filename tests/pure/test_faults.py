@@ -614,6 +614,19 @@ def test_a_compute_that_does_not_answer_runs_the_canary_until_it_was_off(state: 
         assert hosts.invoke(3) == ["compute-2"]
 
 
+def test_the_canary_is_still_looked_for_after_a_compute_was_removed(
+    state: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cloud = stand_in("instances", state)
+    cloud.hypervisor.answer = lambda node, script: "1"
+    hosts = workloads.CanaryHosts(workloads.Canary("the-id", "172.20.1.130"))
+    hosts.setup(cloud)
+    assert hosts.invoke(1) == ["compute-1", "compute-2"]
+    remaining = {name: power for name, power in cloud.connection.power.vms().items() if name != "compute-2"}
+    monkeypatch.setattr(cloud.connection.power, "vms", lambda: remaining)
+    assert hosts.invoke(2) == ["compute-1"]
+
+
 def restart(run: Scenario, cloud: StandIn, node: str) -> None:
     cloud.hypervisor.fence(node)
     assert run.wait(lambda: (node, False) in cloud.hypervisor.shares, 600)

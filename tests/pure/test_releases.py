@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from itertools import groupby
 from pathlib import Path
 
 import pytest
@@ -227,6 +228,21 @@ def test_the_steps_of_an_earlier_upgrade_do_not_count_for_the_next(project: Proj
     project.up("release: 2026.1")
     following = project.edit("release: 2026.2")
     assert upgrades.pending(following.topology, following.resources()) == list(by_phase(following.plan))
+
+
+def test_an_upgrade_that_an_earlier_halab_has_ended_with_fewer_steps_stays_ended(project: Project) -> None:
+    project.up("")
+    latest = project.up("release: 2026.1")
+    latest.checkpoint.write_text(latest.checkpoint.read_text().replace("upgrade-checks.glance", "another"))
+    assert upgrades.pending(latest.topology, latest.resources()) == []
+
+
+def test_cinder_s_backups_are_all_upgraded_before_its_first_api_and_neutron_is_checked() -> None:
+    topology = upgraded("full")
+    phases = by_phase(plan(topology))
+    groups = [step.name.partition("@")[0].rpartition(".")[2] for step in phases["cinder"]]
+    assert [group for group, _ in groupby(groups)] == ["scheduler", "volume", "backup", "api"]
+    assert any("neutron-status upgrade check" in step.env.get("COMMANDS", "") for step in phases["checks"])
 
 
 def test_a_stack_whose_first_up_created_no_node_takes_any_release(project: Project) -> None:

@@ -4,19 +4,24 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
+import amqp
 import pytest
 
 from halab import status
 from halab.components.model.topology import Topology
-from halab.components.services import ovn
+from halab.components.services import messaging, ovn
 from halab.components.variant import Service
 from halab.fleet.model import DRAINED
 from halab.status import Health, NodeAnswer, Reason, Report
 from halab.status.advice import next_command
 from halab.status.answers import CloudAnswer, Deciders, Reply
+from halab.status.polling import calls
 from tests.pure.status_answers import GALERA, change, crm_mon, edit, healthy, reply, shipped
 from tests.pure.support.fleet import Rows
 from tests.pure.support.status import render
@@ -136,19 +141,49 @@ INCIDENTS: list[tuple[Damage, Health, str, str]] = [
     (lambda c: c.rows.without("mapped", "compute-2"), DEGRADED, "mapped to no cell", "discover_hosts"),
     (lambda c: c.rows.without("provider", 2), DEGRADED, "no resource provider", "restart nova-compute"),
     (lambda c: c.rows.add("node", "compute-2", "new"), DEGRADED, "another provider under its name", "provider show"),
-    (lambda c: c.rows.add("traits", 2, "COMPUTE_STATUS_DISABLED"), DEGRADED, "has it as disabled", "restart nova-compute"),
+    (
+        lambda c: c.rows.add("traits", 2, "COMPUTE_STATUS_DISABLED"),
+        DEGRADED,
+        "has it as disabled",
+        "restart nova-compute",
+    ),
     (lambda c: c.rows.without("inventory", 2), DEGRADED, "has no vCPUs for the smallest", "restart nova-compute"),
     (lambda c: c.rows.claim("ghost", "compute-2", 1024), DEGRADED, "1 allocation of no server", "delete ghost"),
     (lambda c: c.rows.add("cell", "cell-1"), FAILED, "its cell cell-1 is disabled", "update_cell --enable"),
     (lambda c: c.rows.compute("compute-3"), DEGRADED, "compute-3 is no node of the stack", "up --repair"),
     (lambda c: c.edit("registered", "compute-2", "compute-2 controller-4"), DEGRADED, "known to OVN", "up --repair"),
-    (lambda c: c.say("compute-2", libvirt="libvirtd error: no socket"), DEGRADED, "libvirt does not answer", "up --repair"),
+    (
+        lambda c: c.say("compute-2", libvirt="libvirtd error: no socket"),
+        DEGRADED,
+        "libvirt does not answer",
+        "up --repair",
+    ),
     (lambda c: c.say("compute-2", libvirt="libvirtd timeout"), DEGRADED, "not answer in time", "restart libvirtd"),
-    (lambda c: c.say("compute-2", libvirt="migration error: refused"), DEGRADED, "live migrations", "libvirtd-tls.socket"),
-    (lambda c: c.say("controller-1", metadata="nova-metadata error: 500"), DEGRADED, "nova-metadata does", "--unit nova-m"),
+    (
+        lambda c: c.say("compute-2", libvirt="migration error: refused"),
+        DEGRADED,
+        "live migrations",
+        "libvirtd-tls.socket",
+    ),
+    (
+        lambda c: c.say("controller-1", metadata="nova-metadata error: 500"),
+        DEGRADED,
+        "nova-metadata does",
+        "--unit nova-m",
+    ),
     (lambda c: c.say("controller-1", evacuator="sees nothing: 401"), DEGRADED, "sees nothing: 401", "--unit evacuator"),
-    (lambda c: c.say("controller-1", **{"exports /var/lib/cinder/mnt": "/m"}), FAILED, "cannot write to /m", "ls -ld /m"),
-    (lambda c: c.rows.add("cinder", 1, "instances@nfs", "cinder-volume", 1, None, 0, 1), FAILED, "disabled in", "--enable"),
+    (
+        lambda c: c.say("controller-1", **{"exports /var/lib/cinder/mnt": "/m"}),
+        FAILED,
+        "cannot write to /m",
+        "ls -ld /m",
+    ),
+    (
+        lambda c: c.rows.add("cinder", 1, "instances@nfs", "cinder-volume", 1, None, 0, 1),
+        FAILED,
+        "disabled in",
+        "--enable",
+    ),
     (lambda c: c.decides(pools={}), FAILED, "knows no pool", "pool list"),
     (lambda c: c.decides(default_type="HTTP 404"), FAILED, "no default volume type", "type list"),
     (lambda c: c.decides(default_type={"volume_backend_name": "ssd"}), FAILED, "the backend 'ssd'", "type list"),
@@ -162,27 +197,57 @@ INCIDENTS: list[tuple[Damage, Health, str, str]] = [
     (lambda c: c.edit("raft OVN_Southbound", "self", "unknown"), FAILED, "has no leader", "cluster/status"),
     (lambda c: c.edit("raft OVN_Southbound", "cluster member", "left", "controller-2"), DEGRADED, ": left", "cluster/"),
     (lambda c: c.edit("raft OVN_Southbound", ".66:", ".99:"), DEGRADED, "lacks controller-3", "cluster/status"),
-    (lambda c: c.edit("ovn", "northbound 1", "northbound error: x", "controller-2"), DEGRADED, "northbound", "restart ovn"),
+    (
+        lambda c: c.edit("ovn", "northbound 1", "northbound error: x", "controller-2"),
+        DEGRADED,
+        "northbound",
+        "restart ovn",
+    ),
     (lambda c: c.edit("ovn", "active", "standby"), FAILED, "no ovn-northd is active", "restart ovn-northd"),
     (lambda c: c.edit("ovn", "standby", "paused", "controller-2"), DEGRADED, "ovn-northd is paused", "resume"),
     (lambda c: c.say("compute-2", switch=""), DEGRADED, "Open vSwitch does not answer", "restart openvswitch-switch"),
     (lambda c: c.edit("switch", "outer:br-ex", "other:br-ex"), FAILED, "ovn-bridge-mappings", "=outer:br-ex"),
     (lambda c: c.edit("switch", "ptcp:6640", "ptcp:1", "compute-2"), DEGRADED, "nova cannot reach", "set-manager"),
-    (lambda c: c.edit("chassis", "running", "paused", "compute-2"), DEGRADED, "ovn-controller is paused", "debug/resume"),
+    (
+        lambda c: c.edit("chassis", "running", "paused", "compute-2"),
+        DEGRADED,
+        "ovn-controller is paused",
+        "debug/resume",
+    ),
     (lambda c: c.edit("chassis", "connected", "not connected", "compute-2"), DEGRADED, "no connection", "restart ovn-"),
     (lambda c: c.edit("chassis", "=99", "=0", "compute-2"), DEGRADED, "br-int has no flows", "restart ovn-controller"),
     (lambda c: c.edit("chassis", "br-ex", "error: no", "controller-2"), DEGRADED, "br-ex lacks its port", "add-port"),
     (lambda c: c.edit("switch", '[]], "up"', '[]], "down"', "controller-2"), DEGRADED, "is down", "restart provider"),
     (lambda c: c.edit("registered", "compute-2", ""), DEGRADED, "lacks its chassis", "restart ovn-controller"),
-    (lambda c: c.edit("switch", '"geneve", [', '"", [', "compute-2"), DEGRADED, "compute-2 and compute-1, c", "ssh compute-2"),
+    (
+        lambda c: c.edit("switch", '"geneve", [', '"", [', "compute-2"),
+        DEGRADED,
+        "compute-2 and compute-1, c",
+        "ssh compute-2",
+    ),
     (lambda c: c.say("compute-2", **{"path controller-1": ""}), DEGRADED, "a ping of the full size", "ovs-vsctl show"),
     (silence_bfd, DEGRADED, "controller-2 and controller-3: BFD", "ovs-vsctl show"),
     (lambda c: c.edit("northbound", "neutron-n", "x"), DEGRADED, "OVN lacks neutron's network n", "db-sync-util"),
     (lambda c: c.edit("neutron", "9\nleaked tunnels\t0", "0\nleaked tunnels\t5"), DEGRADED, "no network", "geneve"),
-    (lambda c: c.edit("replicas", QUEUE, "", "controller-3"), DEGRADED, "it has 2 replicas", "grow rabbit@controller-3"),
-    (ban_keystone, DEGRADED, "nowhere: it is banned by cli-ban-controller-2 and", "constraint delete cli-ban-controller-2"),
+    (
+        lambda c: c.edit("replicas", QUEUE, "", "controller-3"),
+        DEGRADED,
+        "it has 2 replicas",
+        "grow rabbit@controller-3",
+    ),
+    (
+        ban_keystone,
+        DEGRADED,
+        "nowhere: it is banned by cli-ban-controller-2 and",
+        "constraint delete cli-ban-controller-2",
+    ),
     (strand_keystone, DEGRADED, "if controller-1 were lost, vip-keystone would run nowhere", "--constraints"),
-    (lambda c: c.say("controller-2", **{"fence fence-a": ""}), DEGRADED, "controller-2 could fence no node", "--repair"),
+    (
+        lambda c: c.say("controller-2", **{"fence fence-a": ""}),
+        DEGRADED,
+        "controller-2 could fence no node",
+        "--repair",
+    ),
     (read_only, DEGRADED, "read_only is set", "read_only = OFF"),
 ]
 
@@ -249,3 +314,52 @@ def test_a_keepalived_in_its_fault_state_and_an_arbitrator_without_a_vote_are_fo
         "it runs, but has no vote: no database member counts it",
         f"it would not take the VIP {topology.vips[0].name}: its VRRP instance is FAULT",
     ]
+
+
+class Broker:
+    """Stands for a client of RabbitMQ, its connection and its channel. By queue, `readers` has what its worker does."""
+
+    timeout, virtual_host = 0.1, "nova"
+
+    def __init__(self, readers: dict[str, str]) -> None:
+        self.connection, self.readers = self, readers
+        self.events: dict[str, set[Callable[..., None]]] = {"basic_return": set()}
+        self.sent: list[tuple[str, Any]] = []
+
+    def channel(self, host: str = "") -> Any:
+        return nullcontext(self) if host else self
+
+    def queue_declare(self, queue: str, passive: bool = False, **options: object) -> SimpleNamespace:
+        if passive and queue not in self.readers:
+            raise amqp.NotFound
+        return SimpleNamespace(consumer_count=int(self.readers.get(queue) != "has left"))
+
+    def basic_consume(self, queue: str, no_ack: bool, callback: Callable[[Any], None]) -> None:
+        self.deliver = callback
+
+    def basic_publish(self, message: Any, exchange: str, routing_key: str, mandatory: bool) -> None:
+        if self.readers[routing_key] != "is deaf":
+            self.sent.append((routing_key, message))
+
+    def drain_events(self, timeout: float) -> None:
+        if not self.sent:
+            raise TimeoutError
+        queue, message = self.sent.pop()
+        if self.readers[queue] == "answers":
+            self.deliver(message)
+        else:
+            (returned,) = self.events["basic_return"]
+            returned(None, self.virtual_host, queue, message)
+
+
+def test_a_call_tells_a_worker_that_answers_from_one_that_is_deaf_unbound_or_gone(topology: Topology) -> None:
+    wanted = list(calls.callees(topology, messaging.NOVA, lambda node, unit: node in ("controller-1", "compute-1")))
+    readers = {"conductor": "answers", "conductor.controller-1": "is deaf", "scheduler": "is unbound"}
+    replies = calls.call(Broker({**readers, "scheduler.controller-1": "has left"}), "a broker", wanted)
+    assert {callee: reply.text for callee, reply in replies.items()} == {
+        ("nova-conductor", ""): "answers",
+        ("nova-conductor", "controller-1"): "answers no call within 0 s",
+        ("nova-scheduler", ""): "gets no calls: its queue scheduler is not bound to nova",
+        ("nova-scheduler", "controller-1"): "does not read its queue scheduler.controller-1",
+        ("nova-compute", "compute-1"): "does not read its queue compute.compute-1",
+    }

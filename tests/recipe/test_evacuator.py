@@ -197,9 +197,14 @@ def test_it_says_what_it_sees_and_ends_when_it_is_told_to(site: Site) -> None:
     done = subprocess.run([*command, "look"], capture_output=True, text=True, timeout=100)
     assert done.stdout.splitlines()[-1] == "2 computes, 1 fenced", done.stderr
     assert site.api.changes == []
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+    runtime = {**os.environ, "RUNTIME_DIRECTORY": str(site.config.parent)}
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=runtime) as process:
         assert process.stdout is not None
         assert process.stdout.readline().startswith("compute-1: fenced")
+        question = ["curl", "--disable", "--silent", "--unix-socket", str(site.config.with_name("status")), "http://a/"]
+        assert subprocess.check_output(question, text=True, timeout=100) == "works"
+        site.api.refuses = "os-services"
+        assert subprocess.check_output(question, text=True, timeout=100).startswith("sees nothing: ")
         process.send_signal(signal.SIGTERM)
         assert process.wait(100) == 0
 

@@ -93,10 +93,15 @@ def words(topology: Topology, change: Change, owners: Mapping[str, str] | None =
 
 
 def in_turns(topology: Topology, change: Change) -> bool:
-    """Whether the change rebuilds computes one after the other. It does if it touches no other kind of node."""
+    """Whether the change rebuilds several computes, one after the other."""
+    return len(change.rebuilt) > 1 and allows_turns(topology, change)
+
+
+def allows_turns(topology: Topology, change: Change) -> bool:
+    """Whether its computes can wait for each other. They can if it touches no other kind of node."""
     plain = {node.role for node in topology.running(Service.COMPUTE) if set(node.services) <= _OF_A_COMPUTE}
     touched = (*change.rebuilt, *change.added, *change.removed)
-    return len(change.rebuilt) > 1 and all(role_of(name) in plain for name in touched)
+    return all(role_of(name) in plain for name in touched)
 
 
 def too_many(topology: Topology, change: Change) -> list[str]:

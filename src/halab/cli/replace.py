@@ -40,7 +40,12 @@ def replace(
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Do it without asking.")] = False,
     verify: Annotated[bool, typer.Option("--verify/--no-verify", help="Verify the cloud afterwards.")] = True,
     discard: Annotated[
-        bool, typer.Option("--discard-data", help="Continue even if the node alone holds data. Destroys that data.")
+        bool,
+        typer.Option(
+            "--discard-data",
+            help="Continue even if the node alone holds data, or has servers that cannot move. Destroys that data, "
+            "and stops those servers.",
+        ),
     ] = False,
     as_json: options.Json = False,
 ) -> int:

@@ -64,7 +64,11 @@ def up(
         bool, typer.Option("--refresh", help="Compare the state with libvirt first, and repair what differs.")
     ] = False,
     repair: Annotated[
-        bool, typer.Option("--repair", help="Undo edits of files, units and the CIB, and restart their services.")
+        bool,
+        typer.Option(
+            "--repair",
+            help="Undo edits of files, units and the CIB, and restart their services. Forget former nodes.",
+        ),
     ] = False,
     times: Annotated[
         bool, typer.Option("--times", help="End with the times of the stages, the slowest steps and the critical path.")
@@ -74,7 +78,11 @@ def up(
     overcommit: Annotated[bool, typer.Option("--overcommit", help="Continue even if memory or disk is short.")] = False,
     at_once: Annotated[
         bool,
-        typer.Option("--at-once", help="Rebuild nodes even if a quorum is lost. Destroys their data."),
+        typer.Option(
+            "--at-once",
+            help="Rebuild nodes even if a quorum is lost, or servers cannot move. Destroys the nodes' data, and stops "
+            "those servers.",
+        ),
     ] = False,
     keep: Annotated[bool, typer.Option("--golden/--no-golden", help="Save a golden snapshot for later ups.")] = True,
     fresh: Annotated[

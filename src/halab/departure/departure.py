@@ -46,7 +46,7 @@ class Departure:
             states = control.connection.power.states()
             off = [name for name in going.all if states.get(name) not in ("running", "paused", "unknown")]
             going = Going.of(change, computes, off, in_turns=in_turns)
-            return cls(before, after, change, going, control.connection.wait(_plan(control, after, going)))
+            return cls(before, after, change, *control.connection.wait(_plan(control, after, going)))
 
     def refusal(self, override: str) -> list[str]:
         """The servers that cannot move, and the ways on; nothing if all can. `override` is the command that goes on."""
@@ -57,8 +57,7 @@ class Departure:
 
     @property
     def turns(self) -> tuple[str, ...]:
-        """The computes that the program has to rebuild one after the other, in their order; none if it need not."""
-        return self.going.rebuilt if self.going.in_turns else ()
+        return self.going.turns
 
     def begin(self, say: Say, *, forced: bool = False) -> None:
         """Empty the computes that go first. Raises HalabError if a server stays, unless the change is `forced`."""
@@ -142,13 +141,15 @@ def unsettled(stack: str, error: HalabError) -> str:
     )
 
 
-async def _plan(control: Control, after: Topology, going: Going) -> Plan:
+async def _plan(control: Control, after: Topology, going: Going) -> tuple[Going, Plan]:
     try:
-        return plan(await control.fleet(), control.topology, after, going)
+        fleet = await control.fleet()
     except HalabError as error:
         busy = [name for name in going.all if name not in going.off and await _may_run_instances(control, name)]
         obstacles = tuple(f"the instances of {name} cannot move, because {error}" for name in busy)
-        return Plan(obstacles=obstacles) if obstacles else _UNASKED
+        return going, Plan(obstacles=obstacles) if obstacles else _UNASKED
+    going = going.within(fleet, after)
+    return going, plan(fleet, control.topology, after, going)
 
 
 async def _may_run_instances(control: Control, name: str) -> bool:

@@ -6,11 +6,11 @@ The removed computes are emptied first, and then those that are rebuilt.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from halab.admission.impact import Change
 from halab.components.model.topology import Topology
-from halab.fleet.model import Fleet, Server
+from halab.fleet.model import DRAINED, Fleet, Server
 from halab.fleet.placing import Move, Placing, unavailable
 
 #: The states in which a server's QEMU runs. It is migrated live, and a stopped one cold.
@@ -33,13 +33,15 @@ _SHOWN = 10
 class Going:
     """The computes of a change. With `in_turns`, each of the `rebuilt` is back before the next goes.
 
-    `off`: those of them that do not run.
+    `off`: those of them that do not run. `returning`: other computes, which an interrupted run has left disabled and
+    perhaps half built. They have the first turns, but are not emptied.
     """
 
     removed: tuple[str, ...] = ()
     rebuilt: tuple[str, ...] = ()
     in_turns: bool = False
     off: frozenset[str] = frozenset()
+    returning: tuple[str, ...] = ()
 
     @classmethod
     def of(cls, change: Change, computes: Collection[str], off: Collection[str], *, in_turns: bool) -> Going:
@@ -48,7 +50,19 @@ class Going:
         rebuilt = sorted(
             (name for name in change.rebuilt if name in computes), key=lambda name: (name not in off, name)
         )
-        return cls(removed, tuple(rebuilt), in_turns and len(rebuilt) > 1, frozenset(off))
+        return cls(removed, tuple(rebuilt), in_turns and bool(rebuilt), frozenset(off))
+
+    def within(self, fleet: Fleet, after: Topology) -> Going:
+        """With the computes that return."""
+        staying = (node.name for node in after.nodes if node.name in fleet.computes and node.name not in self.all)
+        drained = tuple(name for name in staying if fleet.computes[name].worker.disabled == DRAINED)
+        return replace(self, returning=drained) if self.in_turns else self
+
+    @property
+    def turns(self) -> tuple[str, ...]:
+        """The computes that the program has to take one after the other, in their order; none if it need not."""
+        order = (*self.returning, *self.rebuilt)
+        return order if self.in_turns and len(order) > 1 else ()
 
     @property
     def all(self) -> tuple[str, ...]:
@@ -57,7 +71,7 @@ class Going:
     @property
     def first(self) -> tuple[str, ...]:
         """Those that are emptied before the program runs. They take no servers."""
-        return (*self.removed, *self.rebuilt[:1]) if self.in_turns else self.all
+        return tuple(name for name in self.all if name not in self.turns[1:])
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,6 +88,9 @@ def plan(fleet: Fleet, before: Topology, after: Topology, going: Going) -> Plan:
     obstacles: list[str] = []
     for number, name in enumerate(going.all):
         closed = going.first if name in going.first else going.removed
+        if name == next(iter(going.rebuilt), None):
+            for returned in going.returning:
+                placing.rebuild(after.node(returned))
         moves = list(vacate(placing, fleet, name, going, closed, avoided=going.all[number:]))
         stuck = [move for move in moves if is_harmed(move, going)]
         lines += _shortened(name, [_words(move, going) for move in moves if move not in stuck])
@@ -81,6 +98,7 @@ def plan(fleet: Fleet, before: Topology, after: Topology, going: Going) -> Plan:
         obstacles += _unconfirmed_resizes(fleet, name)
         if going.in_turns and name in going.rebuilt and name in fleet.computes:
             placing.rebuild(after.node(name))
+            going = replace(going, off=going.off - {name})
     return Plan(tuple(lines), tuple(obstacles))
 
 

@@ -29,7 +29,7 @@ from halab.embedded.engine.state import STACK_TYPE
 from halab.embedded.engine.storage.lock import locked
 from halab.engines import config, former
 from halab.engines.embedded import Embedded
-from halab.engines.interface import PARALLEL, OnEvent
+from halab.engines.interface import NEWS, PARALLEL, OnEvent
 from halab.errors import RefusedError
 from halab.host import pulumi_cli
 from halab.host.files import write_json, write_text
@@ -199,7 +199,7 @@ def events(raw: Iterable[Mapping[str, Any]]) -> Iterator[Event]:
             severity = _SEVERITIES.get(body.get("severity") or "", "info")
             if urn:
                 yield ResourceLog(urn, severity, text)
-            elif severity != "info":
+            elif severity != "info" or text.startswith(NEWS):
                 yield Diagnostic(severity, text)
 
 

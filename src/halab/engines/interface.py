@@ -9,6 +9,8 @@ from halab.embedded.engine.events import Event, Summary
 
 #: How many operations run at once. It can be high, because steps mostly wait for their nodes.
 PARALLEL = 64
+#: Begins a message of the program that `halab up` shows, although it is no warning.
+NEWS = "halab: "
 OnEvent = Callable[[Event], object]
 
 

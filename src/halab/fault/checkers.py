@@ -264,6 +264,8 @@ def single_instance_host(history: History, hosts: str) -> Verdict:
         return Verdict(False, f"it ran on {_some(twice)} at once")
     if not any(sample.value for sample in samples):
         return Verdict(None, "no compute was seen to run it")
+    if (failed := len(history[hosts].operations) - len(samples)) > len(samples):
+        return Verdict(None, f"{failed} samples failed, and only {len(samples)} succeeded")
     return Verdict(True, f"{len(samples)} samples")
 
 

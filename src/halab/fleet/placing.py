@@ -10,7 +10,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 
 from halab.components.model.topology import Node
-from halab.fleet.model import Compute, Fleet, Inventory, Provider, Server
+from halab.fleet.model import DRAINED, Compute, Fleet, Inventory, Provider, Server
 
 #: Seconds without a report after which nova takes a compute for down (components/services/nova.py).
 DOWN_AFTER = 120
@@ -84,7 +84,9 @@ class Placing:
     def rebuild(self, node: Node) -> None:
         """The compute is back with the size of this node. One that its operator has disabled stays so."""
         compute = self._computes[node.name]
-        self._computes[node.name] = replace(compute, worker=replace(compute.worker, silence=0, forced_down=False))
+        disabled = None if compute.worker.disabled == DRAINED else compute.worker.disabled
+        worker = replace(compute.worker, silence=0, forced_down=False, disabled=disabled)
+        self._computes[node.name] = replace(compute, worker=worker)
         self._resize(node.name, MEMORY, node.memory)
         self._resize(node.name, VCPU, node.vcpus)
 

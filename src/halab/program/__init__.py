@@ -24,6 +24,7 @@ from halab.components.runtime import invocation
 from halab.components.turns import Turns
 from halab.components.variant import StackError
 from halab.engines import DOMAIN_TYPE_VARIABLE, TURNS_VARIABLE, URI_VARIABLE
+from halab.engines.interface import NEWS
 from halab.errors import HalabError, RefusedError
 from halab.overlay import packages, typed
 from halab.project import ROOT
@@ -82,7 +83,7 @@ def _turns(workspace: Workspace, nodes: Sequence[str], *, component: bool) -> Tu
         )
     from halab.departure import departure
 
-    say = invocation.from_any_thread(invocation.info)
+    say = invocation.from_any_thread(lambda line: invocation.info(NEWS + line))
     return Turns(tuple(nodes), lambda node: departure.hand_over(workspace, nodes, node, say))
 
 

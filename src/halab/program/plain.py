@@ -148,7 +148,7 @@ class Update:
             for nodes in (change.removed, change.rebuilt)
         )
         change = replace(change, removed=removed, rebuilt=rebuilt)
-        in_turns = impact.in_turns(topology, change) and bool(override)
+        in_turns = impact.allows_turns(topology, change) and bool(override)
         departure = Departure.foresee(before, topology, change, in_turns=in_turns)
         if override and (refusal := departure.refusal(override)):
             raise RefusedError("\n".join([f"{stack}: nothing was changed:", *refusal]))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import takewhile
 
 from halab.backend.deployed import Deployed
 from halab.components.model.topology import Topology, derive
@@ -46,7 +47,10 @@ def pending(topology: Topology, state: Deployed) -> list[str]:
     from halab.components.upgrade.steps import by_phase
 
     ended = done(topology, state)
-    return [phase for phase, steps in by_phase(plan(topology)).items() if any(step.name not in ended for step in steps)]
+    chain = [(phase, step.name) for phase, steps in by_phase(plan(topology)).items() for step in steps]
+    # A newer halab may have further steps among those that have ended.
+    left = takewhile(lambda link: link[1] not in ended, reversed(chain))
+    return list(dict.fromkeys(phase for phase, _ in reversed(list(left))))
 
 
 def done(topology: Topology, state: Deployed) -> frozenset[str]:

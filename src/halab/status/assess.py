@@ -9,7 +9,17 @@ from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology
 from halab.components.variant import Service
 from halab.status.answers import CloudAnswer, NodeAnswer
-from halab.status.assessment import clusters, instances, network, neutron, next_loss, proxies, scheduling, services, stuck
+from halab.status.assessment import (
+    clusters,
+    instances,
+    network,
+    neutron,
+    next_loss,
+    proxies,
+    scheduling,
+    services,
+    stuck,
+)
 from halab.status.assessment.members import frozen_units
 from halab.status.limits import limits
 from halab.status.model import Reason, Report, Trouble

@@ -89,7 +89,7 @@ class Build:
         options = self._options
         change = impact.change(planned.steps)
         self.removed = change.removed
-        in_turns = impact.in_turns(workspace.topology, change) and not options.at_once
+        in_turns = impact.allows_turns(workspace.topology, change) and not (options.at_once or options.replace)
         departure = Departure.foresee(self._before, workspace.topology, change, in_turns=in_turns)
         if not options.replace:  # `halab replace` has said and checked all this already.
             for line in (*impact.words(workspace.topology, change), *departure.plan.lines):

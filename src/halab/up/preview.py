@@ -73,10 +73,9 @@ def _servers(workspace: Workspace, summary: Summary) -> Plan:
     change = impact.change(summary.steps)
     if not (change.removed or change.rebuilt):
         return Plan()
+    in_turns = impact.allows_turns(topology, change)
     try:
-        return Departure.foresee(
-            workspace.as_deployed(), topology, change, in_turns=impact.in_turns(topology, change)
-        ).plan
+        return Departure.foresee(workspace.as_deployed(), topology, change, in_turns=in_turns).plan
     except HalabError as error:
         return Plan((f"which servers have to move is unknown: {error}",))
 

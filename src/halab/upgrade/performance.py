@@ -103,9 +103,8 @@ class Performance(Scenario):
         return list(self._beginnings)[-1]
 
     def _play(self, entry: Entry, timeout: float) -> None:
-        self.fault = entry.plan(
-            Targets(self.cloud, canary=self._trouble and self._trouble.canary), random.Random(self.seed)
-        )
+        targets = Targets(self.cloud, canary=self._trouble.canary if self._trouble else None)
+        self.fault = entry.plan(targets, random.Random(self.seed))
         injected = self.clock()
         self.observed = experiment.play(self, entry, self.fault, timeout)
         self._fault_time = Interval(injected, self.clock())

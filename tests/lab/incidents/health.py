@@ -78,7 +78,11 @@ class TestHealth:
     def test_status_names_the_bans_that_leave_a_vip_no_successor_and_its_advice_lifts_them(self, cloud: Cloud) -> None:
         owner = targets.vip_owner(cloud, "keystone").name
         others = [node.name for node in cloud.topology.clusters[0].members if node.name != owner]
-        sh(cloud, owner, "; ".join(f"crm_resource --quiet --ban --resource vip-keystone --node {node}" for node in others))
+        sh(
+            cloud,
+            owner,
+            "; ".join(f"crm_resource --quiet --ban --resource vip-keystone --node {node}" for node in others),
+        )
         report = status(cloud)
         follow(cloud, report)
         bans = " and ".join(f"cli-ban-vip-keystone-on-{node}" for node in others)
@@ -93,7 +97,9 @@ class TestHealth:
         key, reader = fencing.KEY_FILE, targets.bystander(cloud, "galera").name
         with ExitStack() as damage:
             for node in cloud.topology.clusters[0].members:
-                damage.enter_context(undone(cloud, node.name, f"cp -p {key} /root/key; yes | head -c 512 >{key}", f"mv /root/key {key}"))
+                damage.enter_context(
+                    undone(cloud, node.name, f"cp -p {key} /root/key; yes | head -c 512 >{key}", f"mv /root/key {key}")
+                )
             cloud.sql("SET GLOBAL read_only = ON", reader)
             report = status(cloud)
             follow(cloud, report)
@@ -101,8 +107,8 @@ class TestHealth:
             "degraded",
             [
                 f"galera on {reader}: Synced, but rejects writes: read_only is set",
-                "cluster core: controller-1, controller-2 and controller-3 could fence no node: the fence daemon does not "
-                "answer",
+                "cluster core: controller-1, controller-2 and controller-3 could fence no node: the fence daemon "
+                "does not answer",
             ],
         )
         cloud.wait_healthy(60)

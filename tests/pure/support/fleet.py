@@ -37,7 +37,9 @@ class Rows:
 
     def compute(self, name: str, *, disabled: str | None = None, silence: int = 3, forced_down: bool = False) -> Rows:
         number = self.numbers[name] = len(self.numbers) + 1
-        self.add("nova", f"service-{name}", name, "nova-compute", disabled is not None, _hex(disabled), forced_down, silence)
+        self.add(
+            "nova", f"service-{name}", name, "nova-compute", disabled is not None, _hex(disabled), forced_down, silence
+        )
         self.add("node", name, f"provider-{name}").add("mapped", name)
         self.add("provider", number, f"provider-{name}", _hex(f"{name}.instances.halab"))
         self.add("inventory", number, "VCPU", 2, 0, 4.0, 2).add("inventory", number, "DISK_GB", 100, 0, 1.0, 100)
@@ -55,14 +57,18 @@ class Rows:
         specs: dict[str, str] | None = None,
         policy: str = "",
     ) -> Rows:
-        self.add("server", f"id-{name}", _hex(name), host, state, task, _hex(json.dumps(zone)), _hex(json.dumps(specs or {})))
+        self.add(
+            "server", f"id-{name}", _hex(name), host, state, task, _hex(json.dumps(zone)), _hex(json.dumps(specs or {}))
+        )
         if policy:
             self.add("member", f"id-{name}", "group", policy, _hex("{}"))
         return self.claim(f"id-{name}", host, memory)
 
     def claim(self, consumer: str, host: str, memory: int) -> Rows:
         number = self.numbers[host]
-        return self.add("allocation", number, consumer, "MEMORY_MB", memory).add("allocation", number, consumer, "VCPU", 1)
+        return self.add("allocation", number, consumer, "MEMORY_MB", memory).add(
+            "allocation", number, consumer, "VCPU", 1
+        )
 
     @property
     def text(self) -> str:

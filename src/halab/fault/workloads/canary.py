@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import base64
 import secrets
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -218,10 +219,10 @@ class CanaryHosts(Workload):
     def __init__(self, instance: Canary) -> None:
         self._canary = instance
         #: By compute, the id of the run in which the canary was last seen there.
-        self._seen: dict[Node, str] = {}
+        self._seen: dict[str, str] = {}
 
     def setup(self, cloud: Cloud) -> None:
-        self._computes, self._patience = running(cloud, Service.COMPUTE), self.pace(cloud).interval
+        self._cloud, self._patience = cloud, self.pace(cloud).interval
 
     def invoke(self, n: int) -> list[str]:
         hosts = self._hosts()
@@ -229,14 +230,18 @@ class CanaryHosts(Workload):
         return self._hosts() if len(hosts) > 1 else hosts
 
     def _hosts(self) -> list[str]:
+        """A watched command may add and remove computes."""
+        computes = running(self._cloud, Service.COMPUTE)
         with ThreadPoolExecutor() as pool:
-            list(pool.map(self._look, self._computes))
-        return [
-            node.name for node in self._computes if self._seen.get(node) and self._seen[node] == node.power_state().id
-        ]
+            list(pool.map(partial(self._look, self._runs()), computes))
+        runs = self._runs()
+        return [node.name for node in computes if (run := self._seen.get(node.name)) and run == runs.get(node.name)]
 
-    def _look(self, compute: Node) -> None:
-        run = compute.power_state().id
-        with ignoring(HalabError):
-            answer = compute.run(_RUNS.format(server=self._canary.server), timeout=self._patience).stdout
-            self._seen[compute] = run if answer.strip() else ""
+    def _runs(self) -> dict[str, str]:
+        return {name: state.id for name, state in self._cloud.connection.power.vms().items()}
+
+    def _look(self, runs: Mapping[str, str], compute: Node) -> None:
+        if run := runs.get(compute.name):
+            with ignoring(HalabError):
+                answer = compute.run(_RUNS.format(server=self._canary.server), timeout=self._patience).stdout
+                self._seen[compute.name] = run if answer.strip() else ""

@@ -13,7 +13,9 @@ from halab.status.answers import NodeAnswer
 from halab.status.model import Advice, Reason, Trouble
 
 #: OVN gets a resource a moment after neutron's database does.
-_SETTLED = "JOIN standardattributes AS a ON a.id = standard_attr_id WHERE created_at < UTC_TIMESTAMP() - INTERVAL 1 MINUTE"
+_SETTLED = (
+    "JOIN standardattributes AS a ON a.id = standard_attr_id WHERE created_at < UTC_TIMESTAMP() - INTERVAL 1 MINUTE"
+)
 _QUERY = f"""USE neutron;
 SELECT 'network', CONCAT('neutron-', networks.id) FROM networks {_SETTLED};
 SELECT 'router', CONCAT('neutron-', routers.id) FROM routers {_SETTLED} AND flavor_id IS NULL;

@@ -44,8 +44,11 @@ def thin_queues(topology: Topology, answers: Mapping[str, NodeAnswer]) -> Iterat
             holders = [name for name, listing in listings.items() if queue in (listing or "")]
             if 0 < len(holders) < _REPLICAS:
                 lacking = next(name for name in listings if name not in holders)
-                advice = Advice(f"ssh {lacking} -- rabbitmq-queues grow rabbit@{lacking} all", "adds the replicas there")
-                text = f"if {holders[0]} were lost, RabbitMQ's {queue} would stop: it has {counted(len(holders), 'replica')}"
+                advice = Advice(
+                    f"ssh {lacking} -- rabbitmq-queues grow rabbit@{lacking} all", "adds the replicas there"
+                )
+                replicas = counted(len(holders), "replica")
+                text = f"if {holders[0]} were lost, RabbitMQ's {queue} would stop: it has {replicas}"
                 yield Trouble(text, Reason.NO_SUCCESSOR, lacking, Service.RABBITMQ, advice)
                 break
 

@@ -123,8 +123,10 @@ def full(fleet: Fleet | None, cloud_answer: CloudAnswer) -> Iterator[str]:
     """What users' own servers and volumes have used up."""
     taking = [compute for compute in fleet.computes.values() if not unavailable(compute)] if fleet else []
     is_leaking = fleet is not None and any(_leaked(compute.provider, fleet) for compute in taking if compute.provider)
-    if taking and not is_leaking and all(
-        compute.provider and lacking(compute.provider, compute.provider.used, _SMALLEST) for compute in taking
+    if (
+        taking
+        and not is_leaking
+        and all(compute.provider and lacking(compute.provider, compute.provider.used, _SMALLEST) for compute in taking)
     ):
         yield "no compute has room for another server"
     if fleet and len(taking) == len(fleet.computes) > 1:

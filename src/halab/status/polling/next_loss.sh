@@ -18,8 +18,10 @@ fence_daemons() {
     local resources device port key listed
     resources=$(timeout -k 1 "$TIMEOUT" cibadmin --query --scope resources 2>/dev/null) || return
     for device in $FENCE_DEVICES; do
-        [[ $resources =~ \"$device-params-ipport\"[^\>]*\ value=\"([0-9]+) ]] && port=${BASH_REMATCH[1]} || continue
-        [[ $resources =~ \"$device-params-key_file\"[^\>]*\ value=\"([^\"]+) ]] && key=${BASH_REMATCH[1]} || continue
+        [[ $resources =~ \"$device-params-ipport\"[^\>]*\ value=\"([0-9]+) ]] || continue
+        port=${BASH_REMATCH[1]}
+        [[ $resources =~ \"$device-params-key_file\"[^\>]*\ value=\"([^\"]+) ]] || continue
+        key=${BASH_REMATCH[1]}
         for _ in 1 2; do
             listed=$(fence_xvm -o list -r 2 -t $(((TIMEOUT + 1) / 2)) -p "$port" -k "$key" 2>/dev/null) && break
             listed=

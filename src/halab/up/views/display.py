@@ -19,6 +19,7 @@ from rich.text import Text
 from halab import children
 from halab.embedded.engine.events import Diagnostic, Event, Planned, ResourceFinished, ResourceLog, ResourceStarted
 from halab.engines import Runner
+from halab.engines.interface import NEWS
 from halab.labels import key, label, readable
 from halab.screen.progress import Reporter
 from halab.screen.text import duration
@@ -85,6 +86,8 @@ class RunDisplay(AbstractContextManager["RunDisplay"]):
                 self.reporter.say(f"{label(event.urn)}: {readable(event.line)}")
             elif isinstance(event, Diagnostic) and event.severity in ("warning", "error"):
                 self.reporter.say(readable(event.text.rstrip()), event.severity, f"{event.severity}: ")
+            elif isinstance(event, Diagnostic) and event.text.startswith(NEWS):
+                self.reporter.say(event.text.removeprefix(NEWS).rstrip())
 
     def interruptible(self, runner: Runner) -> AbstractContextManager[None]:
         """After one Ctrl-C the engine starts nothing new; after two it abandons its running operations."""
