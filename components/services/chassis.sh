@@ -42,8 +42,9 @@ configure() {
     # Where nova plugs instances in, as a user of its own: on the loopback only.
     ovs-vsctl --timeout=60 set-manager ptcp:6640:127.0.0.1
     if [ -n "$BRIDGE" ]; then
-        ovs-vsctl --timeout=60 --may-exist add-br "$BRIDGE" -- set bridge "$BRIDGE" "datapath_type=$datapath" \
-            -- --may-exist add-port "$BRIDGE" "$PORT"
+        # A bridge that has learned a router's address elsewhere drops its frames until OVN's first GARP, a second late.
+        ovs-vsctl --timeout=60 --may-exist add-br "$BRIDGE" \
+            -- set bridge "$BRIDGE" "datapath_type=$datapath" flood_vlans=0 -- --may-exist add-port "$BRIDGE" "$PORT"
     fi
     converge_unit ovn-controller.service /etc/systemd/system/ovn-controller.service "$PEM"
     say "chassis: running"

@@ -17,6 +17,7 @@ from halab.components.variant import Service
 
 #: What the recipes of those share who speak with OVN's databases.
 SHARED = Path(__file__).parent / "files" / "ovn_pem.sh"
+_REJOIN = SHARED.with_name("rejoin_gateways.sh")
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (SHARED,))
 CHASSIS = Recipe(Path(__file__).with_name("chassis.sh"), (SHARED,))
 #: Certificate and key of everyone who speaks with the databases, and the certificate alone, which they trust. Not in
@@ -187,6 +188,17 @@ def settings(topology: Topology, node: Node) -> dict[str, str]:
     return external_ids
 
 
+def _rejoining() -> tuple[File, ...]:
+    """For a gateway chassis. OVN would give it its routers back, which costs their clients as much as its loss."""
+    program = f"/usr/local/lib/halab/{_REJOIN.name}"
+    before = {"ovs-vswitchd": "silence", "ovn-controller": f"yield {_TLS}"}
+    drop_ins = (
+        File(f"/etc/systemd/system/{unit}.service.d/halab.conf", f"[Service]\nExecStartPre=-{program} {arguments}\n")
+        for unit, arguments in before.items()
+    )
+    return (File(program, _REJOIN.read_text(), mode=0o755), *drop_ins)
+
+
 def chassis(topology: Topology) -> tuple[Step, ...]:
     """`chassis.configure@N` on gateway chassis and computes, and the gate: the southbound database knows them all."""
     nodes = all_chassis(topology)
@@ -208,6 +220,7 @@ def chassis(topology: Topology) -> tuple[Step, ...]:
                 # The chassis' name: one that is rebuilt is the same one again.
                 File("/etc/openvswitch/system-id.conf", f"{node.name}\n"),
                 File("/etc/systemd/system/ovn-controller.service", unit),
+                *(_rejoining() if Service.OVN in node.services else ()),
             ),
             secrets=frozenset({OVN_PEM}),
             after=(on(provider.RECIPE, "configure", node.name),) if Service.OVN in node.services else (),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import random
 from collections.abc import Iterable
 from dataclasses import replace
@@ -16,6 +17,7 @@ from halab.components.variant import load
 from halab.errors import HalabError, RefusedError
 from halab.fault import Event, History, Track, faults, workloads
 from halab.fault.catalog import find
+from halab.fault.explain import reading
 from halab.fault.explain.patterns import recognise, tenants
 from halab.fault.explain.phases import UNEXPLAINED, phases, totals
 from halab.fault.explain.timers import in_force
@@ -127,7 +129,8 @@ def test_the_new_kinds_of_harm_refuse_values_that_make_no_sense(state: Path) -> 
         ("ovn-controller", f"|binding|INFO|Claiming lport cr-lrp-{PORT} for this chassis.", "router-moved", PORT),
         (
             "halab-events",
-            '|bfd(monitor1)|INFO|ovn-contro-0: BFD state change: up->down "No Diagnostic"',
+            '|bfd(monitor5)|INFO|ovn-contro-0: BFD state change: (bfd.SessionState: up, bfd.LocalDiag: "No Diagnostic")'
+            ' -> (bfd.SessionState: down, bfd.LocalDiag: "Control Detection Time Expired")',
             "gateway-silent",
             "",
         ),
@@ -194,3 +197,11 @@ def test_no_cause_is_stated_that_no_event_supports() -> None:
     assert seconds(37, (*FENCING, *evacuation("other", "other"))) == {UNEXPLAINED: 32}
     assert seconds(7, [NodeEvent(7, "controller-2", "backend-down", "", services=("neutron",))]) == {UNEXPLAINED: 2}
     assert seconds(37, (), undone) == {"nothing takes over until the fault ends": 32}
+
+
+def test_a_line_of_open_vswitch_counts_from_its_own_stamp_and_not_from_the_journal_s() -> None:
+    line = '1970-01-01T00:00:06.250Z|1|bfd|INFO|a: BFD state change: (a: up, b) -> (c: "Control Detection Time Expired")'
+    times = {"__REALTIME_TIMESTAMP": 6_400_000, "__MONOTONIC_TIMESTAMP": 400_000}
+    after = reading.Answer(f"journal {json.dumps({'_BOOT_ID': 'a', 'MESSAGE': line, **times})}", 0.0)
+    (event,) = reading.events(derive(load(ROOT, "instances")), "compute-1", reading.Answer("", 0.0), after, str)
+    assert (event.kind, event.at) == ("gateway-silent", 6.25)

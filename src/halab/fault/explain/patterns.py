@@ -109,7 +109,7 @@ PATTERNS = (
     Pattern("port-plugged", Topic.INSTANCE, _ANY, r"Successfully plugged vif \S*address=([0-9a-f:]+)"),
     Pattern("instance-spawned", Topic.INSTANCE, _ANY, rf"\[instance: ({_UUID})\] Instance spawned successfully"),
     Pattern("guest-leased", Topic.INSTANCE, "ovn-controller", r"\|INFO\|DHCPACK ([0-9a-f:]+) "),
-    Pattern("gateway-silent", Topic.SUSPICION, _ANY, r"\|INFO\|\S+ BFD state change: up->down"),
+    Pattern("gateway-silent", Topic.SUSPICION, _ANY, r"BFD state change: \(\S+ up,.* -> .*Detection Time Expired"),
     Pattern(
         "router-moved", Topic.INSTANCE, "ovn-controller", rf"(?:Claiming|Changing chassis for) lport cr-lrp-({_UUID})"
     ),

@@ -21,6 +21,7 @@ _ESCAPES = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x1f\x7f-\x9f]")
 _MARIADB_STAMP = re.compile(r"\d{4}-\d\d-\d\d +\d+:\d\d:\d\d")
 _BOOT_ID = re.compile(r'"_BOOT_ID" ?: ?"(\w+)"')
 _COROSYNC_STAMP = re.compile(r"[A-Z][a-z]{2} \d\d \d\d:\d\d:\d\d")
+_SWITCH_STAMP = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z")
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,10 +85,17 @@ def _entries(answer: Answer) -> Iterator[_Entry]:
             fields = json.loads(line)
             realtime, monotonic = int(fields["__REALTIME_TIMESTAMP"]), int(fields["__MONOTONIC_TIMESTAMP"])
             program, message = _text(fields.get("SYSLOG_IDENTIFIER")), _text(fields["MESSAGE"])
-            yield _Entry(fields["_BOOT_ID"], realtime / 1e6, monotonic / 1e6, program, message)
+            delay = _forwarding_delay(message, realtime / 1e6)
+            yield _Entry(fields["_BOOT_ID"], realtime / 1e6 - delay, monotonic / 1e6 - delay, program, message)
         except (ValueError, KeyError, TypeError):
             debug.handled()
             continue  # A power cut leaves torn entries.
+
+
+def _forwarding_delay(message: str, received: float) -> float:
+    """Open vSwitch stamps its lines in milliseconds, and OVN reacts to it before the journal has them."""
+    stamp = _SWITCH_STAMP.match(message)
+    return received - datetime.fromisoformat(stamp[0]).timestamp() if stamp else 0.0
 
 
 def _text(field: str | list[int] | None) -> str:

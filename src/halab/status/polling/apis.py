@@ -12,7 +12,7 @@ from typing import Any
 from halab.components.model.topology import Node, Topology
 from halab.components.services import APIS, cloud, horizon, openstack
 from halab.components.services.files.evacuator import FINISH
-from halab.components.services.openstack import CINDER, KEYSTONE, NOVA, PLACEMENT, Api
+from halab.components.services.openstack import CINDER, HEAT, KEYSTONE, NOVA, PLACEMENT, Api
 from halab.components.variant import Service
 from halab.stack.connection.account import Login
 from halab.status.answers import Deciders, Reply
@@ -83,13 +83,30 @@ class Apis:
             elif why := await obstacle(api):
                 self._skip([api], why)
                 return
+            elif api is HEAT and user:
+                await self._check_heat(admin, user)
+                return
             else:
                 await self._check_backends(api, admin, user)
-            await asyncio.gather(
-                self._list(api, admin), self._check_endpoints(api, admin, user), self._ask_decider(api, admin)
-            )
+            await self._ask_further(api, admin, user)
 
         await asyncio.gather(*(check(api) for api in AUTHENTICATED if self._members(api)))
+
+    async def _ask_further(self, api: Api, admin: Token, user: users.User | None) -> None:
+        """The questions for the backends that have not failed."""
+        listing, decision = self._list(api, admin), self._ask_decider(api, admin)
+        await asyncio.gather(listing, self._check_endpoints(api, admin, user), decision)
+
+    async def _check_heat(self, admin: Token, user: users.User) -> None:
+        """Each request waits half a second for an engine, so all go out together.
+
+        The further questions are repeated if one of them may have met a backend that has failed.
+        """
+        await asyncio.gather(self._check_backends(HEAT, admin, user), self._ask_further(HEAT, admin, user))
+        if HEAT.service not in self.listed or self._not_failed(HEAT) != self._members(HEAT):
+            self.through_vip.pop(HEAT.service, None)
+            self.endpoints.pop(HEAT.service, None)
+            await self._ask_further(HEAT, admin, user)
 
     def _skip(self, apis: Iterable[Api], why: str) -> None:
         for api in apis:
@@ -193,7 +210,8 @@ class Apis:
                 await self._find_stranded(node, token)
             return Reply("answers")
 
-        self.replies[api.service, node.name] = await clients.within(self.timeout, read())
+        if (reply := await clients.within(self.timeout, read())).reason:
+            self.replies[api.service, node.name] = reply
 
     async def _ask_decider(self, api: Api, token: Token) -> None:
         """Ask where a new server or volume would go. The last backend is asked, since the first lists the workers."""

@@ -100,9 +100,11 @@ class Poll:
                 if api is not KEYSTONE and (await vips[Service.KEYSTONE]).reason:
                     return "keystone's VIP does not answer"
                 if api is HEAT:
-                    engines = [await scripts[node.name] for node in self.topology.running(Service.HEAT)]
-                    if not any(_runs(answer, "heat-engine") for answer in engines):
-                        return "no heat-engine runs"
+                    answers = [scripts[node.name] for node in self.topology.running(Service.HEAT)]
+                    for answer in asyncio.as_completed(answers):
+                        if _runs(await answer, "heat-engine"):
+                            return ""
+                    return "no heat-engine runs"
                 return ""
 
             async def schedules() -> bool:
