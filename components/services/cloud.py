@@ -57,13 +57,15 @@ def wanted(topology: Topology) -> str:
     network = provider.network(topology)
     # Only admins may send nova events about other projects' instances. And only they see those projects' subnets,
     # without which nova drops an instance's addresses at its next refresh.
-    trusted = [*(api.user for api in (NOVA, NEUTRON, CINDER) if topology.running(api.service)), *_users(topology)]
+    trusted = {api.user: ["admin"] for api in (NOVA, NEUTRON, CINDER) if topology.running(api.service)}
+    # Only services may delete a port's binding.
+    trusted |= {name: ["admin", "service"] for name in _users(topology)}
     return json.dumps(
         {
             "keystone": openstack.endpoint(topology, KEYSTONE),
             "login": {"user": keystone.HALAB.name, "project": keystone.PROJECT},
             "users": list(_users(topology)),
-            "roles": {name: ["admin"] for name in trusted},
+            "roles": trusted,
             "guest": {
                 "name": GUEST,
                 "folder": "/usr/share/halab/guest",

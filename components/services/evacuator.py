@@ -12,7 +12,7 @@ from halab.components.recipes.parts import UNIT_AGENT, Operation, Resource, Serv
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step, configured
 from halab.components.services import openstack
-from halab.components.services.openstack import KEYSTONE, NOVA
+from halab.components.services.openstack import KEYSTONE, NEUTRON, NOVA
 from halab.components.variant import Evacuees, Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
@@ -49,6 +49,7 @@ def config(topology: Topology) -> str:
         {
             "keystone": openstack.endpoint(topology, KEYSTONE),
             "nova": openstack.endpoint(topology, NOVA) + NOVA.path,
+            "neutron": openstack.endpoint(topology, NEUTRON) + "/v2.0",
             "ca": openstack.CA_FILE,
             "user": USER,
             "password": f"@{{{PASSWORD}}}",

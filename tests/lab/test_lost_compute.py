@@ -1,8 +1,10 @@
 """A cloud that runs instances, and loses a compute."""
 
 import json
+from contextlib import suppress
 
 import pytest
+from urllib3.exceptions import HTTPError
 
 from halab import Cloud
 from halab.components.services.cloud import GUEST
@@ -101,6 +103,23 @@ def test_libvirt_sets_up_the_tap_of_a_new_instance_that_open_vswitch_has_left_do
             assert sh(cloud, "compute-1", "ls /run/taps-started")
     finally:
         sh(cloud, "compute-1", f"rm {hook}")
+
+
+def test_an_instance_has_its_network_when_its_qemu_starts_again_on_the_same_port(cloud: Cloud) -> None:
+    with workloads.canary(cloud) as canary, cloud.network():
+        probe = workloads.CanaryRequests(canary)
+        probe.setup(cloud)
+        before = probe.invoke(0)
+        virsh = "virsh --connect qemu:///system"
+        host = cloud.openstack().compute.get_server(canary.server).compute_host
+        sh(cloud, host, f"{virsh} destroy {canary.server} && {virsh} start {canary.server}")
+
+        def has_rebooted() -> bool:
+            with suppress(HTTPError):
+                return probe.invoke(1) != before
+            return False
+
+        assert wait_for(has_rebooted, 120)
 
 
 def test_tempest_s_smoke_tests_pass(cloud: Cloud) -> None:

@@ -44,6 +44,7 @@ class Api:
         self.moves: list[dict[str, Any]] = []
         self.changes: list[tuple[str, Any]] = []
         self.refuses, self.asked = "nothing", 0
+        self.task: str | None = None
 
     def answer(self, method: str, path: str, body: Any, headers: Any) -> tuple[int, Any]:
         self.asked += 1
@@ -57,6 +58,8 @@ class Api:
         if method == "GET":
             return 200, self._listing(path)
         self.changes.append((path, body))
+        if method == "DELETE":
+            return 204, None
         if "evacuate" in body:
             assert headers["X-OpenStack-Nova-API-Version"] == "2.94", "2.95 leaves them stopped"
             now = datetime.now(UTC).replace(tzinfo=None).isoformat()
@@ -69,13 +72,17 @@ class Api:
         return 200, {}
 
     def _listing(self, path: str) -> Any:
+        if path.endswith("/bindings"):
+            return {"bindings": [{"host": "compute-1", "status": "ACTIVE"}, {"host": "compute-2", "status": "INACTIVE"}]}
+        if path.startswith("/ports"):
+            return {"ports": [{"id": "port"}]}
         if "os-migrations" in path:
             return {"migrations": self.moves}
         if "os-services" in path:
             up = {"state": "up", "status": "enabled"}
             return {"services": [{"host": host, **up, **one} for host, one in self.services.items()]}
         host = path.rpartition("host=")[2]
-        state = {"OS-EXT-STS:vm_state": "active", "OS-EXT-STS:task_state": None}
+        state = {"OS-EXT-STS:vm_state": "active", "OS-EXT-STS:task_state": self.task}
         flavor = {"flavor": {"extra_specs": {"evacuable": "True"}}, "image": ""}
         return {"servers": [{"id": one, **state, **flavor} for one, at in self.servers.items() if at == host]}
 
@@ -91,7 +98,7 @@ def served(api: Api) -> Iterator[str]:
             self.end_headers()
             self.wfile.write(b"" if answer is None else json.dumps(answer).encode())
 
-        do_GET = do_POST = do_PUT = do
+        do_GET = do_POST = do_PUT = do_DELETE = do
 
         def log_message(self, format: str, *args: object) -> None:
             """Silent."""
@@ -115,7 +122,7 @@ class Site:
         ca = root / "ca.pem"
         ca.write_text(Secrets(b"a" * 32, datetime(2026, 1, 1, tzinfo=UTC)).ca_pem)
         asked = {"keystone": url, "nova": url, "ca": str(ca), "user": "evacuator", "password": "secret"}
-        self.config.write_text(json.dumps({**asked, "marked": True, "computes": 2, "window": 600, "poll": 1}))
+        self.config.write_text(json.dumps({**asked, "neutron": url, "marked": True, "computes": 2, "window": 600, "poll": 1}))
 
     def made(self) -> evacuator.Evacuator:
         """As Pacemaker starts it, here or on another node."""
@@ -183,6 +190,17 @@ def test_what_nova_refuses_is_said_and_keeps_nothing_else(site: Site, capsys: py
 
 
 @needs_pacemaker
+def test_an_instance_that_was_migrating_is_evacuated_only_without_its_binding_on_the_target(site: Site) -> None:
+    site.api.task, site.api.refuses = "migrating", "/bindings"
+    site.fenced("compute-1", int(datetime.now().timestamp()))
+    site.made().turn()
+    assert site.api.changes[1:] == []
+    site.api.refuses = "nothing"
+    site.made().turn()
+    assert [path for path, _ in site.api.changes[1:]] == ["/ports/port/bindings/compute-2", "/servers/vm/action"]
+
+
+@needs_pacemaker
 def test_no_evacuation_is_requested_until_nova_has_accepted_that_the_compute_is_down(site: Site) -> None:
     site.api.refuses = "/os-services/s-compute-1"
     site.fenced("compute-1", int(datetime.now().timestamp()))
@@ -197,7 +215,7 @@ def test_it_says_what_it_sees_and_ends_when_it_is_told_to(site: Site) -> None:
     done = subprocess.run([*command, "look"], capture_output=True, text=True, timeout=100)
     assert done.stdout.splitlines()[-1] == "2 computes, 1 fenced", done.stderr
     assert site.api.changes == []
-    runtime = {**os.environ, "RUNTIME_DIRECTORY": str(site.config.parent)}
+    runtime = {**os.environ, "PYTHONSAFEPATH": "", "RUNTIME_DIRECTORY": str(site.config.parent)}
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=runtime) as process:
         assert process.stdout is not None
         assert process.stdout.readline().startswith("compute-1: fenced")

@@ -115,6 +115,7 @@ class Do(Enum):
 
     TELL_DOWN = "fenced; nova is told that it is down"
     HOLD = "fenced; nova-compute does not start there while anything is to leave"
+    UNBIND = "was migrating, and loses its port bindings on the target"
     MOVE = "leaves"
     RELEASE = "nothing leaves any more; nova-compute may start there"
     TELL_UP = "back; nova is told that it takes instances"
@@ -164,6 +165,8 @@ def _next(node: Node, service: Service, seen: Seen, rules: Rules) -> Iterator[St
             for one in staying:
                 # A request from before this fencing moved the instance here.
                 if (asked := seen.asked.get(one.id, 0)) < node.fenced or seen.now - asked > AGAIN:
+                    if one.task == "migrating":
+                        yield Step(Do.UNBIND, node.name, one.id)
                     yield Step(Do.MOVE, node.name, one.id)
     if node.held and not moving and (why or not (node.fenced and staying)):
         yield Step(Do.RELEASE, node.name)
@@ -244,9 +247,9 @@ class Nova:
         self._config, self._token = config, ""
         self._tls = ssl.create_default_context(cafile=config["ca"])
 
-    def ask(self, method: str, path: str, body: Any = None, version: str = _READS) -> Any:
+    def ask(self, method: str, path: str, body: Any = None, version: str = _READS, api: str = "nova") -> Any:
         """The answer's body as JSON, None without one. Raises OSError; HTTPError, which is one, for a refusal."""
-        url = self._config["nova"] + path
+        url = self._config[api] + path
         headers = {"X-OpenStack-Nova-API-Version": version}
         try:
             return self._send(method, url, body, {**headers, "X-Auth-Token": self._token})[0]
@@ -264,6 +267,17 @@ class Nova:
             yield from page[kind]
             links = page.get(f"{kind}_links", ())
             query = next((link["href"].partition("?")[2] for link in links if link["rel"] == "next"), None)
+
+    def unbind(self, instance: str) -> None:
+        """Delete the port bindings that a broken live migration has left on its target. Raises as `ask` does.
+
+        With them, neutron fails every evacuation to that compute.
+        """
+        for port in self.ask("GET", f"/ports?device_id={instance}", api="neutron")["ports"]:
+            path = f"/ports/{port['id']}/bindings"
+            for binding in self.ask("GET", path, api="neutron")["bindings"]:
+                if binding["status"] == "INACTIVE":
+                    self.ask("DELETE", f"{path}/{binding['host']}", api="neutron")
 
     def _log_in(self) -> str:
         domain = {"id": "default"}
@@ -395,7 +409,10 @@ class Evacuator:
         done: list[Step] = []
         for step in steps:
             # Nova refuses to evacuate a compute that it takes for up.
-            due = step not in waits and (step.do is not Do.MOVE or step.host in down)
+            due = step not in waits and (step.do not in (Do.UNBIND, Do.MOVE) or step.host in down)
+            unbinding = replace(step, do=Do.UNBIND)
+            if step.do is Do.MOVE and unbinding in steps and unbinding not in done:
+                continue
             if due and not _ending() and self._carry_out(step):
                 done.append(step)
                 down |= {step.host} if step.do is Do.TELL_DOWN else set()
@@ -409,6 +426,8 @@ class Evacuator:
                 _attribute(step.host, "--update", "true")
             elif step.do is Do.RELEASE:
                 _attribute(step.host, "--delete")
+            elif step.do is Do.UNBIND:
+                self._nova.unbind(step.about)
             elif step.do is Do.MOVE:
                 self._asked[step.about] = time.time()
                 self._nova.ask("POST", f"/servers/{step.about}/action", {"evacuate": {}}, _EVACUATES)
@@ -430,7 +449,7 @@ def _attribute(node: str, *change: str) -> None:
 
 
 def say(step: Step) -> None:
-    words = {Do.MOVE: f"instance {step.about} leaves"}
+    words = {do: f"instance {step.about} {do.value}" for do in (Do.UNBIND, Do.MOVE)}
     words |= dict.fromkeys((Do.WAIT, Do.STRANDED), f"{step.do.value}: {step.about}")
     print(f"{step.host}: {words.get(step.do, step.do.value)}", flush=True)
 
@@ -456,7 +475,7 @@ def main() -> None:
     # A stop waits for the request that is out: nova may carry it out without having said so.
     signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
     evacuator, pause, said, poll = Evacuator(nova, rules), 0.0, "", config["poll"]
-    # Its neighbour is on the nodes only.
+    # Only as a script does this file find its neighbour, and halab imports it too.
     import answering  # type: ignore[import-not-found]
 
     answering.serve(evacuator.problem)

@@ -112,7 +112,7 @@ def _chassis(topology: Topology, node: Node, answers: _Answers) -> Iterator[Memb
         advice = Advice(f"ssh {node.name} -- {command}", why)
         return Member(node.name, state, Health.FAILED, Reason.SWITCH_WRONG, _CONTROLLER, advice)
 
-    reload = restart(node, "openvswitch-switch", "starts Open vSwitch anew; traffic pauses meanwhile")
+    reload = restart(node, "openvswitch-switch", "restarts Open vSwitch; traffic pauses meanwhile")
     if (switch := _switch(answer)) is None:
         line = "timeout" if answer.timed_out("switch") else "error: no connection to its database"
         yield failed(node, "ovsdb-server", "Open vSwitch", line, reload)

@@ -68,19 +68,19 @@ def unplaceable(topology: Topology, node: Node, fleet: Fleet | None, cloud_answe
 
 def _why_not_offered(topology: Topology, node: Node, compute: Compute, fleet: Fleet) -> tuple[str, Advice] | None:
     provider = compute.provider
-    report_anew = restart(node, Service.COMPUTE, "makes it report to placement at once; the instances keep running")
+    report_again = restart(node, Service.COMPUTE, "makes it report to placement at once; the instances keep running")
     if provider is None:
         if namesake := next((other for other in fleet.providers if other.host == node.name), None):
             command = f"{_CLIENT} resource provider show --allocations {namesake.id}"
             return "placement has another provider under its name", Advice(command, "shows it, to delete or rename it")
-        return "placement has no resource provider for it", report_anew
+        return "placement has no resource provider for it", report_again
     if not compute.mapped:
         command = f"ssh {topology.running(Service.NOVA)[0].name} -- nova-manage cell_v2 discover_hosts --by-service"
         return "it is mapped to no cell of nova", Advice(command, "maps it again")
     if _DISABLED_TRAIT in provider.traits:
-        return f"placement has it as disabled ({_DISABLED_TRAIT}), although nova does not", report_anew
+        return f"placement has it as disabled ({_DISABLED_TRAIT}), although nova does not", report_again
     if resource := lacking(provider, Counter(), _SMALLEST):
-        return f"its inventory in placement has no {resource} for the smallest server", report_anew
+        return f"its inventory in placement has no {resource} for the smallest server", report_again
     leaked = sorted(_leaked(provider, fleet))
     owned = sum((Counter(held) for name, held in provider.allocations.items() if name not in leaked), Counter[str]())
     if lacking(provider, provider.used, _SMALLEST) and not lacking(provider, owned, _SMALLEST):

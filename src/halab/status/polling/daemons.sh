@@ -2,6 +2,9 @@
 # The questions that gather.sh puts to daemons which the host cannot ask. ADDRESS (the node's), MTU, VRRP_INSTANCES
 # and PEERS (name/address/tunnel's end in a container ...) come as exports.
 
+# `timeout` runs no function, and so would miss the one that keeps ~/.curlrc away.
+OWN_CURL=(curl --disable)
+
 # answer NAME COMMAND...: a line with the name and the first line of the command's output, or else why there is none.
 answer() {
     local output status=0
@@ -83,13 +86,13 @@ vrrp() {
 # own_daemon UNIT: its answer (components/services/files/answering.py). One of an earlier release gives none.
 own_daemon() {
     [ -S "/run/$1/status" ] || return 0
-    limited "$1" curl --disable --silent --unix-socket "/run/$1/status" http://daemon/
+    limited "$1" "${OWN_CURL[@]}" --silent --unix-socket "/run/$1/status" http://daemon/
     echo
 }
 
 nova_metadata() {
     section metadata
-    answer nova-metadata curl --disable --silent --show-error --fail "http://$ADDRESS:8775/"
+    answer nova-metadata "${OWN_CURL[@]}" --silent --show-error --fail "http://$ADDRESS:8775/"
 }
 
 # cinder_mounts FOLDER: the exports that cinder has mounted there itself, and may not write to.
