@@ -73,7 +73,9 @@ start() {
     # In the order in which they start after a boot: none without the one before.
     # shellcheck disable=SC2086
     [ -z "$TELEMETRY" ] || converge_unit ceilometer-compute.service $TELEMETRY
-    converge_unit nova-compute.service "$CONFIG" "$VIRTUALIZATION" /etc/systemd/system/nova-compute.service
+    # A restart of libvirt makes nova disable the compute, and only a new connection undoes that.
+    # shellcheck disable=SC2086
+    converge_unit nova-compute.service "$CONFIG" "$VIRTUALIZATION" /etc/systemd/system/nova-compute.service $LIBVIRT
     say "nova-compute: running"
 }
 

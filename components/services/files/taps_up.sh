@@ -6,7 +6,10 @@ set -u
 
 # The datapath goes on reading a tap that is gone, also when there is a new one of its name. That happens if the port
 # outlives its QEMU, as in a soft reboot or after a broken live migration.
-release() { ovs-vsctl --timeout=10 --no-wait --if-exists set Interface "$1" external_ids:halab-stale=true; }
+prepare() {
+    [[ $(ovs-vsctl --timeout=10 --if-exists get Interface "$1" ofport) == [1-9]* ]] || return 0
+    ovs-vsctl --timeout=10 --no-wait set Interface "$1" external_ids:halab-stale=true
+}
 
 started() {
     # The datapath reads a new tap's flags and writes them back. If libvirt sets the tap up in between, it ends up down.
@@ -18,6 +21,6 @@ started() {
     ip link set dev "$1" up
 }
 
-[[ $2 = started || $2 = release ]] || exit 0
+[[ $2 = prepare || $2 = started ]] || exit 0
 # A hook that fails would end the instance.
 sed -n "s/.*<target dev='\(tap[^']*\)'.*/\1/p" | while read -r tap; do "$2" "$tap" || :; done

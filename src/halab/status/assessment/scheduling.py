@@ -81,10 +81,10 @@ def _why_not_offered(topology: Topology, node: Node, compute: Compute, fleet: Fl
         return f"placement has it as disabled ({_DISABLED_TRAIT}), although nova does not", report_again
     if resource := lacking(provider, Counter(), _SMALLEST):
         return f"its inventory in placement has no {resource} for the smallest server", report_again
-    leaked = sorted(_leaked(provider, fleet))
+    leaked = sorted(_leaked(provider, fleet), key=lambda name: (-provider.allocations[name].get(MEMORY, 0), name))
     owned = sum((Counter(held) for name, held in provider.allocations.items() if name not in leaked), Counter[str]())
     if lacking(provider, provider.used, _SMALLEST) and not lacking(provider, owned, _SMALLEST):
-        advice = Advice(f"{_CLIENT} resource provider allocation delete {leaked[0]}", "frees what the first one holds")
+        advice = Advice(f"{_CLIENT} resource provider allocation delete {leaked[0]}", "frees the largest of them")
         return f"placement has it filled with {counted(len(leaked), 'allocation')} of no server", advice
     return None
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2329
-# The questions that gather.sh puts to daemons which the host cannot ask. ADDRESS (the node's), MTU, VRRP_INSTANCES
-# and PEERS (name/address/tunnel's end in a container ...) come as exports.
+# The questions that gather.sh puts to daemons which the host cannot ask. ADDRESS (the node's), MTU, SERVICES,
+# VRRP_INSTANCES and PEERS (name/address/tunnel's end in a container ...) come as exports.
 
 # `timeout` runs no function, and so would miss the one that keeps ~/.curlrc away.
 OWN_CURL=(curl --disable)
@@ -19,8 +19,8 @@ answer() {
 libvirt() {
     section libvirt
     answer libvirtd virsh --connect qemu:///system --quiet nodememstats
-    # Live migrations arrive there.
-    answer migration bash -c "</dev/tcp/$ADDRESS/16514"
+    # Live migrations arrive there. A connection without a handshake would leave an error in libvirt's log.
+    answer migration sh -c 'ss -Hltn sport = :16514 | grep . || { echo "nothing listens on 16514" && false; }'
 }
 
 chassis() {
@@ -30,7 +30,7 @@ chassis() {
     answer connection ovn-appctl -t /run/ovn/ovn-controller.ctl connection-status
     answer controller ovn-appctl -t /run/ovn/ovn-controller.ctl debug/status
     answer flows ovs-ofctl dump-aggregate br-int
-    answer provider ovs-vsctl port-to-br provider
+    [[ " $SERVICES " != *" ovn "* ]] || answer provider ovs-vsctl port-to-br provider
 }
 
 # A packet of the full size, to where the peer's tunnels end.
