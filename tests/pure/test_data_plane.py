@@ -200,7 +200,9 @@ def test_no_cause_is_stated_that_no_event_supports() -> None:
 
 
 def test_a_line_of_open_vswitch_counts_from_its_own_stamp_and_not_from_the_journal_s() -> None:
-    line = '1970-01-01T00:00:06.250Z|1|bfd|INFO|a: BFD state change: (a: up, b) -> (c: "Control Detection Time Expired")'
+    line = (
+        '1970-01-01T00:00:06.250Z|1|bfd|INFO|a: BFD state change: (a: up, b) -> (c: "Control Detection Time Expired")'
+    )
     times = {"__REALTIME_TIMESTAMP": 6_400_000, "__MONOTONIC_TIMESTAMP": 400_000}
     after = reading.Answer(f"journal {json.dumps({'_BOOT_ID': 'a', 'MESSAGE': line, **times})}", 0.0)
     (event,) = reading.events(derive(load(ROOT, "instances")), "compute-1", reading.Answer("", 0.0), after, str)

@@ -73,7 +73,9 @@ class Api:
 
     def _listing(self, path: str) -> Any:
         if path.endswith("/bindings"):
-            return {"bindings": [{"host": "compute-1", "status": "ACTIVE"}, {"host": "compute-2", "status": "INACTIVE"}]}
+            return {
+                "bindings": [{"host": "compute-1", "status": "ACTIVE"}, {"host": "compute-2", "status": "INACTIVE"}]
+            }
         if path.startswith("/ports"):
             return {"ports": [{"id": "port"}]}
         if "os-migrations" in path:
@@ -122,7 +124,9 @@ class Site:
         ca = root / "ca.pem"
         ca.write_text(Secrets(b"a" * 32, datetime(2026, 1, 1, tzinfo=UTC)).ca_pem)
         asked = {"keystone": url, "nova": url, "ca": str(ca), "user": "evacuator", "password": "secret"}
-        self.config.write_text(json.dumps({**asked, "neutron": url, "marked": True, "computes": 2, "window": 600, "poll": 1}))
+        self.config.write_text(
+            json.dumps({**asked, "neutron": url, "marked": True, "computes": 2, "window": 600, "poll": 1})
+        )
 
     def made(self) -> evacuator.Evacuator:
         """As Pacemaker starts it, here or on another node."""
