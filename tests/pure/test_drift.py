@@ -180,6 +180,7 @@ class Nodes:
     said: dict[str, Facts | str]
     sick: Callable[[list[str]], list[str]] = lambda done: []
     done: list[str] = field(default_factory=list)
+    reason: Reason = Reason.REQUEST_FAILED
 
     async def execute(self, node: str, script: str, timeout: float) -> Outcome:
         action = script.split()[2]
@@ -194,7 +195,7 @@ class Nodes:
             return answers(COLLAPSED, self.said)
 
         async def health(*_: object) -> tuple[dict[str, Any], Report]:
-            troubles = tuple(Trouble(f"{node} is sick", Reason.REQUEST_FAILED, node) for node in self.sick(self.done))
+            troubles = tuple(Trouble(f"{node} is sick", self.reason, node) for node in self.sick(self.done))
             return {}, Report("collapsed", (), (), (), (), (), troubles)
 
         async def settled(*_: object, wait: bool = False) -> Report:
@@ -225,6 +226,20 @@ def test_restarts_begin_with_the_node_that_is_not_healthy(monkeypatch: pytest.Mo
     repaired = nodes.repair(monkeypatch)
     assert nodes.done[3:] == ["renew controller-3", "renew controller-1", "renew controller-2"]
     assert (len(repaired.undone), repaired.ok) == (3, True)
+
+
+def test_a_compute_that_nova_has_disabled_is_enabled_before_the_repair_waits_for_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    nodes = Nodes(everywhere(), lambda done: ["compute-1"], reason=Reason.WORKER_PAUSED)
+
+    async def readmit(control: object, names: list[str], *, automatic: bool) -> None:
+        nodes.done.append(f"enable {names} {automatic}")
+
+    monkeypatch.setattr(repair.moving, "readmit", readmit)
+    monkeypatch.setattr(repair, "Control", lambda *_: None)
+    nodes.repair(monkeypatch)
+    assert nodes.done[-1] == "enable ['compute-1'] True"
 
 
 def test_no_second_node_is_restarted_while_the_first_is_not_healthy_again(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -113,14 +113,11 @@ def hand_over(workspace: Workspace, turns: Sequence[str], name: str, say: Say) -
     leave.ahead(workspace, [name], say)
 
 
-def settle(
-    workspace: Workspace, say: Say, *, staying: Collection[str] = (), evacuate: bool, repair: bool = False
-) -> None:
+def settle(workspace: Workspace, say: Say, *, staying: Collection[str] = (), evacuate: bool) -> None:
     """After the program: the computes that halab has disabled take servers again, and former nodes are forgotten.
 
     `staying`: nodes that the stack file lacks, but that the run has not removed. With `evacuate`, the servers that
-    are left on former nodes are rebuilt elsewhere. A `repair` also enables the computes that nova has disabled.
-    Raises HalabError.
+    are left on former nodes are rebuilt elsewhere. Raises HalabError.
     """
     topology = workspace.topology
     if not records.query(topology):
@@ -130,7 +127,7 @@ def settle(
         return host not in staying and records.is_former_node(topology, host)
 
     with _controlling(workspace, say) as control:
-        control.connection.wait(moving.readmit(control, [node.name for node in topology.nodes], automatic=repair))
+        control.connection.wait(moving.readmit(control, [node.name for node in topology.nodes]))
         control.connection.wait(forgetting.forget(control, is_gone, evacuate=evacuate))
 
 

@@ -13,6 +13,8 @@ from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step
 from halab.components.variant import Service
 from halab.debug import ignoring
+from halab.departure import moving
+from halab.departure.control import Control
 from halab.errors import HalabError, RefusedError
 from halab.host.waiting import Wait
 from halab.screen.progress import Reporter
@@ -112,6 +114,9 @@ class Repair:
         report = await self._restart(stale, await self._settle())
         if stale:
             _, remaining = await self._compare(0.0)
+
+        if paused := [cause.node for cause in report.causes if cause.reason is Reason.WORKER_PAUSED]:
+            await moving.readmit(Control(self._connection, self._say), paused, automatic=True)
 
         account_is_wrong = not remaining.unknown and any(cause.reason in _ACCOUNT_TROUBLES for cause in report.causes)
         if account_is_wrong:

@@ -167,13 +167,7 @@ class _Deployment:
         workspace = self._workspace
         evacuate = self._options.repair or bool(self._build.removed)
         try:
-            departure.settle(
-                workspace,
-                self._reporter.say,
-                staying=workspace.resources().domains,
-                evacuate=evacuate,
-                repair=self._options.repair,
-            )
+            departure.settle(workspace, self._reporter.say, staying=workspace.resources().domains, evacuate=evacuate)
         except HalabError as error:
             self._reporter.warn(departure.unsettled(workspace.stack, error))
 
