@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+import uuid
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 
@@ -62,6 +63,19 @@ def undisturbed(cloud: Cloud, servers: Sequence[workloads.Canary], most_lost: fl
 def hosts(cloud: Cloud, servers: Sequence[workloads.Canary]) -> list[str]:
     nova = cloud.openstack().compute
     return [nova.get_server(server.server).compute_host for server in servers]
+
+
+def leak_an_allocation(cloud: Cloud, compute: str) -> None:
+    """As nova makes them, and as a broken migration leaves one."""
+    placement = cloud.openstack().placement
+    (provider,) = (each for each in placement.resource_providers() if each.name.partition(".")[0] == compute)
+    body = {
+        "allocations": {provider.id: {"resources": {"VCPU": 1}}},
+        "project_id": "leak",
+        "user_id": "leak",
+        "consumer_generation": None,
+    }
+    placement.put(f"/allocations/{uuid.uuid4()}", json=body, microversion="1.28").raise_for_status()
 
 
 def services_that_list(cloud: Cloud, node: str) -> set[str]:

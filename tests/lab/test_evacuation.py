@@ -15,7 +15,7 @@ from halab.fault import faults, workloads
 from halab.host.waiting import wait_for
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh, undone
-from tests.lab.day_two import hosts, services_that_list, undisturbed
+from tests.lab.day_two import hosts, leak_an_allocation, services_that_list, undisturbed
 from tests.lab.incidents.health import follow, members, status
 from tests.lab.instances import ONE_CONTROLLER, assert_evacuated, assert_outlives
 from tests.lab.support.own_changes import UP, change
@@ -126,8 +126,10 @@ def test_a_disabled_compute_is_reported_and_the_other_is_then_not_removed(
 def test_a_compute_is_removed_after_its_instance_has_moved_live_and_is_forgotten(
     cloud: Cloud, instance: workloads.Canary
 ) -> None:
+    leak_an_allocation(cloud, "compute-2")
     with undisturbed(cloud, [instance], most_lost=math.inf):
         output = cli(cloud).run(*UP, "--no-verify")
+    print(output)
     assert f"({instance.server}) has moved live from compute-2 to compute-1" in output
     assert services_that_list(cloud, "compute-2") == set() != services_that_list(cloud, "compute-1")
     cloud.wait_healthy(120)

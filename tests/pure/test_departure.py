@@ -277,6 +277,13 @@ def test_work_that_does_not_end_keeps_the_compute(topology: Topology) -> None:
         empty(Nova(topology, one_refuge().server("a", "compute-3", task="image_uploading")))
 
 
+def test_a_compute_is_not_empty_until_it_has_released_the_claim_of_an_ended_migration(topology: Topology) -> None:
+    rows = one_refuge().claim("move", "compute-3", 128)
+    empty(Nova(topology, rows))
+    with pytest.raises(HalabError, match="saw: placement still has the claim move"):
+        empty(Nova(topology, rows.add("claimant", "move")))
+
+
 def forget(nova: Any, *, evacuate: bool) -> None:
     asyncio.run(forgetting.forget(nova, {"compute-3", "controller-4"}.__contains__, evacuate=evacuate))
 

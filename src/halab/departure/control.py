@@ -17,8 +17,9 @@ from halab.verify.client import Refused, User
 from halab.verify.command import context
 
 Say = Callable[[str], None]
-#: From nova's 2.95 on, an evacuated server is left stopped.
-_VERSIONS = {"X-OpenStack-Nova-API-Version": "2.94", "OpenStack-API-Version": "placement 1.39, compute 2.94"}
+#: From nova's 2.95 on, an evacuated server is left stopped. From 1.38 on, placement shows nova's allocations with a
+#: consumer type that it does not take back.
+_VERSIONS = {"X-OpenStack-Nova-API-Version": "2.94", "OpenStack-API-Version": "placement 1.37, compute 2.94"}
 #: Seconds for a login to a node, and for a script.
 _LOGIN, _ANSWER = 20.0, 60.0
 

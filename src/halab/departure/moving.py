@@ -133,7 +133,14 @@ class _Drain:
             for migration in fleet.migrations
             if migration.source == self._name and migration.id not in earlier
         ]
-        return "; ".join((*working, *cleaning))
+        return "; ".join((*working, *cleaning, *self._unreleased(fleet, earlier)))
+
+    def _unreleased(self, fleet: Fleet, earlier: Collection[str]) -> list[str]:
+        """The source gives up a migration's claim only after the migration has ended, and never if it stops before."""
+        compute = fleet.computes.get(self._name)
+        consumers = compute.provider.allocations.keys() if compute and compute.provider else set()
+        of_migrations = consumers - {*earlier, *fleet.leaked, *(server.id for server in fleet.servers)}
+        return [f"placement still has the claim {consumer}" for consumer in sorted(of_migrations)]
 
     async def _migrate(self, move: Move) -> None:
         server = move.server
