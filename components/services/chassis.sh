@@ -2,6 +2,14 @@
 # Open vSwitch and OVN's controller on one node. PEM, CA (files), SETTINGS (external-ids:key=value ...), BRIDGE (to the
 # floating IPs, on gateway chassis) with its PORT, TUNNEL (a container's address for tunnels); ready: NAMES.
 
+# The other chassis keep its MAC address for 15 minutes, and hear no announcement. So a rebuilt node gets the same one.
+add_tunnel_bridge() {
+    local bytes
+    IFS=. read -ra bytes <<<"${TUNNEL%/*}"
+    ovs-vsctl --timeout=60 add-br br-tunnel -- set bridge br-tunnel datapath_type=netdev \
+        "other_config:hwaddr=02:00$(printf ':%02x' "${bytes[@]}")"
+}
+
 # A container has Open vSwitch's user-space datapath, which sends tunnels through a bridge with a card of its own.
 # Segmentation offload: a veth leaves TCP's checksums to whoever takes its packets.
 in_user_space() {
@@ -24,6 +32,7 @@ WantedBy=ovs-vswitchd.service
 "
     reload_units
     ovs-vsctl --timeout=60 set Open_vSwitch . other_config:userspace-tso-enable=true
+    ovs-vsctl --timeout=60 br-exists br-tunnel || add_tunnel_bridge
     converge_unit tunnel.service $unit
     SETTINGS+=" external-ids:ovn-bridge-datapath-type=netdev external-ids:ovn-encap-ip=${TUNNEL%/*}"
 }

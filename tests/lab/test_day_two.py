@@ -13,7 +13,7 @@ from halab.fault import workloads
 from halab.project import ROOT
 from tests.engine.cli import build
 from tests.lab.cli import LIMIT, Cli
-from tests.lab.cloud import described, shipped
+from tests.lab.cloud import described, sh, shipped
 from tests.lab.day_two import hosts, servers_on, services_that_list, undisturbed
 from tests.lab.support.own_changes import UP, change
 from tests.lab.support.plain_pulumi import UP as PULUMI_UP
@@ -79,6 +79,16 @@ def test_more_memory_rebuilds_one_compute_after_the_other(lab: Cli, attached: Cl
     assert "has moved live from compute-2 to compute-1" in output
     assert {node for node, pid in lab.containers().items() if pid != before[node]} == {"compute-1", "compute-2"}
     attached.wait_healthy()
+
+
+def test_a_rebuilt_compute_s_first_server_answers_although_no_status_has_pinged_its_tunnel(
+    lab: Cli, attached: Cloud, servers: Servers
+) -> None:
+    before = sh(attached, "compute-2", "cat /sys/class/net/br-tunnel/address")
+    lab.run("replace", "compute-2", "--yes", "--no-verify")
+    assert sh(attached, "compute-2", "cat /sys/class/net/br-tunnel/address") == before
+    with servers_on(attached, ["compute-2"]) as booted:
+        assert hosts(attached, booted) == ["compute-2"]
 
 
 def test_plain_pulumi_removes_a_compute_and_rebuilds_the_others(lab: Cli, attached: Cloud, servers: Servers) -> None:

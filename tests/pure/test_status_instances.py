@@ -151,6 +151,12 @@ INCIDENTS: list[tuple[Damage, Health, str, str]] = [
     (lambda c: c.rows.claim("ghost", "compute-2", 1024), DEGRADED, "1 allocation of no server", "delete ghost"),
     (lambda c: c.rows.add("cell", "cell-1"), FAILED, "its cell cell-1 is disabled", "update_cell --enable"),
     (lambda c: c.rows.compute("compute-3"), DEGRADED, "compute-3 is no node of the stack", "up --repair"),
+    (
+        lambda c: c.rows.compute("compute-3", disabled=DRAINED, silence=500).server("left", "compute-3", memory=2048),
+        DEGRADED,
+        "still known to nova and placement, with 1 server",
+        "up --repair",
+    ),
     (lambda c: c.edit("registered", "compute-2", "compute-2 controller-4"), DEGRADED, "known to OVN", "up --repair"),
     (
         lambda c: c.say("compute-2", libvirt="libvirtd error: no socket"),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 
 from halab.components.model.topology import Node, Topology
 from halab.components.services import cinder_volume, cloud
@@ -147,11 +148,17 @@ def _without_refuge(fleet: Fleet) -> Iterator[str]:
 
 
 def troubles(topology: Topology, answers: Mapping[str, NodeAnswer], fleet: Fleet | None) -> Iterator[Trouble]:
-    """The servers that a compute which is out of service leaves without a refuge, and the nodes that are gone."""
+    """The nodes that are gone, and the servers that a compute which is out of service leaves without a refuge."""
     if fleet is None:
         return
-    if any(compute.worker.disabled is not None for compute in fleet.computes.values()):
-        yield from (Trouble(line, Reason.NO_SUCCESSOR, subject=str(Service.COMPUTE)) for line in _without_refuge(fleet))
+    yield from _former_nodes(topology, answers, fleet)
+    computes = {name: compute for name, compute in fleet.computes.items() if not records.is_former_node(topology, name)}
+    if any(compute.worker.disabled is not None for compute in computes.values()):
+        for line in _without_refuge(replace(fleet, computes=computes)):
+            yield Trouble(line, Reason.NO_SUCCESSOR, subject=str(Service.COMPUTE))
+
+
+def _former_nodes(topology: Topology, answers: Mapping[str, NodeAnswer], fleet: Fleet) -> Iterator[Trouble]:
     lists: dict[str, list[str]] = {}
     known = [(worker.host, worker.service) for worker in fleet.workers]
     known += [(provider.host, "placement") for provider in fleet.providers]
