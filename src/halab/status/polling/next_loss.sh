@@ -12,21 +12,15 @@ after_own_loss() {
     rm -f "$result"
 }
 
-# The request of Pacemaker's own monitor, with the device's parameters as the CIB has them. A failure is repeated:
-# the agent listens on the daemon's port, and so collides with any other that runs in this moment.
+# The device's monitor, by way of the fencer, which runs one agent at a time. An agent of our own would listen on the
+# same port as that of a fencing in this moment, and make it fail.
 fence_daemons() {
-    local resources device port key listed
-    resources=$(timeout -k 1 "$TIMEOUT" cibadmin --query --scope resources 2>/dev/null) || return
+    local device registered
+    # A fencer that is away, or lacks the device, can say nothing about the daemon.
+    registered=$(timeout -k 1 "$TIMEOUT" stonith_admin --list-registered 2>/dev/null) || return
     for device in $FENCE_DEVICES; do
-        [[ $resources =~ \"$device-params-ipport\"[^\>]*\ value=\"([0-9]+) ]] || continue
-        port=${BASH_REMATCH[1]}
-        [[ $resources =~ \"$device-params-key_file\"[^\>]*\ value=\"([^\"]+) ]] || continue
-        key=${BASH_REMATCH[1]}
-        for _ in 1 2; do
-            listed=$(fence_xvm -o list -r 2 -t $(((TIMEOUT + 1) / 2)) -p "$port" -k "$key" 2>/dev/null) && break
-            listed=
-        done
+        grep -qx " *$device" <<<"$registered" || continue
         section "fence $device"
-        printf '%s\n' "$listed"
+        timeout -k 1 "$TIMEOUT" stonith_admin --query "$device" --timeout $(((TIMEOUT + 1) / 2)) &>/dev/null && echo answers
     done
 }

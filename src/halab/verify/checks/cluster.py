@@ -53,12 +53,12 @@ async def fencing(context: Context) -> list[Finding]:
 
 
 async def _fencing(context: Context, cluster: Cluster) -> list[Finding]:
-    # Pacemaker tries twice too: a busy emulated member may miss the answer to the first.
+    # Pacemaker tries twice too: a busy emulated member may miss the answer to the first, or a monitor has the port.
     listing = ""
     for device in {one.host: one for one in reversed(devices(context.topology, cluster)) if one.level == 1}.values():
         ask = f'listed=$(fence_xvm -o list -t 20 -k {key_file(device.host)} ${{port:+-p "$port"}} 2>&1)'
         listing += f"port=$(crm_resource --resource {device.id} --get-parameter ipport 2>/dev/null) || true\n"
-        listing += f'{ask} || {ask} || true\necho "$listed"\n'
+        listing += f'{ask} || {{ sleep 1; {ask}; }} || true\necho "$listed"\n'
     expected = {node.domain for node in targets(context.topology, cluster)}
     answers = await context.everywhere(tuple(node.name for node in cluster.members), listing)
     problems = []
