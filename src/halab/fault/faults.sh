@@ -52,7 +52,8 @@ restore_clock() {
 signal_process() { pkill "-$1" -x "${2:0:15}" || { echo "no process is named $2" >&2 && false; }; }
 continue_process() { pkill -CONT -x "${1:0:15}" || :; }
 signal_unit() { systemctl kill --kill-whom=all --signal="$1" "$2"; }
-continue_unit() { signal_unit CONT "$1" || ! systemctl is-active --quiet "$1"; }
+# Twice, because runuser stops itself when it learns that its child was stopped.
+continue_unit() { { signal_unit CONT "$1" && sleep 0.2 && signal_unit CONT "$1"; } || ! systemctl is-active --quiet "$1"; }
 # slow KIND NAME STOPPED RUNNING: a unit or process stands still and runs in turns, for so many seconds each.
 # shellcheck disable=SC2016
 slow() {

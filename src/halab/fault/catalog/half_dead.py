@@ -181,7 +181,8 @@ MEMBERS = (
         ring,
         lambda targets: coordinator(targets.cloud),
         (HANG, SLOW),
-        unit="pacemaker",
+        # Its unit also has the database, which its agent has started.
+        process="pacemaker.*",
     ),
     Member(
         "ovn",
