@@ -84,8 +84,8 @@ _rabbitmq_can_spare() {
 }
 
 _last_error() { # SINCE UNIT
-    { [ "$name" != galera ] || tail -n 40 /var/log/mysql/error.log; journalctl -q -o cat --since "@$1" -u "$2"; } |
-        grep -E '\[ERROR\]|ERROR.*(Error|Exception): |CRITICAL|\[error\].* - |^[a-z_.]*[A-Z][a-z]+[A-Z][A-Za-z]*: ' | grep -v Aborting | tail -n 1 | cut -c -300 || :
+    { [ "$name" != galera ] || tail -n 400 /var/log/mysql/error.log; journalctl -q -o cat --since "@$1" -u "$2"; } |
+        grep -E '\[ERROR\]|ERROR.*(Error|Exception): |CRITICAL|\[error\].* - |^[a-z_.]*[A-Z][a-z]+[A-Z][A-Za-z]*: ' | grep -Ev 'Aborting|got signal' | tail -n 1 | cut -c -300 || :
 }
 
 # Units restart after a failure, so a blocking start might never return.

@@ -34,6 +34,7 @@ from tests.pure.support.faults import stand_in
 
 SERVER, PORT, MAC = "0b7e6c1a-52f4-4c0e-9d55-7a1f3e9b2c48", "a1d013c3-ab50-4d28-bde1-ec274b174e9c", "fa:16:3e:00:00:01"
 CANARY = workloads.Canary(SERVER, "192.0.2.9", mac=MAC, gateway_port=PORT)
+NEEDS = workloads.CanaryRequests(CANARY).needs
 
 
 def test_a_ping_that_is_answered_late_is_slow_and_one_that_is_never_answered_is_lost() -> None:
@@ -134,9 +135,15 @@ def test_the_new_kinds_of_harm_refuse_values_that_make_no_sense(state: Path) -> 
             "gateway-silent",
             "",
         ),
+        (
+            "pacemakerd",
+            "crit: Subdaemon pacemaker-controld[834] is unresponsive to IPC after 5 attempts and will now be killed",
+            "daemon-unresponsive",
+            "pacemaker-controld",
+        ),
     ],
 )
-def test_the_lines_of_nova_and_ovn_are_recognised(program: str, line: str, kind: str, subject: str) -> None:
+def test_the_lines_of_nova_ovn_and_pacemakerd_are_recognised(program: str, line: str, kind: str, subject: str) -> None:
     pattern, found = recognise(program, line)
     assert (pattern.kind, found) == (kind, subject)
 
@@ -145,10 +152,10 @@ def of(subject: str, at: float, kind: str, node: str = "compute-2") -> NodeEvent
     return NodeEvent(at, node, kind, "", subject, (tenants(subject),))
 
 
-def seconds(until: float, events: Iterable[NodeEvent], *own: Event) -> dict[str, float]:
-    """The canary is away from the fault at 5 s on."""
+def seconds(until: float, events: Iterable[NodeEvent], *own: Event, needs: tuple[str, ...] = NEEDS) -> dict[str, float]:
+    """A probe, by default the canary's, fails from the fault at 5 s on."""
     operations = requests(0.1, until + 5, lambda _, start: None if 5 <= round(start, 1) < until else start)
-    track = Track("instance", tuple(operations), needs=workloads.CanaryRequests(CANARY).needs)
+    track = Track("instance", tuple(operations), needs=needs)
     logs = Logs(tuple(events), timers=in_force(derive(load(ROOT, "collapsed"))))
     history = History({"instance": track}, (Event(5, Kind.INJECT, ""), *own), logs)
     return {phase.name: round(phase.seconds, 1) for phase in totals(phases(history, "instance"))}
@@ -197,6 +204,29 @@ def test_no_cause_is_stated_that_no_event_supports() -> None:
     assert seconds(37, (*FENCING, *evacuation("other", "other"))) == {UNEXPLAINED: 32}
     assert seconds(7, [NodeEvent(7, "controller-2", "backend-down", "", services=("neutron",))]) == {UNEXPLAINED: 2}
     assert seconds(37, (), undone) == {"nothing takes over until the fault ends": 32}
+
+
+def test_the_wait_for_a_hung_coordinator_is_put_neither_on_galera_nor_on_the_election() -> None:
+    moments = (
+        (7, "ring-formed"),
+        (7.5, "galera-suspected"),
+        (7.7, "galera-primary"),
+        (39, "daemon-unresponsive"),
+        (39.5, "controller-elected"),
+        (39.7, "fencing-requested"),
+        (40, "fenced"),
+        (41, "vip-started"),
+        (41.1, "galera-primary"),
+    )
+    events = [NodeEvent(at, "controller-1", kind, "") for at, kind in moments]
+    assert seconds(41.1, events, needs=()) == {
+        "pacemakerd waits for its hung daemon": 34,
+        "Pacemaker elects a controller": 0.5,
+        "Pacemaker decides": 0.2,
+        "fencing": 0.3,
+        "the VIP starts elsewhere": 1,
+        UNEXPLAINED: 0.1,
+    }
 
 
 def test_a_line_of_open_vswitch_counts_from_its_own_stamp_and_not_from_the_journal_s() -> None:

@@ -63,6 +63,8 @@ unbound_volume_queue() {
 # The advice ends it.
 orphaned_allocation() {
     mysql placement -e "SET @orphan = UUID();
+        INSERT INTO projects (external_id) VALUES (@orphan);
+        INSERT INTO users (external_id) VALUES (@orphan);
         INSERT INTO consumers (created_at, uuid, project_id, user_id, generation)
             VALUES (UTC_TIMESTAMP(), @orphan, (SELECT MAX(id) FROM projects), (SELECT MAX(id) FROM users), 1);
         INSERT INTO allocations (created_at, resource_provider_id, consumer_id, resource_class_id, used)

@@ -120,6 +120,7 @@ PATTERNS = (
     Pattern(
         "unit-failed", Topic.DAEMON, _SYSTEMD, r"^([^@ ]+)\.service: Main process exited, code=exited, status=[1-9]"
     ),
+    Pattern("daemon-unresponsive", Topic.DAEMON, "pacemakerd", r"(pacemaker-\w+)\[\d+\] is unresponsive .* be killed"),
     Pattern("process-died", Topic.DAEMON, "pacemakerd", r"(pacemaker-\w+)\[\d+\] terminated with signal"),
     Pattern("process-died", Topic.DAEMON, "uwsgi", r"DAMN ! worker \d+ .*died, killed by signal"),
     Pattern("process-died", Topic.DAEMON, "haproxy", r"worker \(\d+\) exited with code (?:13[2-79])"),

@@ -189,7 +189,7 @@ class _Walk:
         """From the latest event that it can have waited for; failing that from the injection, if a timer ran since."""
         rules = RULES.get(event.kind, ())
         for cause in reversed([earlier for earlier in self._events if earlier.at < event.at]):
-            linking = (rule for rule in rules if rule.links(cause, event))
+            linking = (rule for rule in rules if rule.links(cause, event) and not self._is_settled(cause, rule, event))
             if rule := next((rule for rule in linking if event.at - cause.at <= self._longest(rule) + _LATE), None):
                 return _Step(rule, event, cause.at, cause)
         rule = next((rule for rule in rules if not rule.after), None)
@@ -197,6 +197,11 @@ class _Walk:
         if rule is None or injected is None or not self._waited_since(injected, rule, event):
             return None
         return _Step(rule, event, injected, None)
+
+    def _is_settled(self, cause: NodeEvent, rule: Rule, event: NodeEvent) -> bool:
+        """Whether the wait that the cause began had ended well before the event."""
+        ends = (end.at for end in self._events if (end.kind, end.node) == (rule.settled_by, cause.node))
+        return any(cause.at <= at < event.at - _LATE for at in ends)
 
     def _longest(self, rule: Rule) -> float:
         """The seconds for which the rule's timer can account."""

@@ -19,7 +19,8 @@ class Rule:
     `restores`: whether service can return with the event, which
     otherwise counts only as a cause. `same_node`, `same_service`: what both events must have in common.
     `within`: the most seconds between them. `sporadic`: during the wait only those requests fail that happen to reach
-    the faulty member, so the harm may pause or end at any time.
+    the faulty member, so the harm may pause or end at any time. `settled_by`: the kind of event on a cause's node
+    after which that cause explains nothing more.
     """
 
     phase: str
@@ -30,6 +31,7 @@ class Rule:
     same_service: bool = False
     within: float = float("inf")
     sporadic: bool = False
+    settled_by: str = ""
 
     def links(self, cause: NodeEvent, event: NodeEvent) -> bool:
         if cause.kind not in self.after or event.at - cause.at > self.within:
@@ -54,7 +56,10 @@ RULES: Mapping[str, tuple[Rule, ...]] = {
         Rule("corosync waits for the token", ("node-mute",), "token", restores=False),
     ),
     "ring-formed": (Rule("corosync agrees on the members", ("token-lost",), "consensus", restores=False),),
-    "controller-elected": (Rule("Pacemaker elects a controller", ("ring-formed",), restores=False),),
+    "daemon-unresponsive": (Rule("pacemakerd waits for its hung daemon", restores=False),),
+    "controller-elected": (
+        Rule("Pacemaker elects a controller", ("ring-formed", "daemon-unresponsive"), restores=False),
+    ),
     "monitor-failed": (Rule("Pacemaker's monitor notices", (), "monitor", restores=False),),
     "fencing-requested": (
         Rule("Pacemaker decides", ("controller-elected", "ring-formed", "monitor-failed"), "transition", False),
@@ -74,11 +79,13 @@ RULES: Mapping[str, tuple[Rule, ...]] = {
         Rule("Galera waits for the silent member", ("node-mute",), "galera", restores=False),
     ),
     "galera-primary": (
-        Rule("Galera agrees on the members", ("galera-suspected",)),
+        Rule("Galera agrees on the members", ("galera-suspected",), settled_by="galera-primary"),
         Rule("Galera admits a member", ("galera-contact",), same_node=True, within=10),
         Rule("Galera has no primary component", ("galera-not-primary",), same_node=True),
     ),
-    "galera-not-primary": (Rule("Galera agrees on the members", ("galera-suspected",), restores=False),),
+    "galera-not-primary": (
+        Rule("Galera agrees on the members", ("galera-suspected",), restores=False, settled_by="galera-primary"),
+    ),
     "galera-synced": (
         Rule("Galera transfers state", ("galera-joiner", "galera-donor"), restores=False, same_node=True),
     ),
