@@ -105,6 +105,6 @@ def test_without_pacemaker_rabbitmq_is_whole_after_every_freeze(cloud: Cloud, st
 @own_cloud("keepalived", fence_proof=False, golden=False)
 class TestRedis:
     @pytest.mark.parametrize("name", WITH_REDIS)
-    def test_the_sentinels_replace_a_half_dead_master(self, cloud: Cloud, name: str) -> None:
+    def test_the_sentinels_replace_a_half_dead_master_unless_it_is_only_slow(self, cloud: Cloud, name: str) -> None:
         (victim,) = survives(cloud, name)["victims"]
-        assert Targets(cloud).redis_master.name != victim
+        assert (Targets(cloud).redis_master.name == victim) is (name == "redis-slow")

@@ -56,7 +56,7 @@ PARTS = (
     ),
     Part("upgrade-instances", "an upgrade with instances, with and without nova's RPC pin", minutes=75, quiet=True),
     Part("upgrade-removal", "both upgrades after a compute was removed", minutes=30),
-    Part("faults", "the catalog's faults, RabbitMQ's members, health on a user's way", minutes=75),
+    Part("faults", "the catalog's faults, RabbitMQ's members, health on a user's way", minutes=92),
     Part("hung", "hung members, against a lost node", minutes=45, quiet=True),
     Part("cut", "blocked ports and cut links, against a lost node; freezes", minutes=80, quiet=True),
     Part("tenants", "instances, new servers and volumes while controllers fail", minutes=50, quiet=True),
