@@ -18,6 +18,8 @@ from halab.components.variant import Service
 #: What the recipes of those share who speak with OVN's databases.
 SHARED = Path(__file__).parent / "files" / "ovn_pem.sh"
 _REJOIN = SHARED.with_name("rejoin_gateways.sh")
+#: On the nodes with the databases: the program that joins the logical switches of a network under its id.
+SWITCH_IDS = "/usr/local/lib/halab/switch_ids.py"
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (SHARED,))
 CHASSIS = Recipe(Path(__file__).with_name("chassis.sh"), (SHARED,))
 #: Certificate and key of everyone who speaks with the databases, and the certificate alone, which they trust. Not in
@@ -111,6 +113,7 @@ def _central_files(topology: Topology, node: Node) -> tuple[File, ...]:
     )
     return (
         File(_CONFIG, databases(node)),
+        File(SWITCH_IDS, SHARED.with_name("switch_ids.py").read_text(), mode=0o755),
         File("/etc/systemd/system/ovn-databases.service", _unit("OVN's databases", server)),
         File("/etc/systemd/system/ovn-northd.service", _unit("OVN's northd", northd, "ovn-databases.service")),
     )

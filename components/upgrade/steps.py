@@ -15,7 +15,7 @@ from halab.components.own import steps as own
 from halab.components.own.programs import Program, programs
 from halab.components.recipes.recipe import Recipe
 from halab.components.recipes.steps import Step, StepGraph
-from halab.components.services import keystone, openstack
+from halab.components.services import keystone, openstack, ovn
 from halab.components.upgrade import install, units
 from halab.components.upgrade.procedures import COMPUTES, PROCEDURES
 from halab.components.variant import Role, Service
@@ -82,8 +82,11 @@ class _Upgrade:
             yield from self._commands(CHECKS, project, procedure.checks)
         for project, procedure in projects.items():
             yield from self._commands(EXPAND, project, procedure.expand)
+        yield from self._identify_switches(EXPAND)
         for project in projects:
             yield from self._roll(project)
+        # The old neutron has made further networks while the new one was rolled out.
+        yield from self._identify_switches(CONTRACT)
         for project, procedure in projects.items():
             yield from self._commands(CONTRACT, project, procedure.contract)
         for project, procedure in projects.items():
@@ -97,6 +100,10 @@ class _Upgrade:
         env = {"OWNER": project, "NODES": names, "ROLES": " ".join(Role)}
         node = self.topology.running(Service(project))[0]
         return self._step(f"{CHECKS}.{project}-nodes", node, "refuse_former_nodes", env)
+
+    def _identify_switches(self, phase: str) -> Iterator[Step]:
+        for node in self.topology.running(Service.OVN)[:1]:
+            yield self._step(f"{phase}.ovn", node, "identify_switches", {"PROGRAM": ovn.SWITCH_IDS})
 
     def _commands(self, phase: str, project: str, commands: tuple[str, ...]) -> Iterator[Step]:
         broken = RELEASES[self.topology.stack.build.release].broken_commands

@@ -91,6 +91,11 @@ refuse_former_nodes() {
     say "upgrade: $OWNER lists no former node"
 }
 
+identify_switches() {
+    retry_until "$PATIENCE" "OVN's logical switches to get the ids of their networks" "$PROGRAM"
+    say "upgrade: every logical switch has the id of its network"
+}
+
 _draining_files() {
     local unit
     for unit in "${units[@]}"; do printf '%s\n' "$DRAINING.${unit%.service}"; done

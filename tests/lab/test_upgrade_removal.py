@@ -11,7 +11,7 @@ import pytest
 from halab import Cloud
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described
-from tests.lab.day_two import hosts, servers_on, services_that_list
+from tests.lab.day_two import hosts, servers_on, services_that_list, undisturbed
 from tests.lab.instances import ONE_CONTROLLER
 from tests.lab.support.own_changes import UP, change
 from tests.lab.support.releases import assert_only
@@ -38,8 +38,9 @@ def test_the_upgrade_to_2026_1_passes_after_a_removal(lab: Cli) -> None:
         change(lab, "roles: {compute: {count: 1}}")
         lab.run(*UP, "--no-verify")
         assert (hosts(cloud, servers), services_that_list(cloud, "compute-2")) == (["compute-1"], set())
-    change(lab, "release: '2026.1'")
-    lab.run(*UP, "--no-verify")
+        change(lab, "release: '2026.1'")
+        with undisturbed(cloud, servers):
+            lab.run(*UP, "--no-verify")
     assert_only(lab, "2026.1")
 
 

@@ -233,6 +233,7 @@ INCIDENTS: list[tuple[Damage, Health, str, str]] = [
     ),
     (lambda c: c.say("compute-2", **{"path controller-1": ""}), DEGRADED, "a ping of the full size", "ovs-vsctl show"),
     (silence_bfd, DEGRADED, "controller-2 and controller-3: BFD", "ovs-vsctl show"),
+    (lambda c: c.edit("northbound", "neutron-n", "neutron-n neutron-n"), DEGRADED, "two switches", "switch_ids.py"),
     (lambda c: c.edit("northbound", "neutron-n", "x"), DEGRADED, "OVN lacks neutron's network n", "db-sync-util"),
     (lambda c: c.edit("neutron", "9\nleaked tunnels\t0", "0\nleaked tunnels\t5"), DEGRADED, "no network", "geneve"),
     (

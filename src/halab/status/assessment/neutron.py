@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from halab.components.model.topology import Topology
+from halab.components.services import ovn
 from halab.components.services.neutron import CONFIG, PLUGIN
 from halab.components.variant import Service
 from halab.screen.text import counted
@@ -80,7 +82,10 @@ def troubles(topology: Topology, answers: Mapping[str, NodeAnswer], known: Recor
         yield Trouble(text, Reason.NOT_BUILDING, node, Service.NEUTRON, Advice(command, "shows the table of these ids"))
     listings = [answers[member.name].said.get("northbound", "").split() for member in topology.running(Service.OVN)]
     # The last word of a complete listing is the value of nb_cfg.
-    if built := {name for listing in listings if listing and listing[-1].isdigit() for name in listing}:
+    complete = [listing for listing in listings if listing and listing[-1].isdigit()]
+    if complete:
+        yield from _twins(topology, known, Counter(complete[0]))
+    if built := {name for listing in complete for name in listing}:
         for kind in _IN_OVN:
             if missing := [name for name in known.rows.get(kind, ()) if name not in built]:
                 more = f", and {len(missing) - 1} more" if len(missing) > 1 else ""
@@ -88,3 +93,12 @@ def troubles(topology: Topology, answers: Mapping[str, NodeAnswer], known: Recor
                 advice = Advice(f"ssh {node} -- {sync} --ovn-neutron_sync_mode repair", "makes OVN agree with neutron")
                 text = f"OVN lacks neutron's {kind} {missing[0].removeprefix('neutron-')}{more}"
                 yield Trouble(text, Reason.OUT_OF_STEP, node, Service.NEUTRON, advice)
+
+
+def _twins(topology: Topology, known: Records, listed: Mapping[str, int]) -> Iterator[Trouble]:
+    if twins := [name for name in known.rows.get("network", ()) if listed.get(name, 0) > 1]:
+        node = topology.running(Service.OVN)[0].name
+        network = twins[0].removeprefix("neutron-")
+        text = f"OVN has two switches for neutron's network {network}, so its new ports do not reach the old ones"
+        advice = Advice(f"ssh {node} -- {ovn.SWITCH_IDS}", "joins the switches of each network")
+        yield Trouble(text, Reason.OUT_OF_STEP, node, Service.NEUTRON, advice)
