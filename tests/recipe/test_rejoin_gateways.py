@@ -13,7 +13,7 @@ SCRIPT = (ROOT / "components/services/files/rejoin_gateways.sh").read_text()
 #: `choices` has the rows of Gateway_Chassis, and `rescheduled` those after neutron has seen a chassis go.
 FAKES = """
 ovs-vsctl() { echo '"ssl:192.0.2.1:6642"'; }
-ovn-nbctl() { cat choices; }
+ovn-nbctl() { if [[ $* == *Gateway_Chassis ]]; then cat choices; else cat "${*: -1}" 2>/dev/null || :; fi; }
 ovn-sbctl() {
     case $* in
         *' get Chassis '*) echo row ;;
@@ -46,6 +46,18 @@ def test_it_starts_all_the_same_if_neutron_does_not_reschedule(tmp_path: Path) -
 @pytest.mark.parametrize("files", [{"choices": LAST}, {"bound": "cr-lrp-a"}], ids=["last choice", "has its router"])
 def test_a_chassis_to_which_no_router_would_move_keeps_its_row(tmp_path: Path, files: dict[str, str]) -> None:
     assert rejoin(tmp_path, **files) == ""
+
+
+@pytest.mark.parametrize(("group", "is_first"), [("router-a", True), ("router-b", False)])
+def test_the_groups_of_chassis_of_a_newer_neutron_count_if_a_router_has_them(
+    tmp_path: Path, group: str, is_first: bool
+) -> None:
+    tables = {
+        "HA_Chassis": "a2,controller-2,9\na1,controller-1,10\nb1,controller-1,1\nb2,controller-2,2\n",
+        "HA_Chassis_Group": "router-a,a2 a1\nrouter-b,b1 b2\n",
+        "Logical_Router_Port": f"\n{group}\n",
+    }
+    assert rejoin(tmp_path, choices="", rescheduled="", **tables).startswith(DELETED) is is_first
 
 
 @pytest.mark.parametrize("client", ["ovn-nbctl", "ovn-sbctl"])

@@ -14,11 +14,25 @@ silence() {
 northbound() { ovn-nbctl --timeout=3 --no-leader-only "--db=${remotes//:6642/:6641}" "${tls[@]}" "$@"; }
 southbound() { ovn-sbctl --timeout=3 --no-leader-only "--db=$remotes" "${tls[@]}" "$@"; }
 
-# A row's name is that of the router's port, "_", and that of the chassis.
-is_first_choice() {
-    northbound --format=csv --data=bare --no-headings --columns=name,priority list Gateway_Chassis |
-        sort -t, -k2nr | awk -F'[_,]' '!seen[$1]++ { print $2 }' | grep -qxF "$chassis"
+rows() { northbound --format=csv --data=bare --no-headings "--columns=$2" list "$1"; } # TABLE COLUMNS
+
+# Up to 2026.1. A row's name is that of the router's port, "_", and that of the chassis.
+first_of_ports() { rows Gateway_Chassis name,priority | sort -t, -k2nr | awk -F'[_,]' '!seen[$1]++ { print $2 }'; }
+
+# From 2026.2 on, a router's port has a group of chassis.
+first_of_groups() {
+    { rows HA_Chassis _uuid,chassis_name,priority && rows HA_Chassis_Group _uuid,ha_chassis &&
+        rows Logical_Router_Port ha_chassis_group; } | awk -F, '
+        NF == 3 { name[$1] = $2; priority[$1] = $3 + 0 }
+        NF == 2 { members[$1] = $2 }
+        NF == 1 && split(members[$1], group, " ") {
+            first = group[1]
+            for (i in group) if (priority[group[i]] > priority[first]) first = group[i]
+            print name[first]
+        }'
 }
+
+is_first_choice() { { first_of_ports && first_of_groups; } | grep -qxF "$chassis"; }
 
 # Without its row, as after ovn-controller's orderly exit, neutron makes each router's second choice the first.
 yield() {
