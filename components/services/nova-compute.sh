@@ -79,13 +79,19 @@ start() {
     say "nova-compute: running"
 }
 
+has_logged() { # TEXT, since nova-compute's last start
+    local log
+    log=$(journalctl --output cat "_SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID nova-compute.service)")
+    [[ $log == *"$1"* ]]
+}
+
 # A compute that nova does not know yet connects to libvirt before it has an event loop, and gets no events on that
 # connection: each detach waits 20 s, and nova misses an instance's shutdown. Its second start has no such fault.
 events() {
-    local log
-    log=$(journalctl --output cat "_SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID nova-compute.service)")
-    if [[ $log == *'does not support events'* ]]; then
+    if has_logged 'does not support events'; then
         systemctl restart nova-compute.service || fail "nova-compute did not restart; see journalctl -u nova-compute"
+        # As it starts, it puts every server that was scheduled to it meanwhile into ERROR. A quieter log lacks the line.
+        (retry_until 120 "nova-compute to start" has_logged 'Looking for unclaimed instances') || :
         say "nova-compute: restarted, to get libvirt's events"
     else
         say "nova-compute: needs no restart"

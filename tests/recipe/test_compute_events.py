@@ -18,6 +18,7 @@ RESTART = "systemctl restart nova-compute.service"
 def test_nova_compute_restarts_only_if_it_gets_no_events(witness: Witness, journal: str, restarts: bool) -> None:
     (journalctl := witness.root / "bin" / "journalctl").write_text(TOOL)
     journalctl.chmod(0o755)
-    witness.answers("journalctl", journal)
+    witness.answers("journalctl", f"{journal}; Looking for unclaimed instances stuck in BUILDING status")
     done = witness.run(derive(load(PROJECT, "instances")), "nova-compute.events@compute-1", "events")
     assert (done.returncode, RESTART in witness.asked) == (0, restarts), done.stderr
+    assert witness.asked[-1].startswith("journalctl"), "a restart is followed until nova-compute has started"
