@@ -223,6 +223,8 @@ def test_it_says_what_it_sees_and_ends_when_it_is_told_to(site: Site) -> None:
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=runtime) as process:
         assert process.stdout is not None
         assert process.stdout.readline().startswith("compute-1: fenced")
+        # Unlike a cluster's CIB, this file cannot be read while the evacuator writes its hold.
+        assert "compute-1: instance vm leaves\n" in process.stdout
         question = ["curl", "--disable", "--silent", "--unix-socket", str(site.config.with_name("status")), "http://a/"]
         assert subprocess.check_output(question, text=True, timeout=100) == "works"
         site.api.refuses = "os-services"
