@@ -71,7 +71,7 @@ class Cloud:
             self.say(name, ovn=f"northbound 1\nsouthbound 1\nnorthd Status: {northd}", northbound="neutron-n 4")
             self.say(name, registered=" ".join((*CONTROLLERS, *COMPUTES)), neutron=NEUTRON, replicas=f"other\n{QUEUE}")
             self.say(name, **{"raft OVN_Southbound": f"Status: cluster member\nLeader: self{servers}"})
-            self.say(name, **{"fence fence-a": "answers", "after loss": crm_mon(topology, offline=name)})
+            self.say(name, **{"fence fence-a": "a domain", "after loss": crm_mon(topology, offline=name)})
 
     def say(self, node: str, **sections: str) -> None:
         change(self.answers, node, **sections)

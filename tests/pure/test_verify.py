@@ -129,14 +129,14 @@ def test_a_request_without_an_answer_names_its_address_and_its_timeout(topology:
             asyncio.run(replace(context(topology, tmp_path), timeout=0.6).http("GET", "127.0.0.1", port, "/v3?secret"))
 
 
-def fencing_answers(topology: Topology, tmp_path: Path, foreign: str = "") -> list[Finding]:
+def fencing_answers(topology: Topology, tmp_path: Path, foreign: str = "", remark: str = "") -> list[Finding]:
     """What is found where each member's fence daemon lists what the member's own cluster may fence, and `foreign`."""
 
     async def lists(node: str, script: str) -> str:
         cluster = topology.cluster_of(topology.node(node))
         assert cluster is not None
         names = [target.domain for target in targets(topology, cluster)] + [foreign][: bool(foreign)]
-        return "".join(f"{name}  uuid on\n" for name in names)
+        return remark + "".join(f"{name}  uuid on\n" for name in names)
 
     return asyncio.run(fencing(replace(context(topology, tmp_path), run=lists)))
 
@@ -146,6 +146,11 @@ def test_each_cluster_may_fence_its_own_vms_and_no_others(tmp_path: Path) -> Non
     found = fencing_answers(topology, tmp_path)
     assert [finding.ok for finding in found] == [True] * len(topology.clusters)
     assert not any(finding.ok for finding in fencing_answers(topology, tmp_path, foreign="halab-other-database-1"))
+
+
+def test_an_agent_that_had_to_wait_for_its_port_sees_no_foreign_node(topology: Topology, tmp_path: Path) -> None:
+    (found,) = fencing_answers(topology, tmp_path, remark="Failed to listen: Address already in use\n")
+    assert found.ok
 
 
 def test_a_question_that_a_busy_guest_missed_is_asked_again_and_a_wrong_answer_is_not(

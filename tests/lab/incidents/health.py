@@ -21,6 +21,8 @@ from halab.status import failures
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import sh, undone
 
+READ_ONLY = "mysql -e 'SET GLOBAL read_only = %s'"
+
 
 def status(cloud: Cloud) -> Any:
     """The report; its exit code has to agree with it."""
@@ -100,9 +102,10 @@ class TestHealth:
                 damage.enter_context(
                     undone(cloud, node.name, f"cp -p {key} /root/key; yes | head -c 512 >{key}", f"mv /root/key {key}")
                 )
-            cloud.sql("SET GLOBAL read_only = ON", reader)
+            damage.enter_context(undone(cloud, reader, READ_ONLY % "ON", READ_ONLY % "OFF"))
             report = status(cloud)
             follow(cloud, report)
+            is_read_only = cloud.sql("SELECT @@read_only", reader) != [(0,)]
         assert (report["health"], report["troubles"]) == (
             "degraded",
             [
@@ -111,6 +114,7 @@ class TestHealth:
                 "does not answer",
             ],
         )
+        assert not is_read_only
         cloud.wait_healthy(60)
 
     @pytest.mark.thorough

@@ -12,15 +12,18 @@ after_own_loss() {
     rm -f "$result"
 }
 
-# The device's monitor, by way of the fencer, which runs one agent at a time. An agent of our own would listen on the
-# same port as that of a fencing in this moment, and make it fail.
+# The request of Pacemaker's own monitor, with the device's parameters as the CIB has them. The agent has the
+# daemon's port for some milliseconds; another that needs it meanwhile waits for it, as this one does.
 fence_daemons() {
-    local device registered
-    # A fencer that is away, or lacks the device, can say nothing about the daemon.
-    registered=$(timeout -k 1 "$TIMEOUT" stonith_admin --list-registered 2>/dev/null) || return
+    local resources device port key listed
+    resources=$(timeout -k 1 "$TIMEOUT" cibadmin --query --scope resources 2>/dev/null) || return
     for device in $FENCE_DEVICES; do
-        grep -qx " *$device" <<<"$registered" || continue
+        [[ $resources =~ \"$device-params-ipport\"[^\>]*\ value=\"([0-9]+) ]] || continue
+        port=${BASH_REMATCH[1]}
+        [[ $resources =~ \"$device-params-key_file\"[^\>]*\ value=\"([^\"]+) ]] || continue
+        key=${BASH_REMATCH[1]}
+        listed=$(timeout -k 1 "$((TIMEOUT + 1))" fence_xvm -o list -r 2 -t "$TIMEOUT" -p "$port" -k "$key" 2>/dev/null) || listed=
         section "fence $device"
-        timeout -k 1 "$TIMEOUT" stonith_admin --query "$device" --timeout $(((TIMEOUT + 1) / 2)) &>/dev/null && echo answers
+        printf '%s\n' "$listed"
     done
 }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Awaitable, Callable
 
 from halab.components.cluster.fencing import devices, key_file, targets
@@ -20,6 +21,8 @@ corosync-cfgtool -n 2>&1 || true
 """
 #: Ends crm_verify's output where it has only warnings, which a user's own resources may cause.
 _WARNINGS_ONLY = "(with warnings)"
+#: A domain, its UUID and its power. The agent also prints a line each time that it finds its port busy.
+_LISTED_NODE = re.compile(r"^(\S+) +\S+ +(?:on|off)$", re.MULTILINE)
 
 
 async def _each(context: Context, ask: Callable[[Context, Cluster], Awaitable[list[Finding]]]) -> list[Finding]:
@@ -53,17 +56,17 @@ async def fencing(context: Context) -> list[Finding]:
 
 
 async def _fencing(context: Context, cluster: Cluster) -> list[Finding]:
-    # Pacemaker tries twice too: a busy emulated member may miss the answer to the first, or a monitor has the port.
+    # Pacemaker tries twice too: a busy emulated member may miss the answer to the first.
     listing = ""
     for device in {one.host: one for one in reversed(devices(context.topology, cluster)) if one.level == 1}.values():
         ask = f'listed=$(fence_xvm -o list -t 20 -k {key_file(device.host)} ${{port:+-p "$port"}} 2>&1)'
         listing += f"port=$(crm_resource --resource {device.id} --get-parameter ipport 2>/dev/null) || true\n"
-        listing += f'{ask} || {{ sleep 1; {ask}; }} || true\necho "$listed"\n'
+        listing += f'{ask} || {ask} || true\necho "$listed"\n'
     expected = {node.domain for node in targets(context.topology, cluster)}
     answers = await context.everywhere(tuple(node.name for node in cluster.members), listing)
     problems = []
     for node, listed in answers.items():
-        seen = {line.split()[0] for line in listed.splitlines() if line.strip()}
+        seen = set(_LISTED_NODE.findall(listed))
         if not expected <= seen:
             problems.append(f"{node} does not see {', '.join(sorted(expected - seen)) or listed.strip()}")
         if seen - expected:
