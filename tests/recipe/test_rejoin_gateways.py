@@ -43,6 +43,16 @@ def test_it_starts_all_the_same_if_neutron_does_not_reschedule(tmp_path: Path) -
     assert rejoin(tmp_path, rescheduled=FIRST).startswith(f"{DELETED}neutron has not rescheduled the routers")
 
 
+def test_it_leaves_again_if_the_event_went_to_a_lost_neutron(tmp_path: Path) -> None:
+    deaf_once = """
+    sleep() { :; }
+    cp() { [ ! -e missed ] || command cp "$@"; touch missed; }
+    """
+    assert (
+        rejoin(tmp_path, deaf_once, rescheduled=LAST) == f"{DELETED}{DELETED}the routers stay where they have moved\n"
+    )
+
+
 @pytest.mark.parametrize("files", [{"choices": LAST}, {"bound": "cr-lrp-a"}], ids=["last choice", "has its router"])
 def test_a_chassis_to_which_no_router_would_move_keeps_its_row(tmp_path: Path, files: dict[str, str]) -> None:
     assert rejoin(tmp_path, **files) == ""

@@ -34,9 +34,16 @@ first_of_groups() {
 
 is_first_choice() { { first_of_ports && first_of_groups; } | grep -qxF "$chassis"; }
 
+# A newer neutron leaves events to a lost member for a minute. Another row's events may go to another member.
+leave_again() {
+    local address
+    address=$(ovs-vsctl --timeout=5 get Open_vSwitch . external-ids:ovn-encap-ip | tr -d '"')
+    southbound chassis-add "$chassis" geneve "$address" && southbound chassis-del "$chassis"
+}
+
 # Without its row, as after ovn-controller's orderly exit, neutron makes each router's second choice the first.
 yield() {
-    local tls=("$@") chassis remotes row bound
+    local tls=("$@") chassis remotes row bound polls=0
     chassis=$(</etc/openvswitch/system-id.conf)
     remotes=$(ovs-vsctl --timeout=5 get Open_vSwitch . external-ids:ovn-remote | tr -d '"')
     is_first_choice || return 0
@@ -46,6 +53,7 @@ yield() {
     SECONDS=0
     while is_first_choice; do
         ((SECONDS < 15)) || { echo "neutron has not rescheduled the routers, so they return to $chassis" && return 0; }
+        ((++polls % 5)) || leave_again
         sleep 0.3
     done
     echo "the routers stay where they have moved"
