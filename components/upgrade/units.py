@@ -71,9 +71,23 @@ def _environment(stack: Stack, program: Program, launch: Launch) -> dict[str, st
     users = {f"{setting.section}.{setting.option}" for _, setting in program.settings(stack.settings)}
     release = RELEASES[build.release]
     options = {**release.options.get(program.project, {}), **launch.options, **dict(_raised(release, program))}
+    if program.project == "neutron" and release.times_bfd:
+        options |= _bfd_options(stack)
     variables = {"PATH": f"{{folder}}/bin:{_PATH}", **launch.variables}
     variables |= {f"OS_{name.replace('.', '__').upper()}": options[name] for name in options if name not in users}
     return {name: value.format(folder=build.folder) for name, value in variables.items()}
+
+
+def _bfd_options(stack: Stack) -> dict[str, str]:
+    bfd = stack.timers.timing.bfd
+    if bfd is None:
+        return {}
+    return {
+        "ovn.ha_failover_strategy": "manual",
+        "ovn.bfd_min_rx": str(bfd.interval),
+        "ovn.bfd_min_tx": str(bfd.interval),
+        "ovn.bfd_mult": str(bfd.missed),
+    }
 
 
 def _raised(release: Release, program: Program) -> Iterator[tuple[str, str]]:

@@ -64,6 +64,8 @@ class Release:
     broken_commands: tuple[str, ...] = ()
     #: Seconds for which its oslo.messaging sleeps before it looks for the reply to a call again.
     reply_poll: float = 0.5
+    #: Whether its neutron overwrites OVN's timers of BFD with those of its own options.
+    times_bfd: bool = False
 
     @property
     def lock(self) -> Path:
@@ -110,6 +112,7 @@ RELEASES: Mapping[str, Release] = {
             # Its workers sleep for that many seconds at every stop, whether they have work or not.
             options={"cinder": _CINDER, "nova": {**_NOVA, "DEFAULT.manager_shutdown_timeout": "3"}},
             launches=_LAUNCHES,
+            times_bfd=True,
         ),
         Release(
             "2026.2",
@@ -125,6 +128,7 @@ RELEASES: Mapping[str, Release] = {
             # In glance 33.0.0 it reads enabled_backends without registering that option, and crashes.
             broken_commands=("glance-status upgrade check",),
             reply_poll=0.0,
+            times_bfd=True,
         ),
     )
 }

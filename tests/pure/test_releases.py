@@ -119,6 +119,17 @@ def test_a_timer_is_raised_to_the_minimum_of_the_release_only_if_it_is_below(pro
     assert ("OS_DEFAULT__SEND_EVENTS_INTERVAL=1" in drop_in) is is_raised
 
 
+@pytest.mark.parametrize("release", ["2026.1", "2026.2"])
+def test_a_neutron_that_overwrites_the_timers_of_bfd_is_told_those_of_the_profile(release: str) -> None:
+    def told(profile: str) -> list[str]:
+        files = drop_ins(f"release: {release}\ntimers: {{profile: {profile}}}")
+        lines = files["neutron-ovn-maintenance-worker.service.conf"].splitlines()
+        return [line.partition("OS_OVN__")[2] for line in lines if "OS_OVN__" in line]
+
+    assert told("fast") == ["HA_FAILOVER_STRATEGY=manual", "BFD_MIN_RX=200", "BFD_MIN_TX=200", "BFD_MULT=5"]
+    assert told("upstream") == []
+
+
 @pytest.mark.parametrize("stack", ["collapsed", "instances", "cloned", "segregated", "per-service", "full", "trial"])
 def test_an_upgrade_changes_no_node_and_repeats_no_step_of_a_service(stack: str) -> None:
     before = derive(stack_with("", stack))
