@@ -31,6 +31,15 @@ WantedBy=multi-user.target
 """
 
 
+def code_cache(node: Node) -> int:
+    """MiB of translated code that each emulated instance keeps. QEMU would take a gigabyte.
+
+    The tiny guest fills any such cache, and is no slower with 16 MiB. Larger guests, on larger nodes, gain from more.
+    """
+    return min(64, max(16, node.memory // 96))
+
+
 def step(node: Node) -> Step:
     """`virtualization.configure@N`."""
-    return configured(RECIPE, node.name, {"CONFIG": CONFIG}, (File("/etc/systemd/system/halab-kvm.service", _UNIT),))
+    env = {"CONFIG": CONFIG, "CODE_CACHE": str(code_cache(node))}
+    return configured(RECIPE, node.name, env, (File("/etc/systemd/system/halab-kvm.service", _UNIT),))

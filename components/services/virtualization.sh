@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# KVM or emulation for a compute's instances. CONFIG (a file of nova-compute).
+# KVM or emulation for a compute's instances. CONFIG (a file of nova-compute), CODE_CACHE (MiB).
 
 GUEST=/usr/share/halab/guest
 # `halab status` shows this file's line.
@@ -39,8 +39,7 @@ configure() {
         put_file "$CONFIG" root nova 0640 $'[libvirt]\nvirt_type = kvm\ncpu_mode = host-passthrough\n'
         say "virtualization: instances run on KVM"
     else
-        # MiB of translated code that an instance's QEMU keeps; it would take a gigabyte.
-        put_file "$CONFIG" root nova 0640 $'[libvirt]\nvirt_type = qemu\ncpu_mode = none\ntb_cache_size = 64\n'
+        put_file "$CONFIG" root nova 0640 $'[libvirt]\nvirt_type = qemu\ncpu_mode = none\ntb_cache_size = '"$CODE_CACHE"$'\n'
         note "instances are emulated: $reason"
     fi
 }
