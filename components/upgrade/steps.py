@@ -76,6 +76,7 @@ class _Upgrade:
 
     def steps(self) -> Iterator[Step]:
         projects = {project: PROCEDURES[project] for project in CORE if self.topology.running(Service(project))}
+        yield from self._refuse_full_computes()
         for project, procedure in projects.items():
             if procedure.pinned:
                 yield self._refuse_former_nodes(project)
@@ -94,6 +95,14 @@ class _Upgrade:
                 yield from self._unpin(project)
         for project, procedure in projects.items():
             yield from self._commands(MIGRATIONS, project, procedure.migrations)
+
+    def _refuse_full_computes(self) -> Iterator[Step]:
+        previous, present = (RELEASES[build.release] for build in self.topology.stack.history[-2:])
+        growth = present.compute_daemons - previous.compute_daemons
+        if growth > 0:
+            env = {"OWNER": "nova", "GROWTH": str(growth)}
+            for node in self.topology.running(Service.COMPUTE):
+                yield self._step(f"{CHECKS}.memory", node, "refuse_full_compute", env)
 
     def _refuse_former_nodes(self, project: str) -> Step:
         names = " ".join(node.name for node in self.topology.nodes)

@@ -2,6 +2,7 @@
 # An upgrade to BUILD on one node, after api.sh, restart.sh and release.sh. All actions have restart.sh's variables and
 # DATABASE_HOST. run_commands: OWNER, PHASE, COMMANDS (a line each); switch and unpin: PROJECT, LINE (of programs.py);
 # refuse_former_nodes: OWNER, NODES (those of the stack), ROLES (of all nodes that there can be);
+# refuse_full_compute: OWNER, GROWTH (MiB by which the daemons grow);
 # drain_compute and admit_compute, on a controller: COMPUTE, NOVA (its URL), ALONE (whether there is no other compute).
 # restart.sh's with_service sets name, managed, units, checks and peers.
 # shellcheck disable=SC2154
@@ -89,6 +90,24 @@ refuse_former_nodes() {
         note_done
     fi
     say "upgrade: $OWNER lists no former node"
+}
+
+# In MiB. A container's MemAvailable leaves out the page cache, and its AnonPages are those of the host.
+_unclaimed_memory() {
+    awk '/^MemTotal:/ { kib += $2 } /^(Active\(anon\)|Inactive\(anon\)|Unevictable):/ { kib -= $2 }
+        END { print int(kib / 1024) }' /proc/meminfo
+}
+
+# The kernel would make room for the larger daemons by killing an instance.
+refuse_full_compute() {
+    local room
+    if ! is_done && [ "$(release_folder)" != "$RELEASES/$BUILD" ] && pgrep qemu-system >/dev/null; then
+        room=$(_unclaimed_memory)
+        ((room >= GROWTH)) || fail "the instances of $HOSTNAME leave $room MiB, and the new release's daemons take" \
+            "$GROWTH MiB more; migrate or stop some, or raise roles.compute.memory with the former release"
+    fi
+    note_done
+    say "upgrade: $HOSTNAME has memory for the new daemons"
 }
 
 identify_switches() {

@@ -66,6 +66,8 @@ class Release:
     reply_poll: float = 0.5
     #: Whether its neutron overwrites OVN's timers of BFD with those of its own options.
     times_bfd: bool = False
+    #: MiB that a compute's daemons take. Upstream's metadata agent has three helpers, each nearly as large as itself.
+    compute_daemons: int = 720
 
     @property
     def lock(self) -> Path:
@@ -99,7 +101,7 @@ _NOVA = {
     "upgrade_levels.compute": "auto",
 }
 
-DEBIAN = Release("2025.1")
+DEBIAN = Release("2025.1", compute_daemons=400)
 RELEASES: Mapping[str, Release] = {
     release.name: release
     for release in (

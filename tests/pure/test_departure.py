@@ -96,6 +96,37 @@ def test_a_container_has_only_its_own_memory_although_it_reports_the_host_s(topo
     assert "no room for its memory" in planned(topology, rows).obstacles[0]
 
 
+def crowded(servers: int) -> Rows:
+    """One server on compute-3, and the others on its only refuge."""
+    rows = one_refuge().server("a", "compute-3")
+    for number in range(servers - 1):
+        rows.server(f"other-{number}", "compute-1")
+    return rows
+
+
+def test_small_servers_that_placement_admits_are_refused_if_their_qemus_would_exhaust_the_node(
+    topology: Topology,
+) -> None:
+    assert planned(topology, crowded(6)).obstacles == ()
+    assert planned(topology, crowded(7)).obstacles == (
+        "a (id-a) cannot leave compute-3: compute-1 has no room for its memory and QEMU's own",
+    )
+
+
+def test_the_larger_daemons_of_a_release_from_wheels_leave_room_for_fewer_servers() -> None:
+    newer = derive(sized(upgraded("instances").stack, compute=3))
+    assert (planned(newer, crowded(4)).obstacles, len(planned(newer, crowded(5)).obstacles)) == ((), 1)
+
+
+def test_the_largest_server_that_a_compute_boots_can_move_to_an_empty_one(topology: Topology) -> None:
+    assert planned(topology, one_refuge().server("a", "compute-3", memory=1024)).obstacles == ()
+
+
+def test_memory_that_an_operator_overcommits_counts_as_room(topology: Topology) -> None:
+    overcommitted = crowded(7).add("inventory", 1, "MEMORY_MB", 1536, 512, 1.5, 1536)
+    assert planned(topology, overcommitted).obstacles == ()
+
+
 def test_an_unconfirmed_resize_keeps_the_compute_that_it_came_from(topology: Topology) -> None:
     rows = one_refuge().server("a", "compute-1", state="resized")
     rows.add("migration", "move", "id-a", "compute-3", "compute-1", "finished")

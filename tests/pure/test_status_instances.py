@@ -293,6 +293,14 @@ def test_a_cloud_that_its_users_have_filled_is_healthy_and_says_that_it_is_full(
     assert "full: no compute has room for another server" in render(report)
 
 
+def test_a_container_that_reports_its_host_s_memory_is_no_refuge_for_more_than_it_holds(cloud: Cloud) -> None:
+    rows = Rows.of("compute-1", "compute-2").add("inventory", 2, "MEMORY_MB", 24000, 512, 1.0, 24000)
+    cloud.has(rows.server("web", "compute-1", memory=512).server("large", "compute-2", memory=1024))
+    assert cloud.report().full[0] == (
+        "if compute-1 were lost, 1 server would have nowhere to go: compute-2 has no room for its memory"
+    )
+
+
 def test_the_claim_of_a_server_that_is_being_created_is_no_leak(cloud: Cloud) -> None:
     cloud.rows.claim("new", "compute-2", 1024).add("claimant", "new")
     assert cloud.report().healthy

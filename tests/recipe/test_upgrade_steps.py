@@ -141,6 +141,18 @@ def test_a_failed_upgrade_check_is_named_with_its_reason(tmp_path: Path) -> None
     assert f'exit code 2: the check "Older than N-1 computes" failed: {reason};' in done.stderr
 
 
+@pytest.mark.parametrize(
+    ("instances", "room", "passes"), [("true", 320, True), ("true", 319, False), ("false", 100, True)]
+)
+def test_the_checks_refuse_a_compute_whose_instances_leave_no_memory_for_the_larger_daemons(
+    tmp_path: Path, instances: str, room: int, passes: bool
+) -> None:
+    fakes = f"pgrep() {{ {instances}; }}; _unclaimed_memory() {{ echo {room}; }}"
+    done = run(tmp_path, "upgrade-checks.memory@compute-1", fakes)
+    refusal = f"leave {room} MiB, and the new release's daemons take 320 MiB more"
+    assert (done.returncode == 0, refusal in done.stderr) == (passes, not passes)
+
+
 @pytest.mark.parametrize(("host", "passes"), [("compute-2", True), ("ironic-3", True), ("compute-3", False)])
 def test_the_checks_refuse_the_row_of_a_former_node(tmp_path: Path, host: str, passes: bool) -> None:
     done = run(tmp_path, "upgrade-checks.nova-nodes@controller-1", f"database() {{ echo controller-1 {host}; }}")

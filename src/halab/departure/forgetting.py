@@ -99,7 +99,7 @@ async def _forget_chassis(control: Control, host: str) -> None:
 async def _evacuate(control: Control, fleet: Fleet, is_gone: Callable[[str], bool]) -> Fleet:
     """Rebuild the servers of former nodes from their shared disks. Returns the fleet afterwards."""
     gone = [name for name in fleet.computes if is_gone(name)]
-    placing = Placing(fleet)
+    placing = Placing(fleet, control.topology)
     asked = []
     for name in gone:
         await control.set_service(fleet.computes[name].worker, forced_down=True)

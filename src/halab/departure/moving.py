@@ -11,7 +11,7 @@ from halab.departure.control import Control
 from halab.departure.plan import Going
 from halab.errors import HalabError
 from halab.fleet.model import DRAINED, Fleet, Server
-from halab.fleet.placing import Move
+from halab.fleet.placing import Move, Placing
 from halab.host.waiting import Wait
 
 #: Seconds for a server's work to end, be it its owner's request or a migration; and for a compute's next report.
@@ -111,7 +111,7 @@ class _Drain:
         return f"{move.server} cannot leave {self._name}: {move.obstacle}"
 
     def _moves(self, fleet: Fleet) -> list[Move]:
-        placing = plan.within(fleet, self._control.topology)
+        placing = Placing(fleet, self._control.topology)
         moves = plan.vacate(placing, fleet, self._name, self._going, self._closed, self._avoided)
         return [
             Move(move.server, obstacle=self._problems[move.server.id])

@@ -83,7 +83,7 @@ class Plan:
 
 
 def plan(fleet: Fleet, before: Topology, after: Topology, going: Going) -> Plan:
-    placing = within(fleet, before)
+    placing = Placing(fleet, before)
     lines: list[str] = []
     obstacles: list[str] = []
     for number, name in enumerate(going.all):
@@ -100,14 +100,6 @@ def plan(fleet: Fleet, before: Topology, after: Topology, going: Going) -> Plan:
             placing.rebuild(after.node(name))
             going = replace(going, off=going.off - {name})
     return Plan(tuple(lines), tuple(obstacles))
-
-
-def within(fleet: Fleet, topology: Topology) -> Placing:
-    """A placing that counts with the memory which the nodes really have."""
-    placing = Placing(fleet)
-    for node in topology.nodes:
-        placing.limit(node)
-    return placing
 
 
 def vacate(

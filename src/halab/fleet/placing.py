@@ -9,7 +9,9 @@ from collections import Counter
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 
-from halab.components.model.topology import Node
+from halab.components.model.topology import Node, Topology
+from halab.components.services import virtualization
+from halab.components.variant.releases import RELEASES
 from halab.fleet.model import DRAINED, Compute, Fleet, Inventory, Provider, Server
 
 #: Seconds without a report after which nova takes a compute for down (components/services/nova.py).
@@ -17,6 +19,9 @@ DOWN_AFTER = 120
 MEMORY, VCPU = "MEMORY_MB", "VCPU"
 _NOUNS = {MEMORY: "memory", VCPU: "vCPUs", "DISK_GB": "disk"}
 _SHOWN = 3
+#: MiB that QEMU takes beside a server's memory and its translated code. Placement counts nothing for QEMU, so it admits
+#: more small servers than a node survives.
+_QEMU = 32
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,12 +55,17 @@ def lacking(provider: Provider, used: Counter[str], needs: Counter[str]) -> str:
 class Placing:
     """A fleet in which servers are moved in thought, one after the other."""
 
-    def __init__(self, fleet: Fleet) -> None:
+    def __init__(self, fleet: Fleet, topology: Topology) -> None:
+        self._nodes = {node.name: node for node in topology.nodes}
+        self._daemons = RELEASES[topology.stack.build.release].compute_daemons
         self._computes = dict(fleet.computes)
         self._servers = {server.id: server for server in fleet.servers}
         self._used = {
             name: compute.provider.used if compute.provider else Counter() for name, compute in self._computes.items()
         }
+        # A container reports the memory of its host.
+        for node in self._nodes.values():
+            self._resize(node.name, MEMORY, node.memory, only_less=True)
 
     def on(self, host: str) -> list[Server]:
         """The largest first, because those are the hardest to place."""
@@ -77,16 +87,13 @@ class Placing:
         self._servers[server.id] = replace(server, host=target)
         return Move(server, target)
 
-    def limit(self, node: Node) -> None:
-        """Count with no more memory than the node has. A container reports that of its host."""
-        self._resize(node.name, MEMORY, node.memory, only_less=True)
-
     def rebuild(self, node: Node) -> None:
         """The compute is back with the size of this node. One that its operator has disabled stays so."""
         compute = self._computes[node.name]
         disabled = None if compute.worker.disabled == DRAINED else compute.worker.disabled
         worker = replace(compute.worker, silence=0, forced_down=False, disabled=disabled)
         self._computes[node.name] = replace(compute, worker=worker)
+        self._nodes[node.name] = node
         self._resize(node.name, MEMORY, node.memory)
         self._resize(node.name, VCPU, node.vcpus)
 
@@ -113,7 +120,19 @@ class Placing:
             return f"lacks the trait {missing[0]}"
         if resource := lacking(compute.provider, self._used[compute.name], Counter(server.needs)):
             return f"has no room for its {resource}"
+        if self._would_run_out_of_memory(compute.name, compute.provider, server):
+            return "has no room for its memory and QEMU's own"
         return self._group_refusal(compute, server)
+
+    def _would_run_out_of_memory(self, name: str, provider: Provider, server: Server) -> bool:
+        """An operator's allocation ratio says how little of their memory the servers use."""
+        node, inventory = self._nodes.get(name), provider.inventories.get(MEMORY)
+        if node is None or inventory is None:
+            return False
+        servers = 1 + sum(other.host == name for other in self._servers.values())
+        overhead = servers * (_QEMU + virtualization.code_cache(node))
+        promised = self._used[name][MEMORY] + server.needs.get(MEMORY, 0)
+        return promised > (node.memory - self._daemons - overhead) * inventory.ratio
 
     def _group_refusal(self, compute: Compute, server: Server) -> str:
         group = server.group

@@ -72,7 +72,7 @@ def report(
         history=tuple(line for state in states.values() for line in clusters.history(state)),
         virtualization=tuple(instances.virtualization(topology, answers)),
         stuck=stuck.resources(answers.values()),
-        full=(*scheduling.full(fleet, cloud), *neutron.full(networks)),
+        full=(*scheduling.full(topology, fleet, cloud), *neutron.full(networks)),
     )
 
 

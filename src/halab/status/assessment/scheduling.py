@@ -120,7 +120,7 @@ def obstacle(
     return None
 
 
-def full(fleet: Fleet | None, cloud_answer: CloudAnswer) -> Iterator[str]:
+def full(topology: Topology, fleet: Fleet | None, cloud_answer: CloudAnswer) -> Iterator[str]:
     """What users' own servers and volumes have used up."""
     taking = [compute for compute in fleet.computes.values() if not unavailable(compute)] if fleet else []
     is_leaking = fleet is not None and any(_leaked(compute.provider, fleet) for compute in taking if compute.provider)
@@ -131,18 +131,18 @@ def full(fleet: Fleet | None, cloud_answer: CloudAnswer) -> Iterator[str]:
     ):
         yield "no compute has room for another server"
     if fleet and len(taking) == len(fleet.computes) > 1:
-        yield from _without_refuge(fleet)
+        yield from _without_refuge(topology, fleet)
     pools = cloud_answer.deciders.pools or {}
     free = [pool.get("free_capacity_gb") for pool in pools.values()]
     if free and all(isinstance(gibibytes, int | float) and gibibytes < 1 for gibibytes in free):
         yield "no pool of cinder has room for another volume"
 
 
-def _without_refuge(fleet: Fleet) -> Iterator[str]:
+def _without_refuge(topology: Topology, fleet: Fleet) -> Iterator[str]:
     for name in fleet.computes:
         if not fleet.on(name):
             continue
-        placing = Placing(fleet)
+        placing = Placing(fleet, topology)
         if stuck := [move for server in placing.on(name) if (move := placing.move(server)).obstacle]:
             yield f"if {name} were lost, {counted(len(stuck), 'server')} would have nowhere to go: {stuck[0].obstacle}"
 
@@ -154,7 +154,7 @@ def troubles(topology: Topology, answers: Mapping[str, NodeAnswer], fleet: Fleet
     yield from _former_nodes(topology, answers, fleet)
     computes = {name: compute for name, compute in fleet.computes.items() if not records.is_former_node(topology, name)}
     if any(compute.worker.disabled is not None for compute in computes.values()):
-        for line in _without_refuge(replace(fleet, computes=computes)):
+        for line in _without_refuge(topology, replace(fleet, computes=computes)):
             yield Trouble(line, Reason.NO_SUCCESSOR, subject=str(Service.COMPUTE))
 
 
