@@ -48,6 +48,12 @@ def test_status_says_that_instances_are_emulated_and_why(cloud: Cloud) -> None:
     assert "instances: emulated (containers have no /dev/kvm)" in cli(cloud).run("status")
 
 
+def test_open_vswitch_goes_before_the_other_services_of_a_compute(cloud: Cloud) -> None:
+    listing = sh(cloud, "compute-1", "ps --no-headers -o comm,nice -C ovs-vswitchd,sshd")
+    niceness = dict(line.split() for line in listing.splitlines())
+    assert niceness == {"ovs-vswitchd": "-10", "sshd": "0"}
+
+
 def test_neutron_reads_its_hash_ring_for_each_event_and_a_silent_member_leaves_it(cloud: Cloud) -> None:
     """The gateway, which has no neutron, stands for a lost controller."""
     sql = partial(cloud.sql, node="controller-1")
