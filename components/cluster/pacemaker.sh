@@ -59,14 +59,19 @@ has_joined() {
     [[ $state =~ ^S_(NOT_DC|IDLE|POLICY_ENGINE|TRANSITION_ENGINE)$ ]]
 }
 
-# No member is missing, and no remote node that the cluster knows.
+# No member is missing, and no remote node that the cluster knows. Pacemaker calls a remote node online as soon as it
+# tries to connect.
 whole() {
     local state node
     for node in $MEMBERS; do
         has_joined "$node" || return 1
     done
-    state=$(crm_mon -1 --include=none,nodes --output-as=xml) || return 1
+    state=$(crm_mon -1 --include=none,nodes,resources --output-as=xml) || return 1
     for node in $MEMBERS $REMOTES; do
+        if grep -q "<resource id=\"$node\".* role=\"Starting\"" <<<"$state"; then
+            printf '%s is not connected yet\n' "$node"
+            return 1
+        fi
         if grep -q "<node name=\"$node\"" <<<"$state" &&
             ! grep -Eq "<node name=\"$node\".* online=\"true\".* pending=\"false\"" <<<"$state"; then
             printf '%s is not online\n' "$node"
@@ -95,10 +100,20 @@ refuse_maintenance() {
     fi
 }
 
+# A VM that is switched off closes no connection, so only the next monitor finds that a remote node is a new one. A monitor
+# without `on-fail` then fences it.
+await_fencing_monitors() {
+    local monitors seconds
+    monitors=$(cibadmin --query --xpath '//primitive[@type="remote"]//op[@name="monitor"][not(@on-fail)]') || return 0
+    seconds=$(sed -n 's/.* interval="\([0-9]*\)s".*/\1/p' <<<"$monitors" | sort -n | tail -n 1)
+    sleep "${seconds:-0}"
+}
+
 # A push ends a pause of fencing: whoever was rebuilt meanwhile and has not joined yet, or has a failure on record from
 # when it went, would be fenced at once. One that does not come in time is fenced with good reason.
 await_rebuilt() {
     paused || return 0
+    await_fencing_monitors
     (retry_until 300 "$MEMBERS $REMOTES to be online" whole) || return 0
     crm_resource --cleanup || printf 'the records of failures stay\n'
 }

@@ -12,12 +12,17 @@ configure() {
     say "pacemaker_remote: running"
 }
 
+# Pacemaker calls a remote node online as soon as it tries to connect.
 online() {
     local state remote
-    state=$(crm_mon -1 --include=nodes --output-as=xml) || return 1
+    state=$(crm_mon -1 --include=nodes,resources --output-as=xml) || return 1
     for remote in $REMOTES; do
         if ! grep -Eq "<node name=\"$remote\".* online=\"true\"" <<<"$state"; then
             printf '%s is not online\n' "$remote"
+            return 1
+        fi
+        if grep -q "<resource id=\"$remote\".* role=\"Starting\"" <<<"$state"; then
+            printf '%s is not connected yet\n' "$remote"
             return 1
         fi
     done

@@ -65,6 +65,11 @@ def hosts(cloud: Cloud, servers: Sequence[workloads.Canary]) -> list[str]:
     return [nova.get_server(server.server).compute_host for server in servers]
 
 
+def fencings(cloud: Cloud) -> list[str]:
+    history = sh(cloud, "controller-1", "stonith_admin --history '*'")
+    return [line for line in history.splitlines() if "origin=" in line]
+
+
 def leak_an_allocation(cloud: Cloud, compute: str) -> None:
     """As nova makes them, and as a broken migration leaves one."""
     placement = cloud.openstack().placement

@@ -14,7 +14,7 @@ from halab.project import ROOT
 from tests.engine.cli import build
 from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, sh, shipped
-from tests.lab.day_two import hosts, servers_on, services_that_list, undisturbed
+from tests.lab.day_two import fencings, hosts, servers_on, services_that_list, undisturbed
 from tests.lab.support.own_changes import UP, change
 from tests.lab.support.plain_pulumi import UP as PULUMI_UP
 from tests.lab.support.plain_pulumi import pulumi, with_pulumi
@@ -54,6 +54,7 @@ def test_three_computes_become_two_and_both_are_replaced(lab: Cli, attached: Clo
     assert (result["verdict"], result["stuck"]) == ("pass", [])
     assert services_that_list(attached, "compute-3") == set()
     assert hosts(attached, servers) == 3 * ["compute-1"]
+    assert fencings(attached) == []
 
 
 def test_with_nowhere_to_go_a_refusal_changes_nothing(lab: Cli, attached: Cloud, servers: Servers) -> None:
@@ -79,6 +80,7 @@ def test_more_memory_rebuilds_one_compute_after_the_other(lab: Cli, attached: Cl
     assert "has moved live from compute-2 to compute-1" in output
     assert {node for node, pid in lab.containers().items() if pid != before[node]} == {"compute-1", "compute-2"}
     attached.wait_healthy()
+    assert fencings(attached) == []
 
 
 def test_a_rebuilt_compute_s_first_server_answers_although_no_status_has_pinged_its_tunnel(
@@ -104,3 +106,4 @@ def test_plain_pulumi_removes_a_compute_and_rebuilds_the_others(lab: Cli, attach
     assert f"({servers[2].server}) has moved live from compute-3" in output
     assert services_that_list(attached, "compute-3") == set()
     attached.wait_healthy()
+    assert fencings(attached) == []

@@ -9,6 +9,7 @@ import pytest
 from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
 from halab.components.variant import load
+from tests.pure.status_answers import shipped
 from tests.recipe.support.rebuild import PROJECT, Witness, node
 
 
@@ -140,6 +141,28 @@ def test_a_member_whose_former_self_is_still_called_online_has_to_say_itself_tha
     witness.answers("crmadmin", state)
     done = witness.run(topology, "pacemaker.admit@controller-3", "whole", MEMBERS="controller-2", REMOTES="")
     assert done.returncode == code
+
+
+@pytest.mark.parametrize("action", ["whole", "online"])
+@pytest.mark.parametrize(("role", "code"), [("Starting", 1), ("Started", 0)])
+def test_a_remote_node_that_is_called_online_has_not_joined_while_it_is_being_connected(
+    witness: Witness, action: str, role: str, code: int
+) -> None:
+    state = f'<node name="compute-1" online="true" pending="false"/>\n<resource id="compute-1" role="{role}"/>\n'
+    witness.answers("crm_mon", state)
+    step = {"whole": "pacemaker.admit@controller-3", "online": "remote.joined@controller-1"}[action]
+    done = witness.run(shipped("instances", witness.root), step, action, MEMBERS="", REMOTES="compute-1")
+    assert done.returncode == code
+
+
+@pytest.mark.parametrize(("monitor", "seconds"), [('<op name="monitor" interval="60s" timeout="30s"/>', 60), ("", 0)])
+def test_fencing_pauses_until_a_monitor_that_fences_has_met_the_new_remote_node(
+    witness: Witness, topology: Topology, monitor: str, seconds: int
+) -> None:
+    witness.answers("cibadmin", monitor)
+    witness.edits['sleep "${seconds'] = 'say "${seconds'
+    done = witness.run(topology, "pacemaker.admit@controller-3", "await_fencing_monitors")
+    assert done.stdout == f"{seconds}\n"
 
 
 @pytest.mark.parametrize("stonith", ["true", ""])

@@ -68,9 +68,10 @@ def test_a_node_that_answers_is_spared_and_its_failure_no_longer_counts(tmp_path
         {"crm_node": "echo 0"},
         {"cibadmin": ":"},
         {"crm_mon": f"""echo '{MANAGED.replace('enabled="true"', 'enabled="false"')}'"""},
+        {"crm_attribute": "echo false"},
         {"crm_mon": f"""echo '{MANAGED.replace('managed="true"', 'managed="false"')}'"""},
     ],
-    ids=["no quorum", "fenced or reconnected", "fencing is off", "unmanaged"],
+    ids=["no quorum", "fenced or reconnected", "fencing is off", "fencing was off when it went", "unmanaged"],
 )
 def test_a_silent_node_is_left_to_pacemaker(tmp_path: Path, hung: int, tools: dict[str, str]) -> None:
     assert calls(tmp_path, hung, None, **tools) == []

@@ -40,9 +40,13 @@ has_network() {
 
 property() { crm_attribute --type crm_config --name "$1" --query --quiet --default "$2"; }
 
+# Fencing pauses while a node is rebuilt, and the pause may end before that node's silence is counted up.
+was_enabled=$(property stonith-enabled true)
+
 # The same switches that would keep Pacemaker from fencing.
 may_fence() {
     local state
+    [[ $was_enabled != false ]] || return
     state=$(crm_mon -1 --inactive --output-as=xml) || return
     [[ $state == *'stonith-enabled="true"'* ]] && grep -Eq "<resource id=\"$node\" .* managed=\"true\"" <<<"$state"
 }
