@@ -120,8 +120,12 @@ def strand_keystone(cloud: Cloud) -> None:
     cloud.edit("after loss", 'id="vip-keystone"', 'id="gone"', "controller-1")
 
 
-def read_only(cloud: Cloud) -> None:
+def read_only_since_the_last_check(cloud: Cloud) -> None:
     cloud.say("controller-2", galera=f"{GALERA}\nread_only\tON")
+
+
+def read_only(cloud: Cloud) -> None:
+    read_only_since_the_last_check(cloud)
     reply(cloud.answers, "controller-2", "galera", Reply("cannot write", Reason.NOT_WRITABLE))
 
 
@@ -256,6 +260,7 @@ INCIDENTS: list[tuple[Damage, Health, str, str]] = [
         "--repair",
     ),
     (read_only, DEGRADED, "read_only is set", "read_only = OFF"),
+    (read_only_since_the_last_check, DEGRADED, "rejects writes: read_only", "read_only = OFF"),
 ]
 
 

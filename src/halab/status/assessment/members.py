@@ -113,8 +113,9 @@ class Evidence:
             return self._is("outside a primary component", Health.FAILED, Reason.NOT_SYNCED)
         if state not in ("Synced", "Donor/Desynced"):
             return self._is(state, Health.FAILED, Reason.NOT_SYNCED)
-        if check.reason is Reason.NOT_WRITABLE and status.get("read_only", "OFF") != "OFF":
-            return self._is(f"{state}, but rejects writes: read_only is set", check.health, Reason.READ_ONLY)
+        # The check's answer may be a second older than the setting.
+        if status.get("read_only", "OFF") != "OFF":
+            return self._is(f"{state}, but rejects writes: read_only is set", Health.FAILED, Reason.READ_ONLY)
         if check.reason is Reason.NOT_WRITABLE:
             return self._is(f"{state}, but rejects writes: {check.text}", check.health, check.reason)
         if check.reason:
