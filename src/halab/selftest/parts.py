@@ -77,7 +77,7 @@ PARTS = (
     Part("architectures", "reboots and an instance on every architecture", minutes=75, quiet=True),
     Part("instances", "migration, evacuation, tempest's smoke tests", minutes=65, quiet=True),
     Part("day-two", "computes with servers are removed and rebuilt", minutes=30, builds=(_PULUMI_CLI,), quiet=True),
-    Part("data-plane", "reported incidents, a busy cloud's health, a lost gateway", minutes=55, quiet=True),
+    Part("data-plane", "reported incidents, a busy cloud's health, a lost gateway", minutes=40, quiet=True),
     Part("services", "every service, other projects' clients", minutes=50, quiet=True),
     Part("ceph", "Ceph's faults and rebuilds", minutes=45, quiet=True),
     Part("ceph-tempest", "tempest's API and interoperability tests", minutes=50, quiet=True),
