@@ -12,7 +12,7 @@ from halab.components.recipes.parts import Resource
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step, memberships, on
 
-RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
+RECIPE = Recipe(Path(__file__).with_suffix(".sh"), shared=(remote.CONNECTING,))
 #: Where the document lies on the node that pushes it.
 CIB_FILE = "/etc/halab/cib-wanted.xml"
 #: Where older releases left the document that they pushed last.

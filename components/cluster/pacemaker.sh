@@ -59,8 +59,7 @@ has_joined() {
     [[ $state =~ ^S_(NOT_DC|IDLE|POLICY_ENGINE|TRANSITION_ENGINE)$ ]]
 }
 
-# No member is missing, and no remote node that the cluster knows. Pacemaker calls a remote node online as soon as it
-# tries to connect.
+# No member is missing, and no remote node that the cluster knows.
 whole() {
     local state node
     for node in $MEMBERS; do
@@ -68,8 +67,7 @@ whole() {
     done
     state=$(crm_mon -1 --include=none,nodes,resources --output-as=xml) || return 1
     for node in $MEMBERS $REMOTES; do
-        if grep -q "<resource id=\"$node\".* role=\"Starting\"" <<<"$state"; then
-            printf '%s is not connected yet\n' "$node"
+        if is_connecting "$node" "$state"; then
             return 1
         fi
         if grep -q "<node name=\"$node\"" <<<"$state" &&

@@ -9,7 +9,8 @@ from halab.components.model.topology import Topology
 from halab.components.recipes.recipe import Recipe
 from halab.components.recipes.steps import Step, configured, on
 
-RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
+CONNECTING = Path(__file__).with_name("connecting.sh")
+RECIPE = Recipe(Path(__file__).with_suffix(".sh"), shared=(CONNECTING,))
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:

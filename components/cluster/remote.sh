@@ -12,7 +12,6 @@ configure() {
     say "pacemaker_remote: running"
 }
 
-# Pacemaker calls a remote node online as soon as it tries to connect.
 online() {
     local state remote
     state=$(crm_mon -1 --include=nodes,resources --output-as=xml) || return 1
@@ -21,8 +20,7 @@ online() {
             printf '%s is not online\n' "$remote"
             return 1
         fi
-        if grep -q "<resource id=\"$remote\".* role=\"Starting\"" <<<"$state"; then
-            printf '%s is not connected yet\n' "$remote"
+        if is_connecting "$remote" "$state"; then
             return 1
         fi
     done

@@ -33,7 +33,7 @@ from halab.status.model import Reason, Report
 from halab.status.polling import pacing
 from halab.up import repair_plan, resets, votes
 
-RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (pacemaker.RECIPE.path,))
+RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (*pacemaker.RECIPE.shared, pacemaker.RECIPE.path))
 #: Where a node keeps the edited files that a repair replaced, in a folder for each run.
 KEPT = "/var/lib/halab/edited"
 #: Seconds for one action on a node, for a restarted service to be healthy, and for a started node to answer.
