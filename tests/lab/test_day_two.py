@@ -51,7 +51,7 @@ def test_three_computes_become_two_and_both_are_replaced(lab: Cli, attached: Clo
     with undisturbed(attached, servers):
         result = json.loads(lab.run("fault", "watch", "--json", "--limit", "900", "--", "sh", "-c", commands))
     print(f"[lab] lost: { {name: probe['lost'] for name, probe in result['probes'].items()} }; {result['stuck']}")
-    print(f"[lab] starved: {result['starved'] or 'no'}")
+    print(f"[lab] starved: {result['starved'] or 'no'}; the canary: {result['probes']['instance']}")
     assert (result["verdict"], result["stuck"]) == ("pass", [])
     assert result["starved"] or result["probes"]["instance"]["lost"] <= 3
     assert services_that_list(attached, "compute-3") == set()

@@ -18,6 +18,7 @@ from halab.departure.plan import Going, Plan, plan
 from halab.errors import HalabError
 from halab.fleet import records
 from halab.fleet.model import DRAINED, Fleet, Worker
+from halab.fleet.placing import MEMORY, is_too_full
 from halab.program import caller
 from tests.pure.status_answers import shipped
 from tests.pure.support.fleet import Rows
@@ -301,6 +302,47 @@ def test_a_migration_that_fails_three_times_ends_the_change_unless_that_is_force
     empty(nova, forced=True)
     assert [server.name for server in nova.now.on("compute-3")] == ["a"]
     assert nova.said[-1].endswith("it stops with its compute")
+
+
+class Emptying(Nova):
+    """One of its servers is deleted after the cloud has been looked at a few times."""
+
+    looks = 0
+
+    def patience(self, seconds: float) -> float:
+        return seconds
+
+    async def fleet(self) -> Fleet:
+        self.looks += 1
+        if self.looks == 5:
+            self.now = crowded(6).fleet
+        return self.now
+
+
+def test_a_server_waits_for_room_that_a_newcomer_has_taken(topology: Topology, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(moving, "_POLL", 0.0)
+    nova = Emptying(topology, crowded(7))
+    empty(nova)
+    assert nova.asked == ["os-migrateLive id-a"]
+
+
+def test_a_newcomer_that_stays_ends_the_change_and_the_compute_is_enabled_again(topology: Topology) -> None:
+    nova = Nova(topology, crowded(7))
+    with pytest.raises(HalabError, match=r"s for room, which other servers have taken:\na \(id-a\) cannot leave"):
+        empty(nova)
+    assert (nova.asked, nova.disabled()["compute-3"]) == ([], None)
+
+
+@pytest.mark.parametrize(
+    ("servers", "disabled", "is_full"), [(6, None, False), (5, DRAINED, False), (6, DRAINED, True)]
+)
+def test_a_new_server_leaves_room_for_those_of_a_compute_that_is_being_emptied(
+    topology: Topology, servers: int, disabled: str | None, is_full: bool
+) -> None:
+    rows = Rows().compute("compute-1").compute("compute-3", disabled=disabled)
+    for number in range(servers):
+        rows.server(f"server-{number}", "compute-3")
+    assert is_too_full(rows.fleet, topology, {MEMORY: 128}) is is_full
 
 
 def test_work_that_does_not_end_keeps_the_compute(topology: Topology) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from types import SimpleNamespace
 from typing import Any
 from unittest.mock import Mock
@@ -9,7 +10,10 @@ from unittest.mock import Mock
 import pytest
 
 from halab.backend.kinds import NodeKind
+from halab.fault.runner import Pace
 from halab.fault.workloads import Servers, resources
+from halab.host.waiting import wait_for
+from tests.pure.support.fault_runner import running
 
 
 def server(name: str, status: str, task: str | None = None) -> SimpleNamespace:
@@ -29,6 +33,37 @@ def stuck(*listings: list[SimpleNamespace]) -> list[str]:
     result = workload.final_read()
     assert next(answers, None) is None
     return result
+
+
+class Slow(Servers):
+    """Its first server is never ready."""
+
+    def __init__(self, *, is_too_full: bool) -> None:
+        self._under_way = set()
+        self._is_too_full = lambda: self.looked.set() or is_too_full
+        self.looked, self.ended = threading.Event(), threading.Event()
+
+    def _create_and_delete(self) -> str:
+        if self._under_way == {1}:
+            self.ended.wait()
+        return "id"
+
+
+@pytest.mark.parametrize(("is_too_full", "recorded_requests"), [(False, [1, 2]), (True, [1])])
+def test_a_second_server_is_asked_for_only_if_there_is_room_and_its_omission_is_no_outage(
+    is_too_full: bool, recorded_requests: list[int]
+) -> None:
+    workload = Slow(is_too_full=is_too_full)
+    with running(workload.invoke, Pace(600, 600, 600)) as (runner, recorded):
+        assert wait_for(lambda: workload._under_way, 60)
+        runner.request_now()
+        assert workload.looked.wait(60)
+        assert wait_for(lambda: is_too_full or recorded, 60)
+        workload.ended.set()
+        runner.stop()
+        runner.join()
+    assert sorted(operation.n for operation in recorded) == recorded_requests
+    assert all(operation.ok for operation in recorded)
 
 
 def test_a_new_error_is_listed_at_once_and_an_old_error_is_not() -> None:

@@ -16,6 +16,8 @@ from halab.host.waiting import Wait
 
 #: Seconds for a server's work to end, be it its owner's request or a migration; and for a compute's next report.
 _WORK, _REPORT = 600.0, 300.0
+#: Seconds for which a server waits for room. The plan had room for it, so servers have come since, and may go again.
+_ROOM = 180.0
 _POLL = 0.5
 #: The first attempt names the planned compute, and the later ones leave the choice to the scheduler.
 _ATTEMPTS = 3
@@ -86,6 +88,7 @@ class _Drain:
 
     async def run(self) -> None:
         wait = self._wait()
+        wait_for_room: Wait | None = None
         # A migration that lost its compute stays "running" for good.
         earlier = {migration.id for migration in (await self._control.fleet()).migrations}
         while True:
@@ -93,10 +96,12 @@ class _Drain:
             moves = self._moves(fleet)
             stuck = [move for move in moves if plan.is_harmed(move, self._going) and not move.server.task]
             if stuck and not self._forced:
-                raise HalabError("\n".join(map(self._cannot_leave, stuck)))
-            if due := next((move for move in moves if move.target and not move.server.task), None):
-                await self._migrate(due)
+                wait_for_room = wait_for_room or self._wait_for_room()
+                await self._await_room(stuck, wait_for_room)
                 wait = self._wait()
+            elif due := next((move for move in moves if move.target and not move.server.task), None):
+                await self._migrate(due)
+                wait, wait_for_room = self._wait(), None
             elif not (busy := self._busy(fleet, earlier)):
                 break
             elif not await wait.again_async(busy):
@@ -106,6 +111,17 @@ class _Drain:
 
     def _wait(self) -> Wait:
         return Wait(f"the work on {self._name} to end", self._control.patience(_WORK), _POLL)
+
+    def _wait_for_room(self) -> Wait:
+        return Wait(f"room for the servers of {self._name}", self._control.patience(_ROOM), 4 * _POLL)
+
+    async def _await_room(self, stuck: Sequence[Move], wait: Wait) -> None:
+        """Raises HalabError at once for an obstacle of another kind."""
+        obstacles = "\n".join(map(self._cannot_leave, stuck))
+        if not all(move.lacks_room for move in stuck):
+            raise HalabError(obstacles)
+        if not await wait.again_async(self._cannot_leave(stuck[0])):
+            raise HalabError(f"waited {wait.elapsed:.0f} s for room, which other servers have taken:\n{obstacles}")
 
     def _cannot_leave(self, move: Move) -> str:
         return f"{move.server} cannot leave {self._name}: {move.obstacle}"

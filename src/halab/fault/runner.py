@@ -30,6 +30,10 @@ class StoppedError(FailedError):
     """Raised by `invoke` when no further request may be sent, as after a refused password."""
 
 
+class SkippedError(Exception):
+    """Raised by `invoke` if it has sent no request. Nothing is recorded."""
+
+
 @dataclass(frozen=True, slots=True)
 class Pace:
     """A workload's `interval`, `fast_interval`, `timeout` and `usual` on a given cloud."""
@@ -201,6 +205,9 @@ class Runner:
         outcome, value, error, stopped = Outcome.OK, None, "", False
         try:
             value = self._workload.invoke(n)
+        except SkippedError:
+            with self._changed:
+                self._pending.pop(n, None)
         except Exception as raised:
             outcome = Outcome.FAILED if isinstance(raised, FailedError | ConnectionRefusedError) else Outcome.UNKNOWN
             error, stopped = reason(raised), isinstance(raised, StoppedError)

@@ -12,13 +12,14 @@ from dataclasses import dataclass, replace
 from halab.components.model.topology import Node, Topology
 from halab.components.services import virtualization
 from halab.components.variant.releases import RELEASES
-from halab.fleet.model import DRAINED, Compute, Fleet, Inventory, Provider, Server
+from halab.fleet.model import DRAINED, Compute, Fleet, Inventory, Provider, Resources, Server
 
 #: Seconds without a report after which nova takes a compute for down (components/services/nova.py).
 DOWN_AFTER = 120
 MEMORY, VCPU = "MEMORY_MB", "VCPU"
 _NOUNS = {MEMORY: "memory", VCPU: "vCPUs", "DISK_GB": "disk"}
 _SHOWN = 3
+_NO_ROOM = "has no room"
 #: MiB that QEMU takes beside a server's memory and its translated code. Placement counts nothing for QEMU, so it admits
 #: more small servers than a node survives.
 _QEMU = 32
@@ -26,11 +27,15 @@ _QEMU = 32
 
 @dataclass(frozen=True, slots=True)
 class Move:
-    """`target` is the compute that can take the server. If none can, it is "", and `obstacle` says why."""
+    """`target` is the compute that can take the server. If none can, it is "", and `obstacle` says why.
+
+    `lacks_room`: whether some compute refuses it for being full.
+    """
 
     server: Server
     target: str = ""
     obstacle: str = ""
+    lacks_room: bool = False
 
 
 def unavailable(compute: Compute) -> str:
@@ -80,7 +85,8 @@ class Placing:
         if not willing:
             reasons = [f"{name} {refusal}" for name, refusal in refusals.items()]
             shown = ", ".join(reasons[:_SHOWN]) + (", and so on" if len(reasons) > _SHOWN else "")
-            return Move(server, obstacle=shown or "there is no other compute")
+            lacks_room = any(refusal.startswith(_NO_ROOM) for refusal in refusals.values())
+            return Move(server, obstacle=shown or "there is no other compute", lacks_room=lacks_room)
         target = max(willing, key=lambda compute: (compute.name not in avoided, self._free_memory(compute))).name
         self._used.setdefault(server.host, Counter()).subtract(server.needs)
         self._used[target].update(server.needs)
@@ -119,9 +125,9 @@ class Placing:
         if missing := sorted(server.traits - compute.provider.traits):
             return f"lacks the trait {missing[0]}"
         if resource := lacking(compute.provider, self._used[compute.name], Counter(server.needs)):
-            return f"has no room for its {resource}"
+            return f"{_NO_ROOM} for its {resource}"
         if self._would_run_out_of_memory(compute.name, compute.provider, server):
-            return "has no room for its memory and QEMU's own"
+            return f"{_NO_ROOM} for its memory and QEMU's own"
         return self._group_refusal(compute, server)
 
     def _would_run_out_of_memory(self, name: str, provider: Provider, server: Server) -> bool:
@@ -145,3 +151,12 @@ class Placing:
         if group.policy == "affinity" and peers and not there:
             return "lacks the other servers of its affinity group"
         return ""
+
+
+def is_too_full(fleet: Fleet, topology: Topology, needs: Resources) -> bool:
+    """Whether a new server would find no room, or take that of the servers of a compute that is out of service."""
+    placing = Placing(fleet, topology)
+    out_of_service = (name for name, compute in fleet.computes.items() if unavailable(compute))
+    leaving = [server for name in out_of_service for server in placing.on(name)]
+    newcomer = Server(id="", name="", host="", needs=needs)
+    return any(placing.move(server).lacks_room for server in (*leaving, newcomer))

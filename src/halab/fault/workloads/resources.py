@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import secrets
 from collections.abc import Iterable
 from typing import Any
@@ -13,11 +14,16 @@ from halab.components.model.topology import Topology
 from halab.components.services.cloud import GUEST, OUTER
 from halab.components.variant import Service
 from halab.debug import ignoring
-from halab.fault.runner import FailedError, Workload
+from halab.departure.control import Control
+from halab.errors import HalabError
+from halab.fault.runner import FailedError, SkippedError, Workload
+from halab.fleet.placing import MEMORY, VCPU, is_too_full
 from halab.host.waiting import Wait, wait_for
 
 #: Seconds between two looks at a resource, and for which the final read waits for a resource to leave its transition.
 _POLL, _GRACE = 1.0, 30.0
+#: Seconds for the database to say how full the computes are.
+_LOOK = 3.0
 
 
 class _Lifecycle(Workload):
@@ -128,7 +134,8 @@ class Volumes(_Lifecycle):
 class Servers(_Lifecycle):
     """Servers of the tiny image and flavor, on a network of their own. One is ready when it answers at its floating IP.
 
-    Their requests overlap, so that one which hangs hides no other.
+    Their requests overlap, so that one which hangs hides no other, but only while the computes have room. Nova admits
+    more small servers than a compute survives.
     """
 
     kind, interval, fast_interval, timeout, usual = "server", 20.0, 15.0, 90.0, 45.0
@@ -138,7 +145,9 @@ class Servers(_Lifecycle):
     def setup(self, cloud: Cloud) -> None:
         super().setup(cloud)
         self._image = self._api.image.find_image(GUEST, ignore_missing=False).id
-        self._flavor = self._api.compute.find_flavor(GUEST, ignore_missing=False).id
+        self._flavor = self._api.compute.find_flavor(GUEST, ignore_missing=False)
+        self._cloud = cloud
+        self._under_way: set[int] = set()
         self._network = self._own_network()
         neutron = self._api.network
         self._outer = neutron.find_network(OUTER, ignore_missing=False).id
@@ -149,12 +158,31 @@ class Servers(_Lifecycle):
         neutron.add_interface_to_router(router, subnet_id=subnet)
 
     def invoke(self, n: int) -> str:
+        if self._under_way and self._is_too_full():
+            raise SkippedError
+        self._under_way.add(n)
+        try:
+            return self._create_and_delete()
+        finally:
+            self._under_way.remove(n)
+
+    def _is_too_full(self) -> bool:
+        """A cloud that does not say gets the request, since its outage is what is measured."""
+        connection = self._cloud.connection
+        control = Control(connection, say=lambda _: None)
+        try:
+            fleet = connection.wait(asyncio.wait_for(control.fleet(), control.patience(_LOOK)))
+        except (HalabError, TimeoutError):
+            return False
+        return is_too_full(fleet, control.topology, {MEMORY: self._flavor.ram, VCPU: self._flavor.vcpus})
+
+    def _create_and_delete(self) -> str:
         compute, neutron = self._api.compute, self._api.network
         wait = Wait("a new server to answer", self._timeout, _POLL)
         server = compute.create_server(
             name=self._name,
             image_id=self._image,
-            flavor_id=self._flavor,
+            flavor_id=self._flavor.id,
             networks=[{"uuid": self._network.id}],
             security_groups=[{"name": self._group.id}],
         )
