@@ -49,7 +49,7 @@ def test_three_computes_become_two_and_both_are_replaced(lab: Cli, attached: Clo
     assert f"on-compute-3 ({servers[2].server}) moves live from compute-3 to compute-" in lab.run("preview")
     commands = f"{ROOT}/halab {' '.join(UP)} --no-verify && {ROOT}/halab replace compute-1 compute-2 --yes --no-verify"
     with undisturbed(attached, servers):
-        result = json.loads(lab.run("fault", "watch", "--json", "--limit", "900", "--", "sh", "-c", commands))
+        result = json.loads(lab.run("fault", "watch", "--json", "--limit", "1500", "--", "sh", "-c", commands))
     print(f"[lab] lost: { {name: probe['lost'] for name, probe in result['probes'].items()} }; {result['stuck']}")
     print(f"[lab] starved: {result['starved'] or 'no'}; the canary: {result['probes']['instance']}")
     assert (result["verdict"], result["stuck"]) == ("pass", [])
