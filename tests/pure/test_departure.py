@@ -334,14 +334,17 @@ def test_a_newcomer_that_stays_ends_the_change_and_the_compute_is_enabled_again(
 
 
 @pytest.mark.parametrize(
-    ("servers", "disabled", "is_full"), [(6, None, False), (5, DRAINED, False), (6, DRAINED, True)]
+    ("servers", "disabled", "is_full"),
+    [(5, THREE[1:], False), (6, THREE[1:], True), (5, THREE[2:], False), (6, THREE[2:], True), (6, (), False)],
 )
-def test_a_new_server_leaves_room_for_those_of_a_compute_that_is_being_emptied(
-    topology: Topology, servers: int, disabled: str | None, is_full: bool
+def test_a_new_server_leaves_room_for_those_of_a_compute_that_is_being_emptied_and_of_the_next(
+    topology: Topology, servers: int, disabled: tuple[str, ...], is_full: bool
 ) -> None:
-    rows = Rows().compute("compute-1").compute("compute-3", disabled=disabled)
+    rows = Rows()
+    for name in THREE:
+        rows.compute(name, disabled=DRAINED if name in disabled else None)
     for number in range(servers):
-        rows.server(f"server-{number}", "compute-3")
+        rows.server(f"server-{number}", THREE[number % 3])
     assert is_too_full(rows.fleet, topology, {MEMORY: 128}) is is_full
 
 

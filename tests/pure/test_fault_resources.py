@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from types import SimpleNamespace
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import MagicMock, Mock
 
 import pytest
 
@@ -39,7 +39,7 @@ class Slow(Servers):
     """Its first server is never ready."""
 
     def __init__(self, *, is_too_full: bool) -> None:
-        self._under_way = set()
+        self._under_way, self._abandoned, self._api = set(), set(), Mock()
         self._is_too_full = lambda: self.looked.set() or is_too_full
         self.looked, self.ended = threading.Event(), threading.Event()
 
@@ -64,6 +64,22 @@ def test_a_second_server_is_asked_for_only_if_there_is_room_and_its_omission_is_
         runner.join()
     assert sorted(operation.n for operation in recorded) == recorded_requests
     assert all(operation.ok for operation in recorded)
+
+
+@pytest.mark.parametrize(("status", "is_deleted"), [("ACTIVE", True), ("BUILD", False), ("ERROR", False)])
+def test_a_server_that_is_built_too_late_is_deleted_by_the_next_request_and_a_stuck_one_stays(
+    status: str, is_deleted: bool
+) -> None:
+    api, late = MagicMock(), server("late", status)
+    api.network.get_network.return_value.subnet_ids = ["subnet"]
+    api.compute.create_server.return_value = api.compute.find_server.return_value = late
+    api.compute.wait_for_server.side_effect = TimeoutError
+    workload = Servers()
+    workload.setup(SimpleNamespace(openstack=lambda **_: api, connection=SimpleNamespace(kind=NodeKind.CONTAINERS)))
+    for n in (1, 2):
+        with pytest.raises(TimeoutError):
+            workload.invoke(n)
+    assert api.compute.delete_server.called is is_deleted
 
 
 def test_a_new_error_is_listed_at_once_and_an_old_error_is_not() -> None:

@@ -154,9 +154,12 @@ class Placing:
 
 
 def is_too_full(fleet: Fleet, topology: Topology, needs: Resources) -> bool:
-    """Whether a new server would find no room, or take that of the servers of a compute that is out of service."""
-    placing = Placing(fleet, topology)
-    out_of_service = (name for name, compute in fleet.computes.items() if unavailable(compute))
-    leaving = [server for name in out_of_service for server in placing.on(name)]
+    """Whether a new server would take room that others need: when a compute is out of service, or is next."""
+    out_of_service = [name for name, compute in fleet.computes.items() if unavailable(compute)]
     newcomer = Server(id="", name="", host="", needs=needs)
-    return any(placing.move(server).lacks_room for server in (*leaving, newcomer))
+    in_service = [name for name in fleet.computes if name not in out_of_service]
+    fullest = [max(in_service, key=lambda name: len(fleet.on(name)))] if len(in_service) > 1 else []
+    closed = (*out_of_service, *fullest)
+    placing = Placing(fleet, topology)
+    leaving = [server for name in closed for server in placing.on(name)]
+    return any(placing.move(server, closed).lacks_room for server in (*leaving, newcomer))

@@ -134,8 +134,8 @@ class Volumes(_Lifecycle):
 class Servers(_Lifecycle):
     """Servers of the tiny image and flavor, on a network of their own. One is ready when it answers at its floating IP.
 
-    Their requests overlap, so that one which hangs hides no other, but only while the computes have room. Nova admits
-    more small servers than a compute survives.
+    Their requests overlap, so that one which hangs hides no other, but only while the cloud could still do without
+    a compute. Nova admits more small servers than a compute survives.
     """
 
     kind, interval, fast_interval, timeout, usual = "server", 20.0, 15.0, 90.0, 45.0
@@ -148,6 +148,8 @@ class Servers(_Lifecycle):
         self._flavor = self._api.compute.find_flavor(GUEST, ignore_missing=False)
         self._cloud = cloud
         self._under_way: set[int] = set()
+        #: The ids of the servers whose requests have failed.
+        self._abandoned: set[str] = set()
         self._network = self._own_network()
         neutron = self._api.network
         self._outer = neutron.find_network(OUTER, ignore_missing=False).id
@@ -162,6 +164,7 @@ class Servers(_Lifecycle):
             raise SkippedError
         self._under_way.add(n)
         try:
+            self._delete_late_servers()
             return self._create_and_delete()
         finally:
             self._under_way.remove(n)
@@ -176,16 +179,35 @@ class Servers(_Lifecycle):
             return False
         return is_too_full(fleet, control.topology, {MEMORY: self._flavor.ram, VCPU: self._flavor.vcpus})
 
+    def _delete_late_servers(self) -> None:
+        """One that was built after its request had failed would take room for good. One that is stuck stays."""
+        compute = self._api.compute
+        for server_id in list(self._abandoned):
+            server = compute.find_server(server_id)
+            if server and server.status == "ACTIVE":
+                self._remove(server)
+                compute.wait_for_delete(server, _POLL, self._timeout)
+            if not server or server.status != "BUILD":
+                self._abandoned.discard(server_id)
+
     def _create_and_delete(self) -> str:
-        compute, neutron = self._api.compute, self._api.network
         wait = Wait("a new server to answer", self._timeout, _POLL)
-        server = compute.create_server(
+        server = self._api.compute.create_server(
             name=self._name,
             image_id=self._image,
             flavor_id=self._flavor.id,
             networks=[{"uuid": self._network.id}],
             security_groups=[{"name": self._group.id}],
         )
+        try:
+            self._await_and_delete(server, wait)
+        except Exception:
+            self._abandoned.add(server.id)
+            raise
+        return str(server.id)
+
+    def _await_and_delete(self, server: Any, wait: Wait) -> None:
+        compute, neutron = self._api.compute, self._api.network
         compute.wait_for_server(server, interval=_POLL, wait=self._timeout)
         (port,) = neutron.ports(device_id=server.id)
         floating = neutron.create_ip(floating_network_id=self._outer, port_id=port.id, description=self._name)
@@ -197,7 +219,6 @@ class Servers(_Lifecycle):
             neutron.delete_ip(floating)
             self._remove(server)
         compute.wait_for_delete(server, _POLL, self._timeout)
-        return str(server.id)
 
     def teardown(self) -> None:
         super().teardown()
