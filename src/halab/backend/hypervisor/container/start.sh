@@ -44,13 +44,11 @@ install -D "$here/mount-shared.sh" own/usr/sbin/mount.nfs
 # In a VM corosync is real-time. Without priority it would miss the ring's token on a busy node, which is then fenced.
 # Nothing in a container can gain priority. So the container starts with the highest, and all other services give it up.
 units=own/usr/local/lib/systemd/system
-mkdir -p $units/service.d $units/corosync.service.d $units/ovs-vswitchd.service.d $units/libvirtd.service.d
+mkdir -p $units/service.d $units/corosync.service.d $units/ovs-vswitchd.service.d
 printf '[Service]\nNice=0\n' >$units/service.d/0-ordinary-priority.conf
 printf '[Service]\nNice=-20\n' >$units/corosync.service.d/1-highest-priority.conf
 # The priority that Open vSwitch takes in a VM. Here it matters more, since this process forwards every instance's packets.
 printf '[Service]\nNice=-10\n' >$units/ovs-vswitchd.service.d/1-high-priority.conf
-# QEMU inherits it. On a busy host, an instance's answers would otherwise wait for its compute's daemons.
-printf '[Service]\nNice=-5\n' >$units/libvirtd.service.d/1-high-priority.conf
 seed=own/var/lib/cloud/seed/nocloud
 install -d -m 0700 $seed
 iso=$(attribute halab:root seed)
