@@ -211,6 +211,7 @@ class CloudArgs(TypedDict, total=False):
     trial: bool
     settings: Mapping[str, Mapping[str, Any]]
     code: Sequence[str]
+    differs: Sequence[str]
     roles: RolesArgs
     networks: NetworksArgs
     cluster: ClusterArgs

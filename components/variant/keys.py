@@ -44,6 +44,7 @@ LEAST_DISK = 8
 AGENT_LIMIT = 20
 _CLUSTER_NAME = re.compile(r"[a-z][a-z0-9-]{0,14}")
 _PATH = Text(re.compile(r"[^\x00-\x1f\x7f]{1,1000}"), "a path")
+_SENTENCE = Text(re.compile(r"[^\x00-\x1f\x7f]{1,1000}"), "a sentence")
 _PACKAGE = Text(
     re.compile(r"[a-z0-9][a-z0-9+.-]*[a-z0-9+](=[0-9][A-Za-z0-9.+:~-]*)?|[^\x00-\x1f\x7f]{1,1000}\.deb"),
     "a Debian package's NAME or NAME=VERSION, or the path of a .deb file,",
@@ -103,6 +104,12 @@ TOP: tuple[Key, ...] = (
     ),
     Key("settings", Settings(), "[your options](../guides/own-change.md), by service", ()),
     Key("code", Texts(_PATH, "a list of paths"), "checkouts or wheels that replace the release's Python packages", ()),
+    Key(
+        "differs",
+        Texts(_SENTENCE, "a list of sentences"),
+        "[where the lab differs from your cloud](../guides/import.md#what-differs), for the report of `fault explore`",
+        (),
+    ),
 )
 
 #: Per role: default count, memory in MiB, disk in GiB, most nodes (the size of its address block).

@@ -257,6 +257,7 @@ class Stack:
     fork_of: str | None = None
     settings: tuple[Setting, ...] = ()
     code: tuple[str, ...] = ()
+    differs: tuple[str, ...] = field(default=(), compare=False)
     contents: Contents | None = None
     placed: tuple[tuple[str, str], ...] = ()
     slots: tuple[tuple[str, int], ...] = ()

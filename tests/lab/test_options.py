@@ -3,16 +3,13 @@ option, and has to find that one alone."""
 
 from __future__ import annotations
 
-import base64
 import json
 import os
 import re
-import shutil
 from pathlib import Path
 
 import pytest
 
-from halab import children
 from halab.components.model.topology import derive
 from halab.components.own import FOLDER
 from halab.components.own.node import list_options
@@ -21,25 +18,11 @@ from halab.components.plan import plan
 from halab.components.services import galera, haproxy
 from halab.components.variant import Service, load
 from halab.components.variant.timers import Profile
-from halab.image import build, spec
+from tests.lab.support.image import OSLO, in_image, with_certificate
 from tests.pure.support.own_settings import having
-from tests.recipe.support.service_files import PLACED, PROJECT, SECRETS
+from tests.recipe.support.service_files import PLACED, PROJECT
 
 pytestmark = [pytest.mark.thorough, pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root")]
-INSIDE = Path(__file__).with_name("inside")
-OSLO = sorted(
-    {one.file.path.split("/")[2] for one in PLACED if re.search(r"^\[oslo_|^\[keystone_", one.file.content, re.M)}
-)
-
-
-def in_image(folder: Path, script: str) -> list[str]:
-    """The lines that a script prints."""
-    (tree,) = build([spec.root("controller-full")])
-    shutil.copytree(PROJECT / "components/own/node", folder / ".python/own", dirs_exist_ok=True)
-    apart = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child"]
-    done = children.ask([*apart, "sh", INSIDE / "enter.sh", tree / "root", folder, "sh", "-ec", script], timeout=500)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout.splitlines()
 
 
 def put(folder: Path, pattern: str, wrong: str) -> None:
@@ -81,11 +64,6 @@ def test_mariadb_knows_each_of_its_options_also_the_loose_ones(tmp_path: Path) -
     ask = "mariadbd --defaults-file=$f --user=root --help --verbose"
     said = in_image(tmp_path, f"for f in *; do {ask} 2>&1 >/dev/null | grep -o 'unknown [vo].*' || true; done")
     assert said == ["unknown variable 'loose_innodb_snapshots=OFF'"]
-
-
-def with_certificate(folder: Path, script: str) -> list[str]:
-    (folder / ".pem").write_bytes(base64.b64decode(SECRETS.endpoint_pem(["a.halab"], [])))
-    return in_image(folder, f"mkdir -p /run/haproxy; cp .pem {haproxy.CERTIFICATE}; {script}")
 
 
 def test_haproxy_has_not_even_a_warning(tmp_path: Path) -> None:

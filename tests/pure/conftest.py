@@ -14,12 +14,13 @@ from halab.components.model.topology import Topology, derive
 from halab.components.variant import load
 from tests.pure.support.faults import cloud, on_host
 from tests.pure.support.many_stacks import project
+from tests.pure.support.native import lab, new
 from tests.pure.support.own_files import own_cache
 from tests.pure.support.pair import rivals
 from tests.pure.support.stacks import PROJECT, STACKS
 
 #: Fixtures that are defined beside their helpers.
-__all__ = ["cloud", "on_host", "own_cache", "project", "rivals"]
+__all__ = ["cloud", "lab", "new", "on_host", "own_cache", "project", "rivals"]
 
 
 @pytest.fixture(params=STACKS)

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import cycle, islice
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -23,6 +24,7 @@ from halab.fault.explore import changes, journal, telling
 from halab.fault.explore.examining import Stage
 from halab.fault.explore.journal import Journal
 from halab.fault.explore.plan import planned
+from halab.fault.explore.results import REPORT, Results
 from halab.fault.explore.schedule import MOST_STEPS, NEED_ROOT, NODE, Harm, Role, Schedule, Step, described
 from halab.fault.explore.search import Search
 from halab.fault.explore.space import Agenda
@@ -129,6 +131,13 @@ def test_without_a_finding_it_says_what_it_tried_and_what_is_left_and_never_that
     assert summary.startswith("no finding in 10 schedules (10 pass) after 10 min 00 s; ")
     assert summary.endswith("more are listed and untried")
     assert len(list(telling.tried_lines(search))) == 10
+
+
+def test_the_report_says_where_an_imported_stack_differs_from_its_cloud(tmp_path: Path) -> None:
+    search = explored(Imagined(topology_with({}), lambda *_: []))
+    Results(tmp_path, "mine", 0, Mock(), differs=("corosync: you have several links",)).write(search, ())
+    report = (tmp_path / REPORT).read_text()
+    assert "Differs from your cloud, so the search says nothing about these:\n  corosync: you have several" in report
 
 
 def test_a_failure_is_replayed_on_restored_clouds_and_its_setting_is_named() -> None:

@@ -105,8 +105,17 @@ def _copies(generated: Mapping[str, Lines], edit: Edit) -> Iterator[Edit]:
             choose = words.check_words if heading in checking else words.connection_words
             chosen = [f"{DEFAULT_SERVER} {text}" for text in map(choose, edit.lines) if text]
             yield Edit(heading, DEFAULT_SERVER, tuple(chosen), adds=True)
+        elif extends_server(generated[edit.section], edit):
+            roles = [role for line in edit.lines for role in re.findall(r" ((?:no-)?backup)(?!\S)", line)]
+            if words.keyword(heading) == "backend":
+                yield Edit(heading, edit.start, tuple(f"{edit.start} {role}" for role in roles), adds=True)
         elif edit.section != "defaults":
             yield from _concerning(heading, edit)
+
+
+def extends_server(body: Lines, edit: Edit) -> bool:
+    """Whether the edit adds words to one of these lines, as `+server controller-2` does."""
+    return edit.adds and edit.start.startswith("server ") and any(words.begins(line, edit.start) for line in body)
 
 
 def _concerning(heading: str, edit: Edit) -> Iterator[Edit]:
@@ -119,11 +128,11 @@ def _concerning(heading: str, edit: Edit) -> Iterator[Edit]:
 
 def _edited(body: list[_Line], edit: Edit, *, typed: bool) -> list[_Line]:
     alike = [index for index, line in enumerate(body) if words.begins(line.text, edit.start)]
-    if edit.adds and edit.start == DEFAULT_SERVER and alike:
+    if (edit.adds and edit.start == DEFAULT_SERVER and alike) or extends_server([line.text for line in body], edit):
         place = alike[-1]
         raw = body[place].raw
         for line in edit.lines:
-            raw = words.with_words(raw, line.removeprefix(DEFAULT_SERVER).strip())
+            raw = words.with_words(raw, line.removeprefix(edit.start).strip())
         return [*body[:place], _Line(raw, typed), *body[place + 1 :]]
     replaced = [] if edit.adds else [index for index in alike if not body[index].typed]
     place = _place(body, edit, replaced)

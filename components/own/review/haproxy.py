@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from halab.components.own.node.haproxy import DEFAULT_SERVER, Edit, behind, sections
+from halab.components.own.node.haproxy import DEFAULT_SERVER, Edit, behind, extends_server, sections
 from halab.components.own.node.haproxy_words import begins, keyword, server_words, subject
 from halab.components.own.review.target import Target, has_several, no_such_section, one_value_needed
 from halab.components.variant.own import Setting
@@ -189,6 +189,8 @@ def _check_request(files: _Files, edit: Edit) -> Iterator[str]:
 
 
 def _not_copied(files: _Files, edit: Edit) -> Iterator[str]:
+    if extends_server(files.generated[edit.section], edit) and all(line.endswith("backup") for line in edit.lines):
+        return
     backends = [name for name in behind(files.generated, edit.section) if keyword(name) == "backend"]
     for backend in backends if edit.lines and keyword(edit.start) in _NOT_COPIED else ():
         if not any(keyword(line) == keyword(edit.start) for line in files.typed(backend)):

@@ -42,13 +42,13 @@ def put(text: str, path: Sequence[str], value: Any) -> str:
     return text[:begin] + space + _flow(value) + tail + text[end:]
 
 
-def put_block(text: str, path: Sequence[str], mapping: Mapping[str, Any]) -> str:
-    """As `put`, with a line for each key of the mapping. Within a flow it stays on one line."""
+def put_block(text: str, path: Sequence[str], items: Mapping[str, Any] | list[str]) -> str:
+    """As `put`, with a line for each key of a mapping or item of a list. Within a flow it stays on one line."""
     marked = put(text, path, _MARK)
     place = re.search(rf"^( *){re.escape(path[-1])}:\s+{_MARK}.*$", marked, re.MULTILINE)
     if place is None:
-        return put(text, path, mapping)
-    block = yaml.dump({path[-1]: mapping}, Dumper=_Dumper, default_flow_style=False, width=10**6, sort_keys=False)
+        return put(text, path, items)
+    block = yaml.dump({path[-1]: items}, Dumper=_Dumper, default_flow_style=False, width=10**6, sort_keys=False)
     return marked[: place.start()] + textwrap.indent(block.rstrip(), place[1]) + marked[place.end() :]
 
 

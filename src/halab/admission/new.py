@@ -11,6 +11,7 @@ import yaml
 from halab import debug
 from halab.admission import edit, sets
 from halab.admission.known import known
+from halab.admission.native import listing
 from halab.admission.native.importing import Import
 from halab.backend.hypervisor.paths import state_folder
 from halab.backend.kinds import NodeKind
@@ -75,17 +76,20 @@ def run(
     services: str = sets.CORE,
     ceph: bool = False,
     config: Path | None = None,
+    list_only: bool = False,
 ) -> int:
     """`services`: a key of sets.SETS. `config`: a folder with a real cloud's files, which also choose a missing
-    `variant`. Raises StackError for an invalid stack, and RefusedError for a clash."""
+    `variant`; with `list_only` they are listed, and nothing is written. Raises StackError for an invalid stack, and
+    RefusedError for a clash."""
     path = stack_file(project, name, examples=False)
     source = str(path.relative_to(project))
     if path.parent == project / "shipped":
         raise RefusedError(f"{name}: one of halab's architectures has that name; choose another")
-    pulumis = _written_by_pulumi(path) if path.exists() else ""
+    pulumis = _written_by_pulumi(path) if path.exists() and not list_only else ""
     if pulumis is None:
         raise RefusedError(f"{name}: {source} already exists: edit it, or choose another name")
-    owner.require_writable(path)
+    if not list_only:
+        owner.require_writable(path)
     given = [Setting.read(one) for one in settings]
     imported = Import.of(config) if config else None
     variant = variant or (imported.variant if imported else Variant.COLLAPSED)
@@ -93,10 +97,17 @@ def run(
     if services != sets.CORE or ceph:
         keys = sets.keys(_topology(name, written, source).stack, services, ceph=ceph)
         written = _with(written, [Setting(tuple(key.split(".")), value) for key, value in keys.items()])
-    listing: list[str] = []
+    lines: list[str] = []
+    of_files: tuple[str, ...] = ()
     if imported:
         # The keys that are set may add services, and outrank the files.
-        written, listing = imported.into(written, _topology(name, _with(written, given), source))
+        written, reading = imported.into(written, _topology(name, _with(written, given), source))
+        supplied = {setting.path for setting in given}
+        lines = list((listing.whole if list_only else listing.summary)(reading, imported.folder, supplied))
+        of_files = tuple(f"{'.'.join(key.path)}: " for key in reading.keys if key.path not in supplied)
+    if list_only:
+        _print(lines)
+        return DONE
     written = _with(written, given)
     topology = _topology(name, written, source)
     if refusals := review.refusals(topology):
@@ -112,15 +123,19 @@ def run(
     owner.write(path, schema.MODELINE + pulumis + written.replace(schema.MODELINE, ""), "w" if pulumis else "x")
     with debug.ignoring(PermissionError):  # In a shared folder, another user has written it.
         owner.write(path.with_name(schema.FILE), schema.text())
-    for line in listing:
-        text.console().print(line, markup=False, highlight=False, emoji=False, soft_wrap=True)
+    _print(lines)
     _tell(topology, source, topology.stack.variant, [line for line in reasons if line not in left])
-    for line in review.warnings(topology):
+    for line in (line for line in review.warnings(topology) if not line.startswith(of_files)):
         text.console().print(f"  warning: {line}", markup=False)
     for line in left:
         way = "this is fine on the embedded hypervisor; a system libvirtd needs up --overcommit"
         text.console().print(f"  note: {line}, and no other network is free: {way}")
     return DONE
+
+
+def _print(lines: Sequence[str]) -> None:
+    if lines:
+        print("\n".join(lines))
 
 
 def _written_by_pulumi(path: Path) -> str | None:

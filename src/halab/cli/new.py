@@ -60,6 +60,9 @@ def new(
         Path | None,
         typer.Option(metavar="FOLDER", help="Take the settings from a real cloud's files; see docs/guides/import.md."),
     ] = None,
+    list_only: Annotated[
+        bool, typer.Option("--list-only", help="List every option of --config as taken or left out; create no stack.")
+    ] = False,
     settings: Annotated[
         list[str] | None, typer.Option("--set", metavar="KEY=VALUE", help="Give a key another value; may be repeated.")
     ] = None,
@@ -67,11 +70,15 @@ def new(
     for option, value, noun in (("variant", variant, "architecture"), ("services", services, "services")):
         if example is not None and _is_given(context, option):
             raise RefusedError(f"--{option}: {value}: an example has its own {noun}; give --{option} or --example")
+    if list_only and config is None:
+        raise RefusedError("--list-only: it lists the options in a folder, so --config FOLDER is needed")
     from halab.admission.new import run
 
     chosen = variant if _is_given(context, "variant") else None
     ceph, keys = storage == "ceph", tuple(settings or ())
-    return run(project.current(), name, chosen, keys, example, services=services, ceph=ceph, config=config)
+    return run(
+        project.current(), name, chosen, keys, example, services=services, ceph=ceph, config=config, list_only=list_only
+    )
 
 
 def _is_given(context: typer.Context, option: str) -> bool:

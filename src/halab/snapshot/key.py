@@ -47,7 +47,7 @@ def key(stack: Stack, images: Mapping[str, Image | Tree], host: Host) -> str:
     """64 hex digits. `images` by name, for every image of the stack's nodes."""
     # A new cloud has had no earlier changes.
     bundles = stack.contents.bundles if stack.contents else ()
-    stack = replace(stack, contents=Contents(bundles))
+    stack = replace(stack, contents=Contents(bundles), differs=())
     topology = derive(
         # a fork is the same cloud, and where it runs is in `host`
         replace(stack, name=stack.cloud, fork_of=None, hypervisor=replace(stack.hypervisor, uri="auto"))

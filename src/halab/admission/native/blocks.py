@@ -1,35 +1,68 @@
-"""The lines of a file with nested braces. Pure."""
+"""The statements of a file with nested braces. Pure."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from dataclasses import dataclass
 
-from halab.admission.native.option import Source, without_comment
+from halab.admission.native.source import Line, Source, without_comment
 
 _PIECE = re.compile(r"""[{}]|(?:"[^"]*"|[^{}])+""")
 _DEEPEST = 10
 
 
-def block_lines(source: Source, comments: str) -> Iterator[tuple[int, tuple[str, ...], str]]:
-    """Number, enclosing headings and text of each statement. A block's opening brace may stand on the next line."""
+@dataclass(frozen=True, slots=True)
+class Block:
+    heading: str
+    line: Line
+
+    @property
+    def keyword(self) -> str:
+        return self.heading.partition(" ")[0]
+
+    @property
+    def name(self) -> str:
+        return self.heading.partition(" ")[2].strip('"')
+
+
+@dataclass(frozen=True, slots=True)
+class Statement:
+    """`blocks`: those that enclose it, the outermost first. `text` is "" for a brace that belongs to no block."""
+
+    line: Line
+    blocks: tuple[Block, ...]
+    text: str
+
+
+def statements(source: Source, comments: str, top: str) -> Iterator[Statement]:
+    """A block's opening brace may stand on the next line.
+
+    `top`: a pattern for the headings that no block encloses. One of them ends every block that lacks its brace.
+    """
     pieces = [
-        (number, piece.strip())
-        for number, line in source.lines(comments)
-        for piece in _PIECE.findall(without_comment(line, comments))
+        (line, " ".join(piece.split()))
+        for line in source.statements(comments)
+        for piece in _PIECE.findall(without_comment(line.text, comments))
         if piece.strip()
     ]
-    headings: list[tuple[int, str]] = []
-    previous = ""
-    for (number, piece), (_, following) in zip(pieces, [*pieces[1:], (0, "")], strict=False):
-        if piece == "{" and previous not in ("", "{", "}") and len(headings) < _DEEPEST:
-            headings.append((number, " ".join(previous.split())))
-        elif piece == "}" and headings:
-            headings.pop()
+    blocks: list[Block] = []
+    heading: Block | None = None
+    for (line, piece), following in zip(pieces, [*(piece for _, piece in pieces[1:]), ""], strict=False):
+        if piece == "{" and heading and re.match(top, f"{heading.heading} {{"):
+            yield from _unclosed(blocks)
+            blocks = [heading]
+        elif piece == "{" and heading and len(blocks) < _DEEPEST:
+            blocks.append(heading)
+        elif piece == "}" and blocks:
+            blocks.pop()
         elif piece in ("{", "}"):
-            raise source.refusal(number, "this brace belongs to no block")
+            yield Statement(line, (), "")
         elif following != "{":
-            yield number, tuple(heading for _, heading in headings), piece
-        previous = piece
-    if headings:
-        raise source.refusal(headings[-1][0], "this block has no closing brace")
+            yield Statement(line, tuple(blocks), piece)
+        heading = None if piece in ("{", "}") else Block(piece, line)
+    yield from _unclosed(blocks)
+
+
+def _unclosed(blocks: list[Block]) -> Iterator[Statement]:
+    return (Statement(block.line, (), "") for block in blocks[-1:])

@@ -5,6 +5,7 @@ from __future__ import annotations
 import codecs
 import os
 import re
+import stat
 import textwrap
 import unicodedata
 from collections.abc import Iterator
@@ -12,8 +13,9 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 from halab import debug
-from halab.admission.native.option import Source
-from halab.components.variant.own import OPENSTACK
+from halab.admission.native import places
+from halab.admission.native.formats import why_not_its_own
+from halab.admission.native.source import TEMPLATE, Source, lines_of
 from halab.components.variant.problems import shown
 from halab.errors import RefusedError
 
@@ -21,89 +23,84 @@ from halab.errors import RefusedError
 LARGEST, LARGEST_IN_ALL = 1 << 20, 8 << 20
 #: Files and folders, whether they are read or not.
 MOST_ENTRIES = 10_000
-_PROJECTS = "keystone|glance|placement|nova|neutron|cinder|heat|gnocchi|ceilometer|aodh|octavia|trove|barbican"
-#: By a pattern for the end of a path, the key below `settings`. The first that matches counts.
-_SERVICES = (
-    (r"(?!openssl)[^/]+\.cnf", "galera"),
-    (r"rabbitmq\.conf(ig)?|advanced\.config|rabbitmq/conf\.d/[^/]+\.conf", "rabbitmq"),
-    (r"haproxy[^/]*\.cfg|haproxy[^/]*/([^/]+/)?[^/]+\.cfg|haproxy/conf\.d/[^/.]+", "haproxy"),
-    (r"corosync\.conf", "corosync"),
-    (r"keepalived\.conf", "keepalived"),
-    (r"(global|database|messaging)\.conf", OPENSTACK),
-    (r"(nova-compute|cinder-volume)\.conf(\.d/[^/]+\.conf)?", r"\2"),
-    (rf"({_PROJECTS})(-(api|server|engine|conductor|scheduler))?\.conf(\.d/[^/]+\.conf)?", r"\2"),
-)
-#: kolla-ansible gives a file in such a place to one host only.
-_OF_ONE_HOST = re.compile(rf"(^|/)({_PROJECTS})/(?!(etc|\2[^/]*)/)[^/]+/\2[^/]*\.conf$")
-_TEMPLATE = re.compile(r"\{\{[-+]?\s*[A-Za-z_('\"].*?\}\}|\{\{ |\{%.*?%\}|^\s*(\{[%#]|<%)|<%.*?%>")
-_INVISIBLE = str.maketrans("", "", "\u200b\ufeff\x1a")
+_INVISIBLE = str.maketrans("", "", f"\u200b\ufeff\x1a{TEMPLATE}")
 KNOWN = "my.cnf, rabbitmq.conf, haproxy.cfg, corosync.conf, keepalived.conf, or one like keystone.conf"
 
 
 @dataclass(frozen=True, slots=True)
 class Folder:
-    """`sources` are in the order in which their programs read them. `unread` says why of every other file."""
+    """`sources` are in the order of `places.position`. `unread` says why of every other file."""
 
     sources: tuple[Source, ...]
     unread: dict[str, str]
 
 
 def read(folder: Path) -> Folder:
-    """`folder` may also be one file. Raises RefusedError."""
+    """`folder` may also be one file. Raises RefusedError if nothing in it can be read, or if it is past a limit."""
+    unread: dict[str, str] = {}
     try:
-        root, paths = (folder.parent, [folder]) if folder.is_file() else (folder, list(_walk(folder)))
-        names = {path: path.relative_to(root).as_posix() for path in paths}
-        unread = {name: why for path, name in names.items() if (why := _why_unread(root, path, name))}
-        wanted = sorted((path for path in paths if names[path] not in unread), key=lambda path: _order(names[path]))
-        _require_small(folder, {names[path]: path.stat().st_size for path in wanted})
-        sources = tuple(Source(names[path], _service(path), _text(path, names[path])) for path in wanted)
+        root, names = (folder.parent, [folder.name]) if folder.is_file() else (folder, list(_walk(folder, unread)))
     except OSError as error:
-        raise RefusedError(f"--config: {shown(str(error.filename or folder), 200)}: {error.strerror}") from None
+        raise RefusedError(f"--config: {shown(str(folder), 200)}: {error.strerror}") from None
+    root = Path(os.path.realpath(root))
+    place_by_name = places.of(PurePosixPath(root), names)
+    sizes: dict[str, int] = {}
+    for name, place in place_by_name.items():
+        if why := place.why or _why_unreadable(root / name, within=root if folder.is_dir() else None):
+            unread[name] = why
+        else:
+            sizes[name] = (root / name).stat().st_size
+    _require_small(folder, sizes)
+    sources = []
+    for name in sorted(sizes, key=places.position):
+        source = _source(root, name, place_by_name[name])
+        if isinstance(source, str):
+            unread[name] = source
+        else:
+            sources.append(source)
     if not sources:
-        raise RefusedError(f"--config: {shown(str(folder), 200)}: a folder with one of these files is needed: {KNOWN}")
-    if templates := [str(refusal) for source in sources if (refusal := _unrendered(source))]:
-        raise RefusedError("\n".join(templates))
-    return Folder(sources, unread)
+        raise RefusedError(f"--config: {shown(str(folder), 200)}: {_nothing_to_read(unread)}")
+    return Folder(tuple(sources), unread)
 
 
-def _walk(folder: Path) -> Iterator[Path]:
-    def fail(error: OSError) -> None:
-        raise error
-
-    entries = 0
-    for parent, folders, files in os.walk(folder, onerror=fail):
-        folders[:] = [name for name in folders if not name.startswith(".") and name != "__MACOSX"]
-        entries += len(folders) + len(files)
-        if entries > MOST_ENTRIES:
-            raise RefusedError(
-                f"--config: {shown(str(folder), 200)}: a folder of at most {MOST_ENTRIES} entries is needed"
-            )
-        links = (name for name in folders if Path(parent, name).is_symlink())
-        yield from (Path(parent, name) for name in (*files, *links) if not name.startswith("._"))
-
-
-def _service(path: Path) -> str:
-    """The endings of a template and of a Windows editor do not hide a file."""
-    name = re.sub(r"\.(j2|erb|txt)$", "", path.absolute().as_posix().lower())
-    for pattern, service in _SERVICES:
-        if match := re.search(rf"/({pattern})$", name):
-            return match.expand(service)
-    return ""
+def _walk(folder: Path, unread: dict[str, str]) -> Iterator[str]:
+    """The paths of the files within it. A folder that cannot be listed is added to `unread`."""
+    waiting, entries = [""], 0
+    while waiting:
+        parent = waiting.pop()
+        try:
+            with os.scandir(folder / parent) as listing:
+                for entry in listing:
+                    entries += 1
+                    _require_few(folder, entries)
+                    if entry.is_dir(follow_symlinks=False):
+                        is_hidden = entry.name.startswith(".") or entry.name == "__MACOSX"
+                        waiting += [] if is_hidden else [f"{parent}{entry.name}/"]
+                    elif not entry.name.startswith("._"):
+                        yield f"{parent}{entry.name}"
+        except OSError as error:
+            if not parent:
+                raise
+            unread[parent] = _in_words(error)
 
 
-def _why_unread(root: Path, path: Path, name: str) -> str:
+def _why_unreadable(path: Path, within: Path | None) -> str:
     # A copy of /etc has links such as my.cnf, which here would lead to this host's own file.
-    if path.is_symlink() and (path.is_dir() or not path.resolve().is_relative_to(root.resolve())):
-        return "a link to a folder, or out of this folder"
-    if not _service(path) or not path.is_file():
-        return "not one of the files that halab reads"
-    return "it applies to one host" if _OF_ONE_HOST.search(name) else ""
+    if within and not Path(os.path.realpath(path)).is_relative_to(within):
+        return "a link out of this folder"
+    try:
+        return "" if stat.S_ISREG(path.stat().st_mode) else "it is no regular file"
+    except OSError as error:
+        return _in_words(error)
 
 
-def _order(name: str) -> tuple[bool, int, str]:
-    """Later options outrank earlier ones: a main file comes before those of a folder like conf.d."""
-    path = PurePosixPath(name)
-    return any(part.endswith(".d") for part in path.parts[:-1]), len(path.parts), name
+def _in_words(error: OSError) -> str:
+    return (error.strerror or "it cannot be read").lower()
+
+
+def _require_few(folder: Path, entries: int) -> None:
+    if entries > MOST_ENTRIES:
+        raise RefusedError(f"--config: {shown(str(folder), 200)}: a folder of at most {MOST_ENTRIES} entries is needed")
 
 
 def _require_small(folder: Path, sizes: dict[str, int]) -> None:
@@ -117,22 +114,33 @@ def _require_small(folder: Path, sizes: dict[str, int]) -> None:
         raise RefusedError(f"--config: {shown(str(folder), 200)}: {total} bytes: {rule}")
 
 
-def _text(path: Path, name: str) -> str:
-    data = path.read_bytes()
-    is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+def _source(root: Path, name: str, place: places.Place) -> Source | str:
+    """The file, or the reason for which it is not read."""
     try:
-        text = data.decode("utf-16" if is_wide else "utf-8-sig")
-    except UnicodeDecodeError:
-        debug.handled()
-        text = data.decode("cp1252", errors="replace")  # Only comments and secrets have such characters.
-    if "\0" in text:
-        raise RefusedError(f"--config: {shown(name, 200)}: it is no text; save it as UTF-8")
+        text = _text((root / name).read_bytes())
+    except OSError as error:
+        return _in_words(error)
+    if text.count("\0") > len(text) // 4:
+        return "it is no text; save it as UTF-8"
+    source = Source(name, place.service, lines_of(name, text), place.process)
+    return why_not_its_own(source) or source
+
+
+def _text(data: bytes) -> str:
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        text = data.decode("utf-16", errors="replace")
+    else:
+        try:
+            text = data.decode("utf-8-sig")
+        except UnicodeDecodeError:
+            debug.handled()
+            # Only comments and secrets have such characters.
+            text = data.removeprefix(codecs.BOM_UTF8).decode("cp1252", errors="replace")
     plain = unicodedata.normalize("NFKC", text).translate(_INVISIBLE)
     return textwrap.dedent(re.sub(r"\r{0,2}\n|\r", "\n", plain))
 
 
-def _unrendered(source: Source) -> RefusedError | None:
-    for number, line in source.lines(comments="#;%"):
-        if _TEMPLATE.search(line[:1000]):
-            return source.refusal(number, "an unrendered template; write the value there, or take the file from a node")
-    return None
+def _nothing_to_read(unread: dict[str, str]) -> str:
+    rule = f"a folder with one of these files is needed: {KNOWN}"
+    known = (f"{shown(name, 200)} is not read: {why}" for name, why in unread.items() if why != places.UNKNOWN)
+    return "; ".join(filter(None, (rule, next(known, ""))))

@@ -1,103 +1,125 @@
-"""A configuration file, and one of its options on the way into a stack file. Pure."""
+"""An option of the real cloud, and the keys of a stack file that imitate it. Pure."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TypeAlias
 
-from halab.components.variant.problems import shown
-from halab.errors import RefusedError
+from halab.admission.native.source import TEMPLATE, Line
 
 #: None: the option stands alone. An empty list removes halab's line.
 Value: TypeAlias = bool | int | float | str | list[str] | None
 #: In place of a service: a key of `timers`.
 TIMERS = "timers"
-_QUOTES = ("''", '""', "\u2018\u2019", "\u201c\u201d")
 
 
 class Why(StrEnum):
     """Why an option is left out."""
 
+    BROKEN = "its program could not read this line"
+    TEMPLATE = "a template"
+    CONDITION = "halab cannot tell whether its condition holds"
     SECRET = "a secret or an account"
     ADDRESS = "an address or a name"
     PATH = "a path or a command"
     TEXT = "a text that could be an address, a name or a secret"
-    VALUE = "its value is none that the lab can take"
+    VALUE = "the lab's version would not take its value"
+    UNKNOWN = "the lab's version has no such number or switch"
+    OWN = "the lab needs its own value"
+    FEATURE = "a feature that does not govern failover"
+    TOGETHER = "it works only with options that are missing or left out"
+    NO_EFFECT = "it has no effect there"
+    DIFFERS = "the lab cannot imitate it"
     TLS = "the lab has its own certificates"
-    SIZE = "the lab's nodes have other sizes"
+    SIZE = "the lab's nodes and networks have other sizes"
     LOGGING = "halab reads the logs, so they keep their form"
     LAYOUT = "the lab has its own nodes, drivers and plugins"
-    RULE = "a rule or a check for the real cloud's requests"
+    RULE = "a rule for the real cloud's requests"
     CLIENT = "the server does not read this section"
-    REMOVED = "the lab's version no longer has it"
-    INCLUDE = "includes are not followed; every known file in the folder is read"
-    CONDITION = "halab cannot tell whether its condition holds"
-    NAME = "no option has such a name"
+    INCLUDE = "an include; every known file in the folder is read"
+    FULL = "the stack file is full"
+
+
+#: With these reasons, halab does not know the option's value.
+DOUBTS = (Why.TEMPLATE, Why.CONDITION)
 
 
 @dataclass(frozen=True, slots=True)
-class Source:
-    """`name`: the file's path within the folder. `service`: its key below `settings`."""
+class Key:
+    """A key below `settings` or `timers`."""
 
-    name: str
     service: str
-    text: str
+    section: str
+    name: str
+    value: Value
 
-    def lines(self, comments: str) -> Iterator[tuple[int, str]]:
-        """The numbered lines that are not empty and begin with none of these characters, with their indentation."""
-        for number, line in enumerate(self.text.split("\n"), start=1):
-            if line.strip() and line.strip()[0] not in comments:
-                yield number, line.rstrip()
-
-    def refusal(self, number: int, rule: str) -> RefusedError:
-        """The line itself is not shown, since it may hold a secret."""
-        return RefusedError(f"--config: {shown(self.name, 200)}, line {number}: {rule}")
-
-    def option(self, number: int, section: str, name: str, value: Value, why: str = "") -> Option:
-        return Option(self.name, number, self.service, section, name, value, why)
+    @property
+    def path(self) -> tuple[str, ...]:
+        top = () if self.service == TIMERS else ("settings",)
+        return (*top, *filter(None, (self.service, self.section, self.name)))
 
 
 @dataclass(frozen=True, slots=True)
 class Option:
-    """`why`: the reason for which it is left out, or "". `line` is 0 for what follows from a line's absence."""
+    """`why`: the reason for which it is left out, or "". A line that is no option has the name "".
 
-    file: str
-    line: int
+    `supply`: the key that a user can set in place of a template, unless that is the option's own.
+    `is_settable`: whether there is any such key.
+    """
+
+    line: Line
     service: str
     section: str
     name: str
     value: Value
     why: str = ""
+    supply: Key | None = None
+    is_settable: bool = True
+
+    @classmethod
+    def at(cls, line: Line, service: str, section: str, name: str, value: Value) -> Option:
+        """It is left out if a template or a condition decides about it."""
+        is_template = TEMPLATE in f"{section}{name}{value}"
+        why = Why.TEMPLATE if is_template else Why.CONDITION if line.is_conditional else ""
+        return cls(line, service, section, name, value, why)
+
+    @classmethod
+    def broken(cls, line: Line, service: str) -> Option:
+        return cls(line, service, "", "", None, Why.TEMPLATE if TEMPLATE in line.text else Why.BROKEN)
 
     @property
-    def path(self) -> tuple[str, ...]:
-        """Of its key in the stack file."""
-        top = () if self.service == TIMERS else ("settings",)
-        return (*top, *filter(None, (self.service, self.section, self.name)))
+    def key(self) -> Key:
+        return Key(self.service, self.section, self.name, self.value)
 
     def left_out(self, why: str) -> Option:
         """An earlier reason stays."""
         return replace(self, why=self.why or why)
 
-
-def unquoted(text: str) -> str:
-    text = text.strip()
-    return text[1:-1] if len(text) > 1 and text[0] + text[-1] in _QUOTES else text
+    def outranked_by(self, winner: Option) -> Option:
+        return self.left_out(f"outranked by {winner.line.file}, line {winner.line.number}")
 
 
-def without_comment(line: str, marks: str = "#") -> str:
-    """A mark within quotes begins no comment."""
-    match = re.match(rf"""(?:"[^"]*"|'[^']*'|[^{marks}])*+""", line)
-    return match[0].rstrip() if match else line
+@dataclass(frozen=True, slots=True)
+class Reading:
+    """What follows from one program's files. `differences`: sentences about what the lab does not imitate."""
+
+    options: Sequence[Option] = ()
+    keys: Sequence[Key] = ()
+    differences: Sequence[str] = ()
 
 
-def typed(text: str) -> bool | int | float | str:
-    """A number or a switch where it would be written back as the same value, and otherwise the text."""
-    if re.fullmatch(r"-?(0|[1-9][0-9]{0,17})", text):
-        return int(text)
-    if re.fullmatch(r"-?[0-9]{1,15}\.[0-9]{1,15}", text) and str(float(text)) == text:
-        return float(text)
-    return {"true": True, "false": False}.get(text.lower(), text)
+def keys_of(options: Iterable[Option]) -> list[Key]:
+    return [option.key for option in options if not option.why]
+
+
+def last_counts(options: Sequence[Option]) -> list[Option]:
+    """Of several options of one name the last counts, even if it is left out. An earlier one with its value stays."""
+    last = {option.key.path: option for option in options if option.why not in (Why.CONDITION, Why.CLIENT)}
+    ranked = []
+    for option in options:
+        winner = last.get(option.key.path, option)
+        is_alike = (option.value, option.why) == (winner.value, winner.why)
+        ranked.append(option if is_alike else option.outranked_by(winner))
+    return ranked

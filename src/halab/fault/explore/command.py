@@ -89,7 +89,7 @@ def explore(workspace: Workspace, options: Options, *, as_json: bool) -> int:
             agenda = Agenda(topology, changed, options.seed, root=os.geteuid() == 0)
             search = Search(agenda, given, limits(topology, kind))
             plan = partial(planned, topology=topology, kind=kind, outage=options.outage)
-            results = Results(options.folder, stack, options.seed, plan)
+            results = Results(options.folder, stack, options.seed, plan, topology.stack.differs)
             try:
                 with debug.ignoring(TimeUpError):
                     trials = _Trials(laboratory, journal, deadline, reporter)
@@ -114,7 +114,7 @@ def _tell(search: Search, results: Results, journal: Journal, reporter: Reporter
     if as_json:
         findings = [results.document(finding) for finding in search.findings]
         head = {"stack": results.stack, "seed": results.seed, "report": str(report), "findings": findings}
-        print(json.dumps(head | telling.document(search, journal.trials), indent=1))
+        print(json.dumps(head | telling.document(search, journal.trials) | {"differs": results.differs}, indent=1))
     else:
         reporter.console.line()
         for line in results.lines(search):

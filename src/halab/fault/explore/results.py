@@ -29,12 +29,13 @@ _REPLACED = "halab fault explore writes this file again. Move it to keep your ed
 
 @dataclass(frozen=True, slots=True)
 class Results:
-    """`plan` gives a schedule its limits."""
+    """`plan` gives a schedule its limits. `differs`: where the stack differs from the cloud that it imitates."""
 
     folder: Path
     stack: str
     seed: int
     plan: Callable[[Schedule], Plan]
+    differs: Sequence[str] = ()
 
     def test_of(self, finding: Finding) -> Path:
         return self.folder / f"{writing.test_name(finding.schedule)}.py"
@@ -52,6 +53,9 @@ class Results:
                 yield f"  chart: {chart}"
             yield from (f"  replay: {replay_command(test)}", "")
         yield from telling.other_lines(search)
+        if self.differs:
+            yield "Differs from your cloud, so the search says nothing about these:"
+            yield from (f"  {difference}" for difference in self.differs)
 
     def write(self, search: Search, trials: Sequence[Trial]) -> None:
         """Raises OSError."""
