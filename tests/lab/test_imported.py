@@ -1,4 +1,4 @@
-"""Clouds from the configuration files of three deployers, and from files written by hand, come up verified, with the files' values in force."""
+"""Clouds from the files of three deployers and from a hand-written one come up verified, with their values."""
 
 from __future__ import annotations
 
@@ -12,12 +12,10 @@ from tests.lab.support.own_changes import UP
 pytestmark = [pytest.mark.long("imports"), pytest.mark.timeout(LIMIT)]
 SAMPLES = ROOT / "tests/pure/fixtures/native"
 VARIABLE = "mysql -NBe 'SELECT @@{}'"
+STATISTICS = "socat stdio /run/haproxy/admin.sock <<<'show stat'"
 #: By style: a command on a controller, and what it prints.
 IN_FORCE = {
-    "by-hand": (
-        "socat stdio /run/haproxy/admin.sock <<<'show stat' | awk -F, '/^galera-controller-1,controller-1,/ {print $37}'",
-        "L4OK",
-    ),
+    "by-hand": (f"{STATISTICS} | awk -F, '/^galera-controller-1,controller-1,/ {{print $37}}'", "L4OK"),
     "kolla": (VARIABLE.format("innodb_flush_log_at_trx_commit"), "0"),
     "kolla-overrides": (VARIABLE.format("wait_timeout"), "3600"),
     "osa": ("rabbitmqctl eval 'application:get_env(rabbit, heartbeat).'", "{ok,640}"),

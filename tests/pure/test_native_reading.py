@@ -95,6 +95,7 @@ def test_a_timeout_that_the_lab_s_haproxy_cannot_count_becomes_its_longest(new: 
         *(("my.cnf", line) for line in ("wait_timeout=1h", "innodb_read_only", "wsrep_provider_options=evs.what=1")),
         ("my.cnf", "wsrep_provider_options=evs.suspect_timeout=PT30S"),
         ("my.cnf", "wsrep_provider_options=gmcast.peer_timeout=3"),
+        ("my.cnf", "wsrep_provider_options=evs.auto_evict=5"),
         *(("neutron.conf", line) for line in ("global_physnet_mtu = 9000", "rpc_response_timeout = 60s")),
         *(("neutron.conf", line) for line in ("notify_nova_on_port_status_changes = false", "report_interval = 3 # s")),
         *(("nova.conf", line) for line in ("[scheduler]\ndiscover_hosts_in_cells_interval = -1", "[quota]\ncores = 0")),
@@ -109,9 +110,7 @@ def test_what_the_lab_s_program_would_reject_or_needs_otherwise_is_left_out(new:
 
 @pytest.mark.parametrize("second", ["", "conf.d/z.cnf"])
 def test_only_the_last_provider_options_count(new: New, second: str) -> None:
-    first, last = (
-        '[galera]\nwsrep_provider_options="{}"\n'.format(text) for text in ("pc.ignore_sb=true", "gcs.fc_limit=64")
-    )
+    first, last = (f'[galera]\nwsrep_provider_options="{text}"\n' for text in ("pc.ignore_sb=true", "gcs.fc_limit=64"))
     imported = new({"my.cnf": first, second: last} if second else {"my.cnf": first + last})
     assert imported["galera"]["mariadbd"]["wsrep_provider_options"] == "gcs.fc_limit=64"
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from halab.admission.native.source import Line, Source, without_comment
+from halab.admission.native.source import LONGEST_HEADING, Line, Source, without_comment
 
 _PIECE = re.compile(r"""[{}]|(?:"[^"]*"|[^{}])+""")
 _DEEPEST = 10
@@ -60,7 +60,7 @@ def statements(source: Source, comments: str, top: str) -> Iterator[Statement]:
             yield Statement(line, (), "")
         elif following != "{":
             yield Statement(line, tuple(blocks), piece)
-        heading = None if piece in ("{", "}") else Block(piece, line)
+        heading = None if piece in ("{", "}") else Block(piece[:LONGEST_HEADING], line)
     yield from _unclosed(blocks)
 
 

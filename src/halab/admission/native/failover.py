@@ -13,7 +13,10 @@ OF_PLATFORM = {
     "pacemaker": "",
     "haproxy": r"timeout|retr|redispatch|balance|server|check|httpchk|stick|tcpka|allbackups|persist|abortonclose",
     "corosync": r"token|consensus|join|merge|downcheck|_const|knet_p[io]ng|heartbeat|quorum\.(wait|last|auto|allow)",
-    "keepalived": r"advert|preempt|garp|track|vrrp_script.*\.(script|interval|timeout|fall|rise|weight)$|vrrp_version",
+    "keepalived": (
+        r"advert|preempt|garp|track_(script|process)|vrrp_version"
+        r"|vrrp_script.*\.(script|interval|timeout|fall|rise|weight)$"
+    ),
     "galera": (
         rf"^{PROVIDER}\.(evs|pc|gcs|gcache\.(size|recover)|gmcast\.(peer_timeout|time_wait)|repl\.causal)|\.{PROVIDER}$"
         r"|timeout|keepalive|max_connect|flush_log|sync_binlog|doublewrite"

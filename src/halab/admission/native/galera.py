@@ -94,6 +94,8 @@ def kind_of(name: str, known: Known) -> values.Kind:
     def duration(text: str) -> Value:
         return text if _seconds(text) >= _SHORTEST else None
 
+    if name == "evs.auto_evict":  # The lab's MariaDB takes this count for a switch, and aborts at any other value.
+        return values.whole(0, 1)
     if name in _LIMITS:
         return values.number(*_LIMITS[name])
     least = 1 if name.endswith("_window") else 0

@@ -22,6 +22,8 @@ _OF_FAILOVER, _OF_TEMPLATES, _WIDTH = 18, 4, 120
 #: Of the files that are unknown, the whole listing names so many.
 _MOST_FILES = 20
 _OPENSTACK = "OpenStack"
+#: What the removal of one of halab's lines means, where "no" would mislead.
+_REMOVED = {"default-server": "no on-marked-down", "vrrp_script.timeout": "vrrp_script.timeout unset"}
 
 
 def summary(reading: Reading, folder: Folder, supplied: Collection[tuple[str, ...]]) -> Iterator[str]:
@@ -82,13 +84,18 @@ def _governing(keys: Iterable[Key]) -> list[str]:
         title = f"{program}, {_first_of([first, *others])}" if program == "haproxy" else program
         is_of_one = program == _OPENSTACK and not others and first != OPENSTACK
         paragraphs.setdefault(title, []).append(f"{text} ({first})" if is_of_one else text)
-    return [
-        line
-        for title, texts in paragraphs.items()
-        for line in textwrap.wrap(
-            f"{title}: {', '.join(texts)}", _WIDTH - 2, subsequent_indent="  ", break_on_hyphens=False
-        )
-    ]
+    return [line for title, texts in paragraphs.items() for line in _wrapped(f"{title}:", texts)]
+
+
+def _wrapped(title: str, items: Sequence[str]) -> Iterator[str]:
+    """A line ends only between two items."""
+    line = title
+    for item in items:
+        if len(line) + len(item) > _WIDTH - len("   ,"):
+            yield line
+            line = " "
+        line += f" {item},"
+    yield line.removesuffix(",")
 
 
 def _position(key: Key) -> tuple[int, bool]:
@@ -109,7 +116,7 @@ def _assigned(key: Key) -> str:
     if key.section in ("cache", keepalived.SCRIPT) or name == "timeout":
         name = f"{key.section.partition(' ')[0]}.{name}"
     if key.service in ("haproxy", "keepalived") and isinstance(key.value, bool):
-        return name if key.value else f"no {'on-marked-down' if name == 'default-server' else name}"
+        return name if key.value else _REMOVED.get(name, f"no {name}")
     if isinstance(key.value, list):
         return f"{name} {'of the lab' if key.value else 'unset'}"
     return f"{name} {_text(key.value)}"

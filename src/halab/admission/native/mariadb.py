@@ -14,7 +14,7 @@ from halab.admission.native.catalog import Known
 from halab.admission.native.lab import Lab
 from halab.admission.native.option import Key, Option, Reading, Value, Why, keys_of, last_counts
 from halab.admission.native.screening import Rules
-from halab.admission.native.source import TEMPLATE, Line, Source, unquoted, without_comment
+from halab.admission.native.source import LONGEST_HEADING, TEMPLATE, Line, Source, unquoted, without_comment
 from halab.components.own.node.ini import PROVIDER, SERVER_GROUPS
 
 _SERVICE, _SECTION = "galera", SERVER_GROUPS[0]
@@ -81,7 +81,7 @@ class _Includes:
         for line in source.statements(comments="#;"):
             text = line.text.strip()
             if heading := _HEADING.fullmatch(text):
-                section = heading[1].strip().lower()
+                section = heading[1][:LONGEST_HEADING].strip().lower()
             elif include := _INCLUDE.fullmatch(text):
                 yield Option(line, _SERVICE, "", "!include", None, Why.INCLUDE)
                 yield from self._by_name.pop((bool(include[1]), PurePosixPath(include[2]).name), ())

@@ -11,12 +11,14 @@ from itertools import accumulate
 TEMPLATE = "\ue000"
 #: No program's option needs more characters, and a longer line could stall a pattern.
 LONGEST_LINE = 4096
+#: The same for a heading, which is matched with each option below it.
+LONGEST_HEADING = 200
 #: Jinja's and ERB's. Two braces before a digit or a bracket begin one of Erlang's tuples.
 _OPENER = re.compile(r"\{\{(?![0-9{\[<])|\{%|\{#|<%[=#]?")
 _CLOSERS = {"{{": "}}", "{%": "%}", "{#": "#}", "<%": "%>", "<%=": "%>", "<%#": "%>"}
 _EXPRESSIONS = ("{{", "<%=")
-_BEGINS = re.compile(r"[-+\s]*(?:(if|unless|macro|case)\b|for\b|[^\n]{0,200}\bdo\b)")
-_ENDS = re.compile(r"[-+\s]*end(if|for|macro)?\b")
+_BEGINS = re.compile(r"[-+\s]*+(?:(if|unless|macro|case)\b|for\b|[^\n]{0,200}\bdo\b)")
+_ENDS = re.compile(r"[-+\s]*+end(if|for|macro)?\b")
 _QUOTES = ("''", '""', "\u2018\u2019", "\u201c\u201d")
 
 
@@ -48,7 +50,7 @@ class Source:
 
     def has(self, pattern: str) -> bool:
         """Whether a line begins like that, after its indentation."""
-        beginning = re.compile(rf"\s*(?:{pattern})")
+        beginning = re.compile(rf"\s*+(?:{pattern})")
         return any(beginning.match(line.text) for line in self.lines)
 
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from halab.admission.native.source import TEMPLATE, Line, Source, without_comment
+from halab.admission.native.source import LONGEST_HEADING, TEMPLATE, Line, Source, without_comment
 
 PROXIES = ("listen", "frontend", "backend")
 DEFAULTS = "defaults"
@@ -80,7 +80,7 @@ class Section:
 
     @property
     def heading(self) -> str:
-        return f"{self.kind} {self.name}".strip()
+        return f"{self.kind} {self.name[:LONGEST_HEADING]}".strip()
 
     def lineage(self) -> Iterator[Section]:
         section: Section | None = self

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from halab.admission.native.lab import Lab
 from halab.admission.native.option import Key, Option, Reading, Why, keys_of
@@ -43,5 +43,5 @@ def _is(option: Option, name: str) -> bool:
     return (option.section, option.name) == (_SECTION, name)
 
 
-def _first(given: dict[tuple[str, str], object], levels: Sequence[str], name: str) -> object:
+def _first(given: Mapping[tuple[str, str], object], levels: Sequence[str], name: str) -> object:
     return next((given[level, name] for level in levels if (level, name) in given), None)

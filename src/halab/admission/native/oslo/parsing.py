@@ -9,7 +9,7 @@ from oslo_config import iniparser
 
 from halab import debug
 from halab.admission.native.option import Option, Why
-from halab.admission.native.source import TEMPLATE, Line, Source
+from halab.admission.native.source import LONGEST_HEADING, TEMPLATE, Line, Source
 
 DEFAULT = "DEFAULT"
 #: Every service's own file has one of these, and an override has none.
@@ -27,7 +27,7 @@ class _Parser(iniparser.BaseParser):
         self.assigned: tuple[str, str] | None = None
 
     def new_section(self, section: str) -> None:
-        self.section = section if section == DEFAULT else section.lower()
+        self.section = section if section == DEFAULT else section[:LONGEST_HEADING].lower()
 
     def assignment(self, key: str, value: list[str]) -> None:
         self.assigned = key, "\n".join(value)

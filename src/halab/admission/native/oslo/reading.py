@@ -67,8 +67,8 @@ def _differences(all_scopes: Sequence[Scope], options: Sequence[Option], lab: La
     if lab.runs("neutron") and drivers and "ovn" not in drivers[-1]:
         yield "neutron: your routers and DHCP fail over between agents, and the lab's between OVN's chassis"
     for scope in (scope for scope in running if scope.is_rendered):
-        names = {f"{option.section}.{option.name}" for option in scope.options}
-        if scope.service == "keystone" and "cache.backend" not in names:
+        given = {f"{option.section}.{option.name}" for option in scope.options}
+        if scope.service == "keystone" and "cache.backend" not in given:
             yield "keystone: yours has no cache, and the lab's uses memcached"
-        if scope.service == "nova-compute" and "DEFAULT.resume_guests_state_on_host_boot" not in names:
+        if scope.service == "nova-compute" and "DEFAULT.resume_guests_state_on_host_boot" not in given:
             yield "nova-compute: the lab's starts its instances again after a reboot, and yours does not"
