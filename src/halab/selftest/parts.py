@@ -71,7 +71,7 @@ PARTS = (
         minutes=65,
         quiet=True,
     ),
-    Part("imports", "clouds from three deployers' files; lost casts; what explore found", minutes=31),
+    Part("imports", "clouds from imported files; lost casts; what explore found", minutes=31),
     Part("alarms-collapsed", "no false alarm with Pacemaker", minutes=55, quiet=True),
     Part("alarms-keepalived", "no false alarm with keepalived", minutes=55, quiet=True),
     Part("architectures", "reboots and an instance on every architecture", minutes=75, quiet=True),
