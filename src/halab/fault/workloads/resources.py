@@ -186,7 +186,7 @@ class Servers(_Lifecycle):
             server = compute.find_server(server_id)
             if server and server.status == "ACTIVE":
                 self._remove(server)
-                compute.wait_for_delete(server, _POLL, self._timeout)
+                self._await_unlisted(server)
             if not server or server.status != "BUILD":
                 self._abandoned.discard(server_id)
 
@@ -208,6 +208,7 @@ class Servers(_Lifecycle):
 
     def _await_and_delete(self, server: Any, wait: Wait) -> None:
         compute, neutron = self._api.compute, self._api.network
+        self._await_unlisted(server, status="BUILD")
         compute.wait_for_server(server, interval=_POLL, wait=self._timeout)
         (port,) = neutron.ports(device_id=server.id)
         floating = neutron.create_ip(floating_network_id=self._outer, port_id=port.id, description=self._name)
@@ -218,7 +219,14 @@ class Servers(_Lifecycle):
         finally:
             neutron.delete_ip(floating)
             self._remove(server)
-        compute.wait_for_delete(server, _POLL, self._timeout)
+        self._await_unlisted(server)
+
+    def _await_unlisted(self, server: Any, **filters: str) -> None:
+        """For each look at one server, nova would ask neutron twice. For a list without details it does not."""
+        wait = Wait(f"the server {server.id} to change", self._timeout, _POLL)
+        while list(self._api.compute.servers(details=False, id=server.id, **filters)):
+            if not wait.again():
+                raise TimeoutError
 
     def teardown(self) -> None:
         super().teardown()
