@@ -10,9 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from halab.admission.native import catalog, corosync, keepalived, rabbitmq
+from halab.admission.native import catalog
 from halab.admission.native.haproxy import lines, servers
 from halab.admission.native.importing import Import
+from halab.admission.native.programs import corosync, keepalived, rabbitmq
 from halab.admission.native.values import Kind
 from halab.components.model.topology import derive
 from halab.components.own.node.merge import merge

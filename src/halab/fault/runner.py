@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from itertools import count
 from typing import TYPE_CHECKING
 
+from halab import debug
 from halab.fault.history import Operation, Outcome
 from halab.fault.measure.outage import QUIET
 
@@ -206,6 +207,7 @@ class Runner:
         try:
             value = self._workload.invoke(n)
         except SkippedError:
+            debug.handled()
             with self._changed:
                 self._pending.pop(n, None)
         except Exception as raised:

@@ -6,11 +6,12 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from halab.admission.native import failover, mariadb
+from halab.admission.native import failover
 from halab.admission.native.formats import FORMATS
 from halab.admission.native.lab import Lab
 from halab.admission.native.option import DOUBTS, TIMERS, Key, Option, Reading, Why
 from halab.admission.native.oslo import reading as oslo
+from halab.admission.native.programs import mariadb
 from halab.admission.native.source import Source
 from halab.components.variant.own import OPENSTACK
 from halab.components.variant.timers import Profile

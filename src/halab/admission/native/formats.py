@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from halab.admission.native import corosync, keepalived, mariadb, memcached, places, rabbitmq
+from halab.admission.native import places
 from halab.admission.native.haproxy import imitation, parsing
 from halab.admission.native.lab import Lab
 from halab.admission.native.option import Reading
 from halab.admission.native.oslo import parsing as oslo_parsing
+from halab.admission.native.programs import corosync, keepalived, mariadb, memcached, rabbitmq
 from halab.admission.native.source import Source
 
 

@@ -8,10 +8,11 @@ import shlex
 import textwrap
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from halab.admission.native import failover, keepalived, places
+from halab.admission.native import failover, places
 from halab.admission.native.files import Folder
 from halab.admission.native.haproxy import servers
 from halab.admission.native.option import DOUBTS, Key, Option, Reading, Why
+from halab.admission.native.programs import keepalived
 from halab.admission.native.source import TEMPLATE
 from halab.components.own.node.ini import PROVIDER
 from halab.components.variant.own import OPENSTACK

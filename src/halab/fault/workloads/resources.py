@@ -173,11 +173,10 @@ class Servers(_Lifecycle):
         """A cloud that does not say gets the request, since its outage is what is measured."""
         connection = self._cloud.connection
         control = Control(connection, say=lambda _: None)
-        try:
+        with ignoring(HalabError, TimeoutError):
             fleet = connection.wait(asyncio.wait_for(control.fleet(), control.patience(_LOOK)))
-        except (HalabError, TimeoutError):
-            return False
-        return is_too_full(fleet, control.topology, {MEMORY: self._flavor.ram, VCPU: self._flavor.vcpus})
+            return is_too_full(fleet, control.topology, {MEMORY: self._flavor.ram, VCPU: self._flavor.vcpus})
+        return False
 
     def _delete_late_servers(self) -> None:
         """One that was built after its request had failed would take room for good. One that is stuck stays."""

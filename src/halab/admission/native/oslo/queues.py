@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
 
-from halab.admission.native import rabbitmq
 from halab.admission.native.option import Key, Option, Why, keys_of
 from halab.admission.native.oslo.scopes import Scope
+from halab.admission.native.programs import rabbitmq
 from halab.components.variant.own import OPENSTACK
 
 SECTION = "oslo_messaging_rabbit"

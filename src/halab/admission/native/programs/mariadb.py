@@ -9,10 +9,11 @@ from dataclasses import replace
 from functools import cache
 from pathlib import PurePosixPath
 
-from halab.admission.native import catalog, failover, galera, screening, values
+from halab.admission.native import catalog, failover, screening, values
 from halab.admission.native.catalog import Known
 from halab.admission.native.lab import Lab
 from halab.admission.native.option import Key, Option, Reading, Value, Why, keys_of, last_counts
+from halab.admission.native.programs import galera
 from halab.admission.native.screening import Rules
 from halab.admission.native.source import LONGEST_HEADING, TEMPLATE, Line, Source, unquoted, without_comment
 from halab.components.own.node.ini import PROVIDER, SERVER_GROUPS

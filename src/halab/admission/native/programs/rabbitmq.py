@@ -6,9 +6,10 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from halab.admission.native import erlang, screening
+from halab.admission.native import screening
 from halab.admission.native.lab import Lab
 from halab.admission.native.option import Key, Option, Reading, Why, keys_of, last_counts
+from halab.admission.native.programs import erlang
 from halab.admission.native.screening import Rules
 from halab.admission.native.source import Source, unquoted, without_comment
 from halab.admission.native.values import Kind, as_kind, whole, words

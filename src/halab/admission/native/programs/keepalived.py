@@ -6,10 +6,11 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from halab.admission.native import blocks, screening
-from halab.admission.native.blocks import Block, Statement
+from halab.admission.native import screening
 from halab.admission.native.lab import Lab
 from halab.admission.native.option import Key, Option, Reading, Value, Why, keys_of, last_counts
+from halab.admission.native.programs import blocks
+from halab.admission.native.programs.blocks import Block, Statement
 from halab.admission.native.screening import Rules
 from halab.admission.native.source import TEMPLATE, Source, unquoted
 from halab.admission.native.values import Kind, as_kind, number, switch, whole

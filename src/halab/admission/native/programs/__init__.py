@@ -1,0 +1,1 @@
+"""The readers of the programs whose files one module reads."""
