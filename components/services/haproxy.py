@@ -224,6 +224,24 @@ def _enter(topology: Topology, ready: Step, env: Mapping[str, str]) -> Iterator[
             )
 
 
+def _first_writer(topology: Topology, after: frozenset[str]) -> Iterator[Step]:
+    """`writer@N`, if a setting takes the database's stickiness away.
+
+    A new cloud's first sessions would go to the member whose checks happen to succeed first, and stay there.
+    """
+    removed = (setting for setting in topology.stack.settings if setting.value in (False, []))
+    if not any(setting.key.startswith("settings.haproxy.listen galera.stick") for setting in removed):
+        return
+    (listener,) = (one for one in listeners(topology) if one.service is Service.GALERA)
+    first = topology.running(Service.GALERA)[0]
+    env = {
+        "SERVER": f"{listener.proxy}-{first.name}/{first.name}",
+        "CHECK": f"http://{first.ip}:{listener.check_port}{listener.check}",
+    }
+    for node in topology.running(Service.HAPROXY):
+        yield Step(f"haproxy.writer@{node.name}", node=node.name, recipe=RECIPE, action="writer", env=env, after=after)
+
+
 def steps(topology: Topology) -> tuple[Step, ...]:
     nodes = topology.running(Service.HAPROXY)
     managed = topology.managed(Service.HAPROXY)
@@ -254,6 +272,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     waits = {"pacemaker.ready"} if managed else {step.name for step in start}
     if topology.running(Service.KEEPALIVED):
         waits.add("keepalived.ready")
+    writers = tuple(_first_writer(topology, frozenset({*waits, "database.ready"})))
+    waits |= {step.name for step in writers}
     ready = Step(
         name="haproxy.ready",
         node=nodes[0].name,
@@ -267,7 +287,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         after=frozenset(waits),
         timeout=900,
     )
-    return (*configure, *start, ready, *_enter(topology, ready, env))
+    return (*configure, *start, *writers, ready, *_enter(topology, ready, env))
 
 
 def resource(topology: Topology) -> Resource:

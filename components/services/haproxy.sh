@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # HAProxy on one node. CERTIFICATE, ENTERED (folder of the proxies that backends enter when they are up); ready: FRONTS
-# (address/port of every VIP that is fronted).
+# (address/port of every VIP that is fronted); writer: SERVER (PROXY/NAME), CHECK (its URL).
 
 # with_files COMMAND...: the command with the files that the running service depends on.
 with_files() {
@@ -33,6 +33,15 @@ enter() {
     accepted
     with_files refresh_unit haproxy.service reload
     say "haproxy: $(cat "$ENTERED"/*.cfg | grep -c '^    server .* check$') backends entered"
+}
+
+# HAProxy's own checks would take a while longer to find that the database's first member serves.
+writer() {
+    retry_until 300 "HAProxy's socket" test -S /run/haproxy/admin.sock
+    if (retry_until 10 "$CHECK" curl --fail --silent --max-time 5 "$CHECK"); then
+        socat stdio /run/haproxy/admin.sock <<<"set server $SERVER health up"
+        say "haproxy: $SERVER takes the first sessions"
+    fi
 }
 
 # The kernel asks ever more seldom for an address that nobody has yet.

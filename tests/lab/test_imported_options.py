@@ -158,7 +158,7 @@ def test_mariadb_takes_whatever_an_import_takes(tmp_path: Path) -> None:
 @pytest.mark.long("imports", alone=True)
 def test_galera_starts_with_whatever_an_import_takes(tmp_path: Path) -> None:
     put(tmp_path, "galera", of_galera, rounds=15)
-    (tmp_path / "wrong").write_text("wsrep_provider_options = evs.suspect_timeout=PT1M\n")
+    (tmp_path / "wrong").write_text("wsrep_provider_options = evs.suspect_timeout=PT1S\n")
     assert in_image(tmp_path, refused("bash /opt/starts_galera.sh $f")) == ["wrong"]
 
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from halab.components.model.topology import Topology
 from halab.components.own import review
+from halab.components.plan import plan
 from tests.pure.support.native import INSTANCES, RENDERED, SAMPLES, Files, New, instance, proxies
 
 RELAY = "listen galera-controller-2"
@@ -45,6 +47,15 @@ def test_the_database_s_clients_stick_and_lose_their_sessions_only_if_the_real_o
     guarded = new(database("stick-table type ip size 1", "stick on dst", words="on-marked-down shutdown-sessions"))
     assert "stick on dst" in guarded.proxy("listen galera")
     assert "on-marked-down shutdown-sessions" in "\n".join(guarded.proxy("listen galera"))
+
+
+def test_without_stickiness_the_services_start_only_when_every_proxy_leads_to_the_first_member(
+    new: New, collapsed: Topology
+) -> None:
+    steps = plan(new(database()).topology).by_name
+    assert {f"haproxy.writer@controller-{number}" for number in (1, 2, 3)} <= steps["haproxy.ready"].after
+    assert "database.ready" in steps["haproxy.writer@controller-2"].after
+    assert "haproxy.writer@controller-1" not in plan(collapsed).by_name
 
 
 def test_an_api_s_backup_servers_are_backups_for_transfers_too(new: New) -> None:

@@ -93,7 +93,7 @@ def test_a_timeout_that_the_lab_s_haproxy_cannot_count_becomes_its_longest(new: 
     [
         *(("my.cnf", line) for line in ("gtid_mode=ON", "innodb_checksums=0", "key_buffer=8G", "binlog_format=MIXED")),
         *(("my.cnf", line) for line in ("wait_timeout=1h", "innodb_read_only", "wsrep_provider_options=evs.what=1")),
-        ("my.cnf", "wsrep_provider_options=evs.suspect_timeout=PT30S"),
+        ("my.cnf", "wsrep_provider_options=evs.suspect_timeout=PT1S"),
         ("my.cnf", "wsrep_provider_options=gmcast.peer_timeout=3"),
         ("my.cnf", "wsrep_provider_options=evs.auto_evict=5"),
         *(("neutron.conf", line) for line in ("global_physnet_mtu = 9000", "rpc_response_timeout = 60s")),

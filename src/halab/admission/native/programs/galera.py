@@ -116,11 +116,12 @@ def _related(options: Sequence[Option]) -> dict[str, float]:
 
 def _is_consistent(given: Mapping[str, float]) -> bool:
     """Otherwise the provider does not load."""
-    suspect, inactive, install = given[_SUSPECT], given[_INACTIVE], given["evs.install_timeout"]
+    suspect, inactive = given[_SUSPECT], given[_INACTIVE]
+    install = given["evs.install_timeout"] or inactive / 2
     return (
-        3 * max(given["evs.keepalive_period"], given["evs.join_retrans_period"]) <= suspect <= inactive
+        3 * max(given["evs.keepalive_period"], given["evs.join_retrans_period"]) <= suspect
         and 2 * given["evs.inactive_check_period"] <= suspect
-        and (not install or given["evs.keepalive_period"] <= install <= inactive)
+        and 2 * given["evs.keepalive_period"] <= install <= inactive
         and given["evs.user_send_window"] <= given["evs.send_window"]
         and given["evs.view_forget_timeout"] >= 1
     )
