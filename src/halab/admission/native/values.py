@@ -11,10 +11,12 @@ from dataclasses import replace
 from typing import TypeAlias
 
 from halab.admission.native.option import Option, Value, Why
+from halab.components.own.node import lines
+from halab.components.variant.keys import SECTIONS
+from halab.components.variant.values import Whole
 
 Kind: TypeAlias = Callable[[str], Value]
 LARGEST = 2**31 - 1
-_SWITCHES = {"true": True, "yes": True, "on": True, "1": True, "false": False, "no": False, "off": False, "0": False}
 
 
 def whole(low: float = 0, high: float = LARGEST) -> Kind:
@@ -36,7 +38,7 @@ def number(low: float = 0, high: float = LARGEST) -> Kind:
 
 
 def switch(text: str) -> Value:
-    return _SWITCHES.get(text.lower())
+    return text == "1" if text in ("0", "1") else lines.switch(text)
 
 
 def words(pattern: str) -> Kind:
@@ -44,6 +46,13 @@ def words(pattern: str) -> Kind:
         return text if re.fullmatch(pattern, text) else None
 
     return read
+
+
+def of_timer(name: str) -> range:
+    """The values that this key of `timers` takes."""
+    (rule,) = (key.rule for key in SECTIONS["timers"] if key.name == name)
+    assert isinstance(rule, Whole)
+    return range(rule.low, rule.high + 1)
 
 
 def as_kind(option: Option, kind: Kind) -> Option:

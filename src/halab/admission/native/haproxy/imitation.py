@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from halab.admission.native import screening
+from halab.admission.native import screening, values
 from halab.admission.native.haproxy import lines, matching, parsing, servers
 from halab.admission.native.haproxy.lines import SERVICE
 from halab.admission.native.haproxy.matching import Proxy
@@ -30,8 +30,7 @@ _RULES: Rules = (
     (r"http-check", "the lab's checks ask the lab's pages"),
     (r"(http|tcp)-\S+|acl|redirect|use.(backend|server)|(no )?option \S+|monitor\S*|re[qs]p?\w+", Why.RULE),
 )
-#: The limits of `timers.haproxy_check`.
-_TIMER = range(1, 61)
+_TIMER = values.of_timer("haproxy_check")
 
 
 def read(sources: Sequence[Source], lab: Lab) -> Reading:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
 
-from halab.admission.native.option import Key, Option, Why, keys_of
+from halab.admission.native.option import DOUBTS, Key, Option, Why, keys_of
 from halab.admission.native.oslo.scopes import Scope
 from halab.admission.native.programs import rabbitmq
 from halab.components.variant.own import OPENSTACK
@@ -92,7 +92,7 @@ def _switches(scope: Scope) -> dict[str, bool]:
 
 
 def _has_doubt(scope: Scope) -> bool:
-    return any(option.why in (Why.TEMPLATE, Why.CONDITION) and is_of_type(option.key) for option in scope.options)
+    return any(option.why in DOUBTS and is_of_type(option.key) for option in scope.options)
 
 
 def _type(switches: Mapping[str, bool], *, is_rendered: bool, is_mirrored: bool) -> Type:

@@ -61,7 +61,7 @@ def merged(scopes: Sequence[Scope]) -> list[Option]:
 def _beside(option: Option, winner: Option, scope: Scope) -> Option:
     if (option.value, option.why) == (winner.value, winner.why):
         return option
-    if scope.is_rendered or scope.process:
+    if _is_of_one(scope):
         return option.left_out(f"{ONE_FILE}, and follows {winner.line.file}")
     return option.outranked_by(winner)
 

@@ -14,7 +14,7 @@ from halab.admission.native.programs import blocks
 from halab.admission.native.programs.blocks import Block, Statement
 from halab.admission.native.screening import Rules
 from halab.admission.native.source import Source
-from halab.admission.native.values import Kind, as_kind, whole, words
+from halab.admission.native.values import Kind, as_kind, of_timer, whole, words
 from halab.components.variant.timers import Timing
 from halab.screen.text import counted
 
@@ -23,8 +23,7 @@ _SERVICE = "corosync"
 _LINE = re.compile(r"([\w.-]+)\s*:(.*)")
 #: corosync refuses a timeout of fewer milliseconds.
 _SHORTEST = 30
-#: The limits of `timers.token` and of `timers.stonith`.
-_TOKENS, _LONGEST_FENCING = range(800, 60_001), 900
+_TOKENS, _LONGEST_FENCING = of_timer("token"), of_timer("stonith")[-1]
 _TIMEOUT = whole(_SHORTEST)
 KINDS: Mapping[str, Kind] = {
     **{

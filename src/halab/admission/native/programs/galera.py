@@ -16,8 +16,7 @@ from halab.components.own.node.ini import PROVIDER, SERVER_GROUPS, provider_opti
 
 _SERVICE = "galera"
 _SUSPECT, _INACTIVE = "evs.suspect_timeout", "evs.inactive_timeout"
-#: The limits of `timers.galera_suspect`.
-_TIMER = range(2, 121)
+_TIMER = values.of_timer("galera_suspect")
 _RULES: Rules = (
     (r"pc\.(bootstrap|weight)|base_\w+|gmcast\.(group|segment|mcast_\w+)|\w+\.(version|proto_max|evict)", Why.LAYOUT),
     (r"socket\..*|gcs\.(stateless|vote_policy|check_appl_proto|max_packet_size)|repl\.commit_order", Why.LAYOUT),
