@@ -38,11 +38,16 @@ def servers_on(cloud: Cloud, computes: Sequence[str]) -> Iterator[list[workloads
 
 @contextmanager
 def undisturbed(cloud: Cloud, servers: Sequence[workloads.Canary], most_lost: float = 3.0) -> Iterator[None]:
-    """None of the servers restarts within the block, and none loses more than so many seconds."""
+    """None of the servers restarts within the block, and none loses more than so many seconds.
+
+    They are pinged. Two HTTP requests a second would cost each emulated guest an eighth of a core.
+    """
     requests: dict[str, list[Operation]] = {server.server: [] for server in servers}
+    boots = _boot_ids(cloud, servers)
     with ExitStack() as running, cloud.network():
         for server in servers:
-            probe = workloads.CanaryRequests(server)
+            probe = workloads.Pings(server.address)
+            probe.interval, probe.fast_interval = 0.2, None
             probe.setup(cloud)
             runner = Runner(probe, probe.pace(cloud), time.monotonic, requests[server.server].append)
             running.callback(runner.join)
@@ -52,12 +57,17 @@ def undisturbed(cloud: Cloud, servers: Sequence[workloads.Canary], most_lost: fl
     losses = {}
     for server, operations in requests.items():
         operations.sort(key=lambda operation: operation.start)
-        losses[server] = harm(operations, usual=workloads.CanaryRequests.usual)
+        losses[server] = harm(operations, usual=probe.usual)
         moments = [f"{lost.seconds:.1f} at {lost.start - operations[0].start:.0f}" for lost in losses[server].intervals]
         print(f"[lab] server {server} lost {losses[server].lost:.1f} s in {len(operations)} requests: {moments}")
         assert operations[-1].ok
-        assert len({operation.value for operation in operations if operation.ok}) == 1, "it has restarted"
+    assert _boot_ids(cloud, servers) == boots, "a server has restarted"
     assert max(loss.lost for loss in losses.values()) <= most_lost
+
+
+def _boot_ids(cloud: Cloud, servers: Sequence[workloads.Canary]) -> list[str]:
+    user = User(context(cloud.connection))
+    return [cloud.connection.wait(instances.answering(user, server.server, server.address)) for server in servers]
 
 
 def hosts(cloud: Cloud, servers: Sequence[workloads.Canary]) -> list[str]:

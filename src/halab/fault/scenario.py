@@ -319,7 +319,9 @@ class Scenario:
         def steady() -> bool:
             return all(runner.has_baseline(seconds) for runner in probes)
 
-        answered = self.wait(lambda: stopped() or all(runner.last_success >= 0 for runner in probes), _FIRST_ANSWER)
+        timeouts = [self._workloads[name].pace(self.cloud).timeout for name, _ in self._probes()]
+        patience = max([_FIRST_ANSWER, *timeouts])
+        answered = self.wait(lambda: stopped() or all(runner.last_success >= 0 for runner in probes), patience)
         if not (answered and self.wait(lambda: stopped() or steady(), _BASELINE_TIMEOUT)) or stopped():
             raise HalabError(
                 f"waited {self.clock():.0f} s for {seconds:.0f} s without a failed request; saw: "

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import secrets
 from collections.abc import Iterable
+from dataclasses import astuple
 from typing import Any
 
 import urllib3
@@ -16,7 +17,7 @@ from halab.components.variant import Service
 from halab.debug import ignoring
 from halab.departure.control import Control
 from halab.errors import HalabError
-from halab.fault.runner import FailedError, SkippedError, Workload
+from halab.fault.runner import FailedError, Pace, SkippedError, Workload, stopwatch
 from halab.fleet.placing import MEMORY, VCPU, is_too_full
 from halab.host.waiting import Wait, wait_for
 
@@ -24,6 +25,10 @@ from halab.host.waiting import Wait, wait_for
 _POLL, _GRACE = 1.0, 30.0
 #: Seconds for the database to say how full the computes are.
 _LOOK = 3.0
+#: Seconds in which a quiet cloud creates and deletes a port, up to which the paces below suit it.
+_QUICK_PORT = 0.6
+#: The ports of which the quickest counts, since an API's first request is slow, and the most that a pace is slowed.
+_TIMED_PORTS, _SLOWEST = 3, 4.0
 
 
 class _Lifecycle(Workload):
@@ -40,10 +45,8 @@ class _Lifecycle(Workload):
     at_rest: tuple[str, ...] = ()
 
     def setup(self, cloud: Cloud) -> None:
-        self._timeout, self._name = self.pace(cloud).timeout, f"halab-fault-{secrets.token_hex(4)}"
-        self._api: Any = cloud.openstack(timeout=self._timeout)
-        # A request on a pooled connection to a lost VIP would fail, whatever the cloud does.
-        self._api.session.additional_headers["Connection"] = "close"
+        self._name = f"halab-fault-{secrets.token_hex(4)}"
+        self._connect(cloud)
         self._before = {line for line, _ in self._stuck()}
 
     def final_read(self) -> list[str]:
@@ -63,10 +66,11 @@ class _Lifecycle(Workload):
                 with ignoring(Exception):
                     self._remove(resource)
 
-    def _own_network(self) -> Any:
-        network = self._api.network.create_network(name=self._name)
-        self._api.network.create_subnet(network_id=network.id, ip_version=4, cidr="10.0.0.0/22")
-        return network
+    def _connect(self, cloud: Cloud) -> None:
+        self._timeout = self.pace(cloud).timeout
+        self._api: Any = cloud.openstack(timeout=self._timeout)
+        # A request on a pooled connection to a lost VIP would fail, whatever the cloud does.
+        self._api.session.additional_headers["Connection"] = "close"
 
     def _stuck(self) -> Iterable[tuple[str, bool]]:
         """A line for each resource that is not at rest, and whether its state may still change."""
@@ -84,20 +88,43 @@ class _Lifecycle(Workload):
         raise NotImplementedError
 
 
-class Ports(_Lifecycle):
+class _OnOwnNetwork(_Lifecycle):
+    """It times a port on its network before the scenario. A slow cloud gets fewer requests, and more time for each."""
+
+    _slowness = 1.0
+
+    def setup(self, cloud: Cloud) -> None:
+        super().setup(cloud)
+        self._network = self._api.network.create_network(name=self._name)
+        self._api.network.create_subnet(network_id=self._network.id, ip_version=4, cidr="10.0.0.0/22")
+        # The pace for emulated nodes is slow already.
+        timed_ports = cloud.connection.kind.paced(_TIMED_PORTS, emulated=0)
+        quickest = min((self._time_a_port() for _ in range(timed_ports)), default=0.0)
+        self._slowness = min(max(1.0, round(quickest / _QUICK_PORT, 1)), _SLOWEST)
+        self._connect(cloud)
+
+    def pace(self, cloud: Cloud) -> Pace:
+        return Pace(*(self._slowness * seconds for seconds in astuple(super().pace(cloud))))
+
+    def _time_a_port(self) -> float:
+        clock = stopwatch()
+        self._create_and_delete_port()
+        return clock()
+
+    def _create_and_delete_port(self) -> str:
+        port = self._api.network.create_port(name=self._name, network_id=self._network.id)
+        self._api.network.delete_port(port)
+        return str(port.id)
+
+
+class Ports(_OnOwnNetwork):
     """Ports on a network of their own."""
 
     kind, at_rest = "port", ("ACTIVE", "DOWN", "N/A")
     interval, fast_interval, timeout, usual = 8.0, 2.0, 20.0, 5.0
 
-    def setup(self, cloud: Cloud) -> None:
-        super().setup(cloud)
-        self._network = self._own_network()
-
     def invoke(self, n: int) -> str:
-        port = self._api.network.create_port(name=self._name, network_id=self._network.id)
-        self._remove(port)
-        return str(port.id)
+        return self._create_and_delete_port()
 
     def teardown(self) -> None:
         super().teardown()
@@ -131,7 +158,7 @@ class Volumes(_Lifecycle):
         self._api.block_storage.delete_volume(resource, force=True)
 
 
-class Servers(_Lifecycle):
+class Servers(_OnOwnNetwork):
     """Servers of the tiny image and flavor, on a network of their own. One is ready when it answers at its floating IP.
 
     Their requests overlap, so that one which hangs hides no other, but only while the cloud could still do without
@@ -150,7 +177,6 @@ class Servers(_Lifecycle):
         self._under_way: set[int] = set()
         #: The ids of the servers whose requests have failed.
         self._abandoned: set[str] = set()
-        self._network = self._own_network()
         neutron = self._api.network
         self._outer = neutron.find_network(OUTER, ignore_missing=False).id
         self._group = neutron.create_security_group(name=self._name)
@@ -222,10 +248,12 @@ class Servers(_Lifecycle):
 
     def _await_unlisted(self, server: Any, **filters: str) -> None:
         """For each look at one server, nova would ask neutron twice. For a list without details it does not."""
-        wait = Wait(f"the server {server.id} to change", self._timeout, _POLL)
-        while list(self._api.compute.servers(details=False, id=server.id, **filters)):
-            if not wait.again():
-                raise TimeoutError
+
+        def is_unlisted() -> bool:
+            return not list(self._api.compute.servers(details=False, id=server.id, **filters))
+
+        if not wait_for(is_unlisted, self._timeout, _POLL, awaited=f"the server {server.id} to change"):
+            raise TimeoutError
 
     def teardown(self) -> None:
         super().teardown()
