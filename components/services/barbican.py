@@ -7,6 +7,7 @@ from pathlib import Path
 
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.recipe import Recipe
+from halab.components.recipes.resetting import Worker
 from halab.components.services import messaging, openstack
 from halab.components.variant import Service
 
@@ -70,4 +71,11 @@ PART = replace(
         secrets=frozenset({"BARBICAN_KEK", QUEUE.secret}),
     ),
     clients=clients,
+)
+
+WORKER = Worker(
+    Service.BARBICAN,
+    "barbican-worker",
+    work="SELECT CONCAT('order ', id, ': ', status) FROM barbican.orders WHERE status = 'PENDING' AND NOT deleted",
+    queues=QUEUE.host,
 )

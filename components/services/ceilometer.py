@@ -11,6 +11,7 @@ from halab.components.model.secrets import CA_PEM
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import UNIT_AGENT, Operation, Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.resetting import Worker
 from halab.components.recipes.steps import Step, configured, contents, on
 from halab.components.services import memcached, messaging, openstack, redis
 from halab.components.services.openstack import Api, Sections
@@ -149,3 +150,5 @@ def resource(topology: Topology) -> Resource:
 
 
 PART = ServicePart(Service.CEILOMETER, steps, resource)
+
+AGENT = Worker(Service.CEILOMETER, CEILOMETER.unit, queues=messaging.CEILOMETER.host, follows=True)

@@ -7,6 +7,7 @@ from pathlib import Path
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import ServicePart
 from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.resetting import Store
 from halab.components.recipes.steps import Step, configured, contents, on, one_by_one
 from halab.components.services import openstack, rbd
 from halab.components.variant import Service
@@ -177,3 +178,5 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 PART = ServicePart(Service.CEPH, steps)
+
+IMAGES = Store(Service.CEPH, "Ceph's pools", "pools", {"pools": rbd.POOLS, "constant": (rbd.IMAGES,)}, is_shared=True)

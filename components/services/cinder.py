@@ -8,6 +8,7 @@ from pathlib import Path
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.resetting import Bookkeeping, Worker
 from halab.components.recipes.steps import Step
 from halab.components.services import cinder_backup, lost_work, messaging, nfs, openstack, rbd, redis
 from halab.components.services.openstack import CINDER, Api
@@ -120,3 +121,16 @@ def resource(topology: Topology) -> Resource:
 
 
 PART = ServicePart(Service.CINDER, steps, resource, lambda topology: openstack.listener(topology, CINDER))
+
+_HEARTBEAT = ("report_count", "updated_at", "modified_at", "rpc_current_version", "object_current_version")
+HEARTBEATS = Bookkeeping(Service.CINDER, "cinder.services", _HEARTBEAT, registers=True)
+_TRANSITIONS = (
+    "'creating', 'deleting', 'downloading', 'uploading', 'extending', 'retyping', 'reverting', 'backing-up', "
+    "'restoring', 'restoring-backup', 'updating', 'managing', 'unmanaging', 'maintenance'"
+)
+WORK = " UNION ".join(
+    f"SELECT CONCAT('{kind} ', id, ': ', status) FROM cinder.{kind}s WHERE NOT deleted AND status IN ({_TRANSITIONS})"
+    for kind in ("volume", "snapshot", "backup", "group", "group_snapshot")
+)
+SCHEDULER = Worker(Service.CINDER, "cinder-scheduler", WORK, queues=messaging.CINDER.host)
+BACKUPS = Worker(Service.BACKUP, str(Service.BACKUP), WORK, queues=messaging.CINDER.host)

@@ -61,3 +61,5 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 PART = ServicePart(Service.BACKUP, steps)
+
+FILES = nfs.exported("backups", EXPORT)

@@ -12,6 +12,7 @@ from halab.components.model.secrets import CA_PEM
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import UNIT_AGENT, Operation, Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.resetting import Worker
 from halab.components.recipes.steps import Step, configured, contents, on
 from halab.components.services import cinder, messaging, nfs, openstack, rbd
 from halab.components.services.openstack import CINDER
@@ -132,3 +133,9 @@ def resource(topology: Topology) -> Resource:
 
 
 PART = ServicePart(Service.VOLUME, steps, resource)
+
+FILES = nfs.exported("volumes", EXPORT)
+#: It counts what it has handed out, and the scheduler goes by that.
+MANAGER = Worker(
+    Service.VOLUME, str(Service.VOLUME), cinder.WORK, remembers=("cinder.volumes",), queues=messaging.CINDER.host
+)

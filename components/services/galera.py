@@ -17,6 +17,7 @@ from halab.components.variant.timers import Timing
 MEMBER = Path(__file__).parent / "files" / "galera_member.sh"
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (MEMBER,))
 PORT = 3306
+SOCKET = "/run/mysqld/mysqld.sock"
 CHECK_PORT = 9200
 REPLICATION_PORT = 4567
 #: Certificate, CA and key in one file: MariaDB and Galera each take from it what they need.

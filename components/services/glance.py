@@ -8,6 +8,7 @@ from pathlib import Path
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.resetting import Worker, folder
 from halab.components.recipes.steps import Step
 from halab.components.services import messaging, nfs, openstack, rbd
 from halab.components.services.openstack import GLANCE
@@ -98,3 +99,14 @@ def resource(topology: Topology) -> Resource:
 
 
 PART = ServicePart(Service.GLANCE, steps, resource, lambda topology: openstack.listener(topology, GLANCE))
+
+FILES = nfs.exported("images", nfs.EXPORT, linked=True)
+STAGED = folder(Service.GLANCE, "staged images", "/var/lib/glance/staging")
+IMPORTER = Worker(
+    Service.GLANCE,
+    GLANCE.unit,
+    work="SELECT CONCAT('image ', id, ': ', status) FROM glance.images WHERE status IN ('saving', 'importing') "
+    "UNION SELECT CONCAT('task ', id, ': ', status) FROM glance.tasks "
+    "WHERE status IN ('pending', 'processing') AND NOT deleted",
+    is_api=True,
+)

@@ -10,6 +10,7 @@ from halab.components.model.secrets import FERNET, KEYSTONE_HOSTS, KEYSTONE_SSH
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.resetting import Bookkeeping
 from halab.components.recipes.steps import Step, on
 from halab.components.services import memcached, openstack
 from halab.components.services.files import keystone_catalog
@@ -204,3 +205,5 @@ def resource(topology: Topology) -> Resource:
 
 
 PART = ServicePart(Service.KEYSTONE, steps, resource, lambda topology: openstack.listener(topology, KEYSTONE))
+
+LOGINS = Bookkeeping(Service.KEYSTONE, "keystone.user", ("last_active_at",))

@@ -9,6 +9,7 @@ from halab.components.model.secrets import OVN_PEM
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.resetting import Bookkeeping
 from halab.components.recipes.steps import Step
 from halab.components.services import lost_work, messaging, openstack, ovn
 from halab.components.services.openstack import NEUTRON
@@ -124,3 +125,5 @@ def resource(topology: Topology) -> Resource:
 
 
 PART = ServicePart(Service.NEUTRON, steps, resource, lambda topology: openstack.listener(topology, NEUTRON))
+
+RING = Bookkeeping(Service.NEUTRON, "neutron.ovn_hash_ring")

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from pathlib import Path
+from typing import Any
 
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import ServicePart
 from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.resetting import Store, folder
 from halab.components.recipes.steps import Step, configured
 from halab.components.variant import Service
 
@@ -118,3 +120,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 PART = ServicePart(Service.NFS, steps)
+
+
+def exported(name: str, path: str, spares: str = "", **options: Any) -> Store:
+    """An export, or a folder in one, as a store of `halab reset`."""
+    return folder(Service.NFS, name, path, copies="/srv/halab/baselines", spares=spares, **options)

@@ -9,6 +9,7 @@ from pathlib import Path
 from halab.components.model.topology import Node, Topology, digest
 from halab.components.recipes.parts import Listener, Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.resetting import Bookkeeping, Worker
 from halab.components.recipes.steps import Step
 from halab.components.services import lost_work, messaging, nova_novncproxy, openstack
 from halab.components.services.openstack import CINDER, NOVA, Api
@@ -173,3 +174,20 @@ def _metadata(topology: Topology) -> Listener:
 
 
 PART = ServicePart(Service.NOVA, steps, resource, lambda topology: openstack.listener(topology, NOVA), _metadata)
+
+_HEARTBEAT = ("report_count", "updated_at", "last_seen_up")
+HEARTBEATS = Bookkeeping(Service.NOVA, "nova.services", _HEARTBEAT, registers=True)
+API_HEARTBEATS = Bookkeeping(Service.NOVA, "nova_cell0.services", _HEARTBEAT, registers=True)
+WORK = (
+    "SELECT CONCAT('server ', instance_uuid, ': scheduling') FROM nova_api.build_requests "
+    "UNION SELECT CONCAT('server ', uuid, ': ', IFNULL(task_state, vm_state)) FROM nova.instances "
+    "WHERE NOT deleted AND (task_state IS NOT NULL OR vm_state = 'building')"
+)
+CONDUCTOR = Worker(Service.NOVA, "nova-conductor", WORK, queues=messaging.NOVA.host)
+SCHEDULER = Worker(
+    Service.NOVA,
+    "nova-scheduler",
+    WORK,
+    remembers=("nova_api.aggregates", "nova_api.aggregate_hosts", "nova_api.aggregate_metadata"),
+    queues=messaging.NOVA.host,
+)

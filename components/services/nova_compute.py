@@ -8,6 +8,7 @@ from halab.components.model.secrets import CA_PEM, LIBVIRT_PEM, NOVA_SSH, OVN_PE
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import ServicePart
 from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.resetting import Bookkeeping, Store, Worker, folder
 from halab.components.recipes.steps import Step, configured, contents, on
 from halab.components.services import (
     ceilometer_compute,
@@ -285,3 +286,33 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 PART = ServicePart(Service.COMPUTE, steps)
+
+#: nova-compute counts these anew when it starts, and every ten minutes.
+USAGE = Bookkeeping(
+    Service.COMPUTE,
+    "nova.compute_nodes",
+    (
+        *("updated_at", "stats", "metrics", "current_workload", "running_vms", "vcpus_used", "cpu_info"),
+        *("memory_mb", "memory_mb_used", "free_ram_mb", "numa_topology", "pci_stats", "hypervisor_version"),
+        *("local_gb", "local_gb_used", "free_disk_gb", "disk_available_least", "vcpus"),
+    ),
+)
+DOMAINS = Store(Service.COMPUTE, "instances", "domains", is_running=True)
+#: The cache of images is a folder of its own, and nova lists there the computes that use the instances' folder.
+_BESIDE_INSTANCES = ("_base", "compute_nodes")
+#: A baseline's images stay in that cache, so that their servers boot as fast after a reset.
+_CACHED = "SELECT SHA1(id) FROM glance.images WHERE status = 'active'"
+SHARED_DISKS = nfs.exported("instances' disks", EXPORT, spared=_BESIDE_INSTANCES)
+SHARED_CACHE = nfs.exported("cached images", f"{EXPORT}/_base", _CACHED, linked=True, touched=True)
+OWN_FILES = folder(Service.COMPUTE, "instances' files", INSTANCES, applies=rbd.used, spared=_BESIDE_INSTANCES)
+OWN_CACHE = folder(
+    Service.COMPUTE, "cached kernels", f"{INSTANCES}/_base", applies=rbd.used, spares=_CACHED, linked=True, touched=True
+)
+MANAGER = Worker(
+    Service.COMPUTE,
+    str(Service.COMPUTE),
+    nova.WORK,
+    remembers=("nova.instances",),
+    tends=DOMAINS.name,
+    queues=messaging.NOVA.host,
+)

@@ -7,8 +7,10 @@ from pathlib import Path
 from halab.components.model.secrets import OVN_PEM
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.recipe import Recipe
+from halab.components.recipes.resetting import Worker
 from halab.components.services import openstack, ovn
 from halab.components.services.openstack import OCTAVIA
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (*openstack.SHARED, ovn.SHARED))
 CONFIG = "/etc/octavia/octavia.conf"
@@ -45,4 +47,12 @@ PART = openstack.part(
     ready_after=("neutron.ready",),
     env={"PEM": _PEM, "CA": ovn.CA},
     secrets=frozenset({OVN_PEM}),
+)
+
+DRIVER = Worker(
+    Service.OCTAVIA,
+    OCTAVIA.unit,
+    work="SELECT CONCAT('load balancer ', id, ': ', provisioning_status) FROM octavia.load_balancer "
+    "WHERE provisioning_status LIKE 'PENDING%'",
+    is_api=True,
 )

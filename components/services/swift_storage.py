@@ -9,6 +9,7 @@ from pathlib import Path
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import ServicePart
 from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.resetting import folder
 from halab.components.recipes.steps import Step, configured, contents, on
 from halab.components.services import memcached, openstack, swift
 from halab.components.services.openstack import Sections
@@ -175,3 +176,5 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 PART = ServicePart(Service.SWIFT_STORAGE, steps)
+
+OBJECTS = folder(Service.SWIFT_STORAGE, "swift's objects", DEVICE)

@@ -7,6 +7,7 @@ from pathlib import Path
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.resetting import Worker
 from halab.components.recipes.steps import Step
 from halab.components.services import messaging, openstack
 from halab.components.services.openstack import CA_FILE, KEYSTONE, TROVE
@@ -113,3 +114,12 @@ def resource(topology: Topology) -> Resource:
 
 
 PART = ServicePart(Service.TROVE, steps, resource, lambda topology: openstack.listener(topology, TROVE))
+
+#: Task 1 is none, and those from 0x50 on are errors.
+TASKS = Worker(
+    Service.TROVE,
+    TROVE.workers[0],
+    work="SELECT CONCAT('database instance ', id, ': ', task_description) FROM trove.instances "
+    "WHERE NOT deleted AND task_id BETWEEN 2 AND 0x4f",
+    queues=messaging.TROVE.host,
+)

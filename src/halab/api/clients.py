@@ -33,7 +33,6 @@ if TYPE_CHECKING:
 
 #: The database account for connections through the VIP. It is created on first use.
 _ACCOUNT = "halab_admin"
-_SOCKET = "/run/mysqld/mysqld.sock"
 _ACCESS_DENIED = 1045
 
 
@@ -65,8 +64,10 @@ def mysql(connection: Connection, node: str | None, database: str | None, timeou
     options: dict[str, Any] = {"database": database, "autocommit": True, **times}
     if node:
         # As root on its unix socket, which needs no account and so works without a quorum.
-        member = pymysql.connect(user="root", unix_socket=_SOCKET, ssl_disabled=True, defer_connect=True, **options)
-        member.connect(connection.wait(connection.remote.tunnel(node, _SOCKET, timeout=timeout)))
+        member = pymysql.connect(
+            user="root", unix_socket=galera.SOCKET, ssl_disabled=True, defer_connect=True, **options
+        )
+        member.connect(connection.wait(connection.remote.tunnel(node, galera.SOCKET, timeout=timeout)))
         return member
     password = hmac.new(connection.keys.secrets.seed, _ACCOUNT.encode(), "sha256").hexdigest()
     options |= {"user": _ACCOUNT, "password": password, "ssl_ca": str(connection.keys.ca), "ssl_verify_cert": True}

@@ -31,7 +31,9 @@ if TYPE_CHECKING:
     from pymysql.cursors import Cursor
 
     from halab.api.clients import OpenStack
+    from halab.baseline.shelf import BaselineEntry
     from halab.recover.command import Recovery
+    from halab.reset import ResetResult
     from halab.snapshot.command import SnapshotResult
     from halab.snapshot.store import Snapshot
     from halab.snapshot.transfer.export import ExportResult
@@ -340,6 +342,35 @@ class Cloud(AbstractContextManager["Cloud"]):
         return command.restore(workspace, snapshot, self._reporter, overcommit=overcommit, first=self._claim)
 
     @translated()
+    def reset(self, baseline: str = "default") -> ResetResult:
+        """Put the tenants' data back to a baseline, by default the new cloud's, while the control plane runs.
+
+        If that cannot be done, a snapshot with that baseline is restored. Without one it raises RefusedError.
+        """
+        from halab import reset
+
+        return reset.run(self._deployed(), baseline, self._reporter, self._restore_as_deployed)
+
+    @translated()
+    def mark(self, baseline: str = "default") -> None:
+        """Keep the tenants' present data as a baseline for `reset`, in place of one with that name."""
+        from halab import reset
+
+        reset.mark(self._deployed(), baseline)
+
+    @translated()
+    def baselines(self) -> tuple[BaselineEntry, ...]:
+        from halab import reset
+
+        return reset.baselines(self._deployed())
+
+    @translated()
+    def delete_baseline(self, baseline: str) -> None:
+        from halab import reset
+
+        reset.forget(self._deployed(), baseline)
+
+    @translated()
     def fork(
         self, name: str, snapshot: str = "golden", *, keep: bool = False, overcommit: bool = False, file: bool = False
     ) -> Cloud:
@@ -430,6 +461,12 @@ class Cloud(AbstractContextManager["Cloud"]):
         """The connection, for something that may change the cloud."""
         (connection := self._connect()).workspace.mark_touched()
         return connection
+
+    def _restore_as_deployed(self, snapshot: Snapshot) -> None:
+        """The running cloud has been admitted, and an edit of the stack file that is not applied yet stays so."""
+        from halab.snapshot import command
+
+        command.restore(self._deployed(), snapshot, self._reporter, overcommit=True)
 
     def _disrupted(self) -> None:
         self.disruptions += 1

@@ -3,8 +3,10 @@
 from halab.api.cloud import Cloud, UpArguments
 from halab.api.node import Node
 from halab.backend.power import PowerState
+from halab.baseline.shelf import BaselineEntry
 from halab.errors import HalabError, RefusedError
 from halab.recover.command import Recovery
+from halab.reset import ResetResult
 from halab.screen.progress import Progress
 from halab.snapshot.command import SnapshotResult
 from halab.snapshot.store import Snapshot
@@ -19,7 +21,7 @@ from halab.verify import Finding
 from halab.verify import Report as Verification
 
 __all__ = [
-    "Cloud", "DownError", "DownResult", "ExportResult", "Finding", "HalabError", "Health", "Node", "Outcome",
-    "PowerState", "Progress", "Recovery", "RefusedError", "RemoteError", "Snapshot", "SnapshotResult", "Status",
-    "StopResult", "UpArguments", "UpError", "UpResult", "Verification",
+    "BaselineEntry", "Cloud", "DownError", "DownResult", "ExportResult", "Finding", "HalabError", "Health", "Node",
+    "Outcome", "PowerState", "Progress", "Recovery", "RefusedError", "RemoteError", "ResetResult", "Snapshot",
+    "SnapshotResult", "Status", "StopResult", "UpArguments", "UpError", "UpResult", "Verification",
 ]  # fmt: skip

@@ -28,7 +28,7 @@ from halab.program import building, caller, placement, unconfigured
 from halab.stack import consistency, hypervisors, intent, pinned
 from halab.stack.connection import Connection, account, undo
 from halab.stack.keys import Keys
-from halab.stack.record import STOPPED, now, refuse_newer
+from halab.stack.record import STOPPED, Record, now, refuse_newer
 from halab.stack.workspace import Workspace
 from halab.status import resume, upgrading
 
@@ -203,6 +203,10 @@ class Update:
                 self._departure(before)
 
         def built() -> None:
+            if (workspace.record() or Record()).is_new and caller.updates():
+                from halab.baseline import marking  # It is slow to import.
+
+                marking.mark_new_cloud(workspace, invocation.warn)
             workspace.note(built=now())
             account.note(workspace)
             if self.deployed.domains and caller.updates():

@@ -40,7 +40,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("halab_export") and not os.environ.get(VARIABLE):
         raise pytest.UsageError(f"--halab-export: {VARIABLE} is not set; the exported files need a passphrase")
-    signature = "halab(stack, set={key: value}, restore=None, **options of Cloud.up)"
+    signature = "halab(stack, set={key: value}, reset=False, restore=None, **options of Cloud.up)"
     config.addinivalue_line("markers", f"{signature}: the stack of the fixture `cloud`")
     config.addinivalue_line("filterwarnings", "ignore:DSA is deprecated::asyncssh")  # pytest resets halab's own filter
 
@@ -67,7 +67,7 @@ def _acquire(config: pytest.Config, asked: Wanted) -> Lease:
     if asked.key in failed:
         raise HalabError(f"{asked.stack} did not start for an earlier test: {failed[asked.key]}")
     if lease := config.stash.get(_LEASE, None):
-        if lease.key == asked.key and lease.usable:
+        if lease.key == asked.key and lease.usable and (not asked.reset or lease.reset()):
             return lease
         _release(config)
     try:

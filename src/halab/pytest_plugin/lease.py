@@ -73,10 +73,21 @@ class Lease:
             write_json(self._file, asdict(self.record))
             options = asked.options | {"name": self.record.name, "keep": self.keep}
             self.cloud = Cloud.up(asked.stack, progress=lambda line: print(line.text), **options)
+            if asked.reset:
+                self.cloud.reset()
             self.record = replace(self.record, dirty=False)
         except BaseException:
             self.release()
             raise
+
+    def reset(self) -> bool:
+        """Returns whether the cloud is at its baseline. One that is not has to be replaced."""
+        try:
+            self.cloud.reset()
+        except HalabError as error:
+            print(f"{str(error).splitlines()[0]}; the cloud is replaced")
+            self.record = replace(self.record, dirty=True)
+        return self.usable
 
     @contextmanager
     def used(self, restore: bool | None) -> Iterator[None]:

@@ -20,7 +20,7 @@ _TYPES: dict[str, tuple[Any, str]] = {
     "engine": (str, "auto, cli or embedded"),
     "parallel": (int, "a number"),
     **dict.fromkeys(
-        ("verify", "fence_proof", "golden", "fresh", "overcommit", "doctor", "install", "verbose"),
+        ("reset", "verify", "fence_proof", "golden", "fresh", "overcommit", "doctor", "install", "verbose"),
         (bool, "True or False"),
     ),
 }
@@ -33,6 +33,7 @@ class Wanted:
     stack: str
     restore: bool | None
     options: dict[str, Any]
+    reset: bool = False
 
     @property
     def key(self) -> str:
@@ -57,7 +58,9 @@ def wanted(item: pytest.Item) -> Wanted:
             break
     if "name" in merged and "state" not in merged:
         raise RefusedError(f"marker: name: {merged['name']!r}: a state folder for the tests is needed too (state=)")
-    return Wanted(merged.pop("stack", item.config.getoption("halab_stack")), merged.pop("restore", None), merged)
+    stack = merged.pop("stack", item.config.getoption("halab_stack"))
+    restore, reset = merged.pop("restore", None), merged.pop("reset", False)
+    return Wanted(stack, restore, merged, reset)
 
 
 def digest(*parts: object) -> str:

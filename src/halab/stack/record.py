@@ -68,6 +68,13 @@ class Record:
     cloud_id: str = ""
     #: The nodes' domain type, for a cloud whose state halab cannot read.
     domain_type: str = ""
+    #: The id of each baseline that a user has marked, by name.
+    baselines: Mapping[str, str] = field(default_factory=dict)
+
+    @property
+    def is_new(self) -> bool:
+        """Whether the cloud's first update has not ended yet."""
+        return not (self.built or self.used)
 
 
 def refuse_newer(state: Path, stack: str) -> None:

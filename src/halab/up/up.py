@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from halab.admission import admission
+from halab.baseline import marking
 from halab.components.documents.hosts import machines
 from halab.components.model import naming
 from halab.components.variant.problems import did_you_mean, shown
@@ -16,7 +17,7 @@ from halab.snapshot import golden
 from halab.snapshot.store import Snapshot
 from halab.stack import hypervisors, image
 from halab.stack.connection import Connection, undo
-from halab.stack.record import STOPPED, now, outputs_in
+from halab.stack.record import STOPPED, Record, now, outputs_in
 from halab.stack.workspace import DERIVED, Workspace
 from halab.status import resume, upgrading, waiting
 from halab.status.drift import command as drift
@@ -119,9 +120,9 @@ class _Deployment:
         is_built = built.summary.ok
         if is_built and had_faults and options.verify:
             waiting.health(workspace, wait=True)
-        if is_built and not options.until:
-            workspace.note(built=now())
         tell(workspace, built, self._reporter)
+        if is_built and not options.until:
+            self._note_built()
 
         repaired = self._build.repaired
         if is_built and options.repair:
@@ -156,6 +157,13 @@ class _Deployment:
             with self._parts.timed(GOLDEN_PART):
                 restored = golden.use(workspace, backend, self._reporter)
         return restored
+
+    def _note_built(self) -> None:
+        workspace = self._workspace
+        if (workspace.record() or Record()).is_new:
+            with self._parts.timed("baseline"):
+                marking.mark_new_cloud(workspace, self._reporter.warn)
+        workspace.note(built=now())
 
     def _undo_faults(self) -> None:
         if undo.pending(self._workspace.paths):

@@ -1,0 +1,88 @@
+"""How a service's module describes its share of `halab reset`. The tables of its databases need no description."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from halab.components.model.topology import Topology
+from halab.components.variant import Service
+
+_PROGRAMS = Path(__file__).parents[1] / "stores"
+#: Where a node keeps the baselines' copies of its own folders.
+_COPIES = "/var/lib/halab/baselines"
+
+
+def _always(topology: Topology) -> bool:
+    return True
+
+
+@dataclass(frozen=True, slots=True)
+class Bookkeeping:
+    """Columns that a service writes by itself, such as heartbeats. They are neither compared nor put back."""
+
+    service: Service
+    #: As "database.table".
+    table: str
+    #: None of them stands for the whole table.
+    columns: tuple[str, ...] = ()
+    #: Whether the service's processes add their own rows, which then stay.
+    registers: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Store:
+    """Tenants' data outside the database, on the nodes of a service."""
+
+    service: Service
+    #: What messages call it.
+    name: str
+    #: The name of a program in components/stores, and what it is told.
+    program: str
+    options: Mapping[str, object] = field(default_factory=dict)
+    #: Whether all nodes reach the same data, so that the first one is enough.
+    is_shared: bool = False
+    applies: Callable[[Topology], bool] = _always
+    #: SQL that lists more names for the option `spared`, when a baseline is marked.
+    spares: str = ""
+    #: Whether it writes to other stores. It is put back before them, and stands still while they are copied.
+    is_running: bool = False
+
+    @property
+    def source(self) -> str:
+        return (_PROGRAMS / f"{self.program}.py").read_text()
+
+
+@dataclass(frozen=True, slots=True)
+class Worker:
+    """A systemd unit that is ended for a reset and started again, if it has work or remembers what changes."""
+
+    service: Service
+    unit: str
+    #: SQL that gives a line for each piece of work under way.
+    work: str = ""
+    #: The tables, as "database.table", of which it keeps something in memory.
+    remembers: tuple[str, ...] = ()
+    #: The name of a store. While that holds anything, the worker is restarted, and acts on it when it starts.
+    tends: str = ""
+    #: RabbitMQ's virtual host whose messages are dropped when it has work.
+    queues: str = ""
+    #: Whether it follows other services: it then always has messages waiting, and writes as soon as it starts.
+    follows: bool = False
+    #: Whether it also serves an API, which the load balancers have to take in again.
+    is_api: bool = False
+
+
+def folder(
+    service: Service,
+    name: str,
+    path: str,
+    *,
+    copies: str = _COPIES,
+    applies: Callable[[Topology], bool] = _always,
+    spares: str = "",
+    **options: object,
+) -> Store:
+    """A folder on each node of the service. `options` are those of stores/folder.py."""
+    return Store(service, name, "folder", {"path": path, "copies": copies, **options}, applies=applies, spares=spares)
