@@ -38,9 +38,13 @@ def documents(
 
 
 def variables(topology: Topology, ca: str, password: str, *, named: bool, user: str = "admin") -> dict[str, str]:
-    """The same login as environment variables. gophercloud reads no other domain than OS_DOMAIN_NAME."""
+    """The same login as environment variables.
+
+    gophercloud takes the user's domain from OS_DOMAIN_ID or OS_DOMAIN_NAME, and refuses both together. Scripts that
+    were written for DevStack set the first.
+    """
     auth, others = _login(topology, ca, password, named, user)
-    login = auth | others | {"domain_name": "Default"}
+    login = auth | others | {"domain_id": "default"}
     return {f"OS_{key.upper()}": value for key, value in login.items()}
 
 

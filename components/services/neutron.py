@@ -36,6 +36,8 @@ def config(topology: Topology, node: Node) -> str:
                 # it would leave events to a lost member for a minute after that has left the ring.
                 "api_workers": "2",
                 "core_plugin": "ml2",
+                # With its default, neutron ignores the DNS names of ports.
+                "dns_domain": f"tenants.{topology.domain}.",
                 **({"global_physnet_mtu": str(topology.mtu)} if topology.stack.hosts else {}),
                 "service_plugins": "ovn-router,qos,trunk,port_forwarding",
                 "transport_url": messaging.url(topology, messaging.NEUTRON),
@@ -66,7 +68,7 @@ def plugin(topology: Topology) -> str:
                 "type_drivers": "geneve,flat",
                 "tenant_network_types": "geneve",
                 "mechanism_drivers": "ovn",
-                "extension_drivers": "port_security,qos",
+                "extension_drivers": "port_security,qos,dns_domain_ports",
                 "overlay_ip_version": "4",
             },
             "ml2_type_flat": {"flat_networks": ovn.PHYSICAL_NETWORK},

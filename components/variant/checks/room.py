@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from halab.components.variant.checks.finding import Finding, key, running
 from halab.components.variant.keys import role_keys
@@ -35,8 +35,13 @@ def networks(stack: Stack) -> Iterator[Finding]:
 
 def idle(spec: RoleSpec) -> int:
     """MiB that one of the role's nodes has in use while the cloud is idle."""
-    member = _MEMBER if spec.membership is Membership.FULL else 0
-    return _BASE + member + sum(service.facts.memory for service in spec.services)
+    return _BASE + of_services(spec.services, spec.membership)
+
+
+def of_services(services: Iterable[Service], membership: Membership) -> int:
+    """The part of that which is neither the kernel nor the system."""
+    member = _MEMBER if membership is Membership.FULL else 0
+    return member + sum(service.facts.memory for service in services)
 
 
 def memory(stack: Stack) -> Iterator[Finding]:

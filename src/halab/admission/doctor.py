@@ -129,7 +129,7 @@ def demand(backend: Backend) -> Demand:
     egress = (Need.EGRESS,) if topology.stack.networks.egress else ()
     return Demand(
         memory=backend.kind.memory(topology),
-        disk=images + budget.gib(sum(map(budget.allowance, topology.nodes))),
+        disk=images + budget.gib(backend.kind.writes(topology)),
         needs=(*backend.host_needs, *egress),
         state=backend.paths.state,
         disks=backend.pool_folder.parent,

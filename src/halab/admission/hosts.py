@@ -141,8 +141,9 @@ def _libvirt(workspace: Workspace, host: LabHost, facts: Facts, owner: objects.O
             yield Check(name, Verdict.FAIL, f"{item} exists there", "remove it, or give this stack another name")
     existing = {item.name for item in named if item.kind == "domain"}
     new = replace(topology, nodes=tuple(node for node in topology.on(host) if node.domain not in existing))
-    memory = hypervisors.expected_kind(workspace).memory(new)
-    disk = sum(map(budget.allowance, new.nodes)) + budget.IMAGE * len({node.image for node in new.nodes})
+    kind = hypervisors.expected_kind(workspace)
+    memory = kind.memory(new)
+    disk = kind.writes(new) + budget.IMAGE * len({node.image for node in new.nodes})
     for need, free, unit in (
         (memory, int(facts["memory"][0]), "MiB of memory"),
         (disk >> 20, int(facts["disk"][0]) >> 20, "MiB of disk"),

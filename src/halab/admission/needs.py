@@ -39,7 +39,7 @@ def rows(workspace: Workspace) -> list[Check]:
         _hypervisor(workspace),
         _vms(topology),
         memory(topology, kind),
-        disk(topology),
+        disk(topology, kind),
         processors(topology, len(os.sched_getaffinity(0)), kind),
         *of_images,
         *_builder(of_images),
@@ -95,14 +95,15 @@ def memory(topology: Topology, kind: NodeKind) -> Check:
     """At most, with what qemu needs for each beside its memory; whether there is room is the admission's to say."""
     takes = {node.name: f"{kind.memory_of(node)} MiB" for node in topology.nodes}
     beside = kind.paced("the hypervisor's overhead", emulated="QEMU and its translation cache")
+    beside = beside if kind.has_own_kernel else "full computes"
     total = kind.memory(topology)
     return Check("memory of VMs", Verdict.OK, f"up to {total} MiB with {beside}: {_each(topology, takes)}")
 
 
-def disk(topology: Topology) -> Check:
+def disk(topology: Topology, kind: NodeKind) -> Check:
     """What a disk may grow to is an upper limit; whether there is room is the admission's to say."""
     most = sum(node.disk for node in topology.nodes)
-    expected = budget.gib(sum(map(budget.allowance, topology.nodes)))
+    expected = budget.gib(kind.writes(topology))
     names = len({node.image for node in topology.nodes})
     seen = f"{counted(names, 'image')}, plus the nodes' writes: about {expected} GiB expected, {most} GiB at most"
     return Check("disk of VMs", Verdict.OK, seen)

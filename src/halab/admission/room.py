@@ -34,7 +34,8 @@ def _needs_no_more(wanted: Topology, present: Known) -> bool:
     if present.topology is None or not any(process.domain for process in present.machines):
         return False
     most_memory = NodeKind.EMULATED.memory
-    return most_memory(wanted) <= most_memory(present.topology) and _allowance(wanted) <= _allowance(present.topology)
+    most_writes = NodeKind.EMULATED.writes
+    return most_memory(wanted) <= most_memory(present.topology) and most_writes(wanted) <= most_writes(present.topology)
 
 
 def _memory_shortage(backend: Backend, others: Sequence[Known], processes: Sequence[Running]) -> str | None:
@@ -47,7 +48,10 @@ def _memory_shortage(backend: Backend, others: Sequence[Known], processes: Seque
 
 def _reserved_memory(stack: Known, kind: NodeKind) -> int:
     """The MiB for the stack's running nodes, or for all of its nodes while it is being built."""
-    running = sum(process.reserved_memory for process in stack.machines if process.domain)
+    nodes = [process for process in stack.machines if process.domain]
+    if stack.topology and any(process.container for process in nodes):
+        return max(NodeKind.CONTAINERS.memory(stack.topology.local), sum(process.rss for process in nodes) >> 20)
+    running = sum(process.reserved_memory for process in nodes)
     if stack.busy and stack.is_up and stack.topology:
         return max(running, kind.memory(stack.topology.local))
     return running
@@ -61,21 +65,27 @@ def _disk_shortage(backend: Backend, others: Sequence[Known]) -> str | None:
         if stack.record and stack.is_up and stack.topology:
             pool = inventory.pool_folder(stack.record.hypervisor, stack.paths, stack.topology)
             if capacity.existing(pool).stat().st_dev == device:
-                uses.append(Use(_title(stack, backend.paths.state), _still_to_write(stack.topology, pool)))
-    disks = backend.kind.disks
-    unbuilt_images = [name for name in pinned.names(backend.topology) if cache.damage(disks.cache_folder(name))]
-    need = _still_to_write(backend.topology, backend.pool_folder) + budget.IMAGE * len(unbuilt_images)
+                its_kind = _kind_of(stack, backend.kind)
+                uses.append(Use(_title(stack, backend.paths.state), _still_to_write(stack.topology, its_kind, pool)))
+    images = backend.kind.images
+    unbuilt_images = [name for name in pinned.names(backend.topology) if images.newest(name) is None]
+    need = _still_to_write(backend.topology, backend.kind, backend.pool_folder) + budget.IMAGE * len(unbuilt_images)
     return budget.short_of_disk(need, uses, capacity.free(folder), str(folder))
 
 
-def _still_to_write(topology: Topology, pool: Path) -> int:
+def _kind_of(stack: Known, usual: NodeKind) -> NodeKind:
+    """As far as disks go. `usual` stands in for a stack of which no node runs."""
+    nodes = [process for process in stack.machines if process.domain]
+    if not nodes:
+        return usual
+    return NodeKind.CONTAINERS if nodes[0].container else NodeKind.KVM
+
+
+def _still_to_write(topology: Topology, kind: NodeKind, pool: Path) -> int:
     """The bytes by which a cloud's pool is expected to grow: its images and its nodes' writes, less what is there."""
-    images = sum(capacity.occupied(cache.image_directory(name)) or budget.IMAGE for name in pinned.names(topology))
-    return max(0, images + _allowance(topology.local) - capacity.occupied(pool))
-
-
-def _allowance(topology: Topology) -> int:
-    return sum(budget.allowance(node) for node in topology.nodes)
+    copied = pinned.names(topology) if kind.copies_images else ()
+    images = sum(capacity.occupied(cache.image_directory(name)) or budget.IMAGE for name in copied)
+    return max(0, images + kind.writes(topology.local) - capacity.occupied(pool))
 
 
 def _title(stack: Known, own_state: Path) -> str:

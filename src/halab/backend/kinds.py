@@ -97,13 +97,25 @@ class NodeKind(StrEnum):
         return derive(replace(stack, default_vcpus=default_vcpus))
 
     def memory_of(self, node: Node) -> int:
-        """The most MiB that the node takes of its host, with QEMU and with the code that an emulator translates."""
+        """The MiB that the node needs of its host. A VM takes all it has, with QEMU and the code that it translates."""
+        if self is NodeKind.CONTAINERS:
+            return budget.need_of_container(node)
         translations = node.translations if self is NodeKind.EMULATED else 0
         return node.memory + budget.QEMU_OVERHEAD + translations
 
     def memory(self, topology: Topology) -> int:
-        """The most MiB that all nodes take of their host."""
+        """The MiB that all nodes need of their host."""
         return sum(self.memory_of(node) for node in topology.nodes)
+
+    def writes(self, topology: Topology) -> int:
+        """The bytes that all nodes are expected to write, beside their images."""
+        of_node = budget.writes_of_container if self is NodeKind.CONTAINERS else budget.allowance
+        return sum(map(of_node, topology.nodes))
+
+    @property
+    def copies_images(self) -> bool:
+        """Whether each cloud has its own copy of the images. Containers share those in the cache."""
+        return self is not NodeKind.CONTAINERS
 
     def obstacle(self, state: Path) -> str:
         """Why this host cannot run such nodes, or "". It may boot a guest. `state` is the folder of all stacks."""

@@ -6,6 +6,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from halab.components.model.topology import Node
+from halab.components.variant import Service
+from halab.components.variant.checks.room import of_services
 
 #: Bytes that an image is taken to have before it is built, once in the cache and once in each pool.
 IMAGE = 2 * 1024**3
@@ -16,6 +18,11 @@ QEMU_OVERHEAD = 64
 #: How much of a thin disk's size a node is expected to write beyond its image. It may write all of it: an upper limit
 #: that is held free for nobody.
 WRITTEN = 0.2
+#: MiB that a container uses without its services, and how much more than when idle those take while they work.
+_CONTAINER, _WORKING = 32, 1.15
+#: Bytes that a container writes if it keeps no tenants' files: logs, and the files of its database and its queues.
+_CONTAINER_WRITES = 512 * 1024**2
+_KEEP_FILES = frozenset({Service.NFS, Service.CEPH, Service.SWIFT_STORAGE})
 _GIB = 1024**3
 
 
@@ -25,6 +32,18 @@ class Use:
 
     who: str
     amount: int
+
+
+def need_of_container(node: Node) -> int:
+    """MiB that its services need. Instances may take all of a compute's `memory`."""
+    if Service.COMPUTE in node.services:
+        return node.memory
+    return min(node.memory, _CONTAINER + int(_WORKING * of_services(node.services, node.membership)))
+
+
+def writes_of_container(node: Node) -> int:
+    """Bytes that it is expected to write. Its image stays in the cache."""
+    return allowance(node) if _KEEP_FILES.intersection(node.services) else _CONTAINER_WRITES
 
 
 def memory_of_container(limit: int, used: int) -> int:
