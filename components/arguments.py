@@ -196,6 +196,14 @@ class HypervisorArgs(TypedDict, total=False):
     quorums_apart: bool
 
 
+class ImageArgs(TypedDict, total=False):
+    """`source` is a path or a URL. `memory` is in MiB."""
+
+    source: Required[str]
+    checksum: Required[str]
+    memory: int
+
+
 class CloudArgs(TypedDict, total=False):
     """Changes to the variant's stack file. Mappings are merged key by key, and a list replaces the file's list.
 
@@ -211,6 +219,7 @@ class CloudArgs(TypedDict, total=False):
     trial: bool
     settings: Mapping[str, Mapping[str, Any]]
     code: Sequence[str]
+    images: Mapping[str, ImageArgs]
     differs: Sequence[str]
     roles: RolesArgs
     networks: NetworksArgs

@@ -15,7 +15,7 @@ from halab.components.variant import Service
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 MONITOR, MANAGER, OSD = "ceph-mon", "ceph-mgr", "ceph-osd"
 #: GiB of a node's disk that its OSD leaves to the system and the monitor.
-_SYSTEM = 4
+SYSTEM = 4
 #: Seconds between two monitors' clocks above which Ceph warns, and on several hosts the most as a share of a lease.
 _SKEW, _SKEW_PER_LEASE = 2.0, 0.75
 _ADMIN, _MONITORS = "CEPH_ADMIN_KEY", "CEPH_MON_KEY"
@@ -82,7 +82,7 @@ def config(topology: Topology, node: Node) -> str:
             "osd": {
                 # Debian's default is a relative path.
                 "osd_class_dir": "/usr/lib/x86_64-linux-gnu/rados-classes",
-                "bluestore_block_size": str((node.disk - _SYSTEM) << 30),
+                "bluestore_block_size": str((node.disk - SYSTEM) << 30),
                 "bluestore_cache_autotune": "false",
                 "bluestore_cache_size": str(128 << 20),
                 # The default scheduler benchmarks the disk at every start, and then throttles recovery by the result.

@@ -23,7 +23,7 @@ _URI = re.compile(
     r"qemu\+ssh://([A-Za-z0-9_][A-Za-z0-9_.-]*@)?(?!(localhost|127\.0\.0\.1)[:/])[A-Za-z0-9][A-Za-z0-9.-]*"
     r"(:[0-9]{1,4}|:[1-5][0-9]{4}|:6[0-4][0-9]{3})?/system(\?keyfile=/[A-Za-z0-9_./-]+)?"
 )
-_Fault = tuple[Path, object, str]
+Fault = tuple[Path, object, str]
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,7 +64,7 @@ class Fields:
     def __str__(self) -> str:
         return f"a mapping of {', '.join((*self.required, *self.optional))}"
 
-    def faults(self, path: Path, value: object) -> Iterator[_Fault]:
+    def faults(self, path: Path, value: object) -> Iterator[Fault]:
         if not isinstance(value, Mapping):
             yield path, value, f"{self} is needed"
             return
@@ -75,12 +75,12 @@ class Fields:
             yield (*path, key), "***" if is_secret(key) else value[key], f"unknown key; {hint}"
         for key, rule in rules.items():
             if key in value:
-                yield from _faults(rule, (*path, key), value[key])
+                yield from faults_of(rule, (*path, key), value[key])
             elif key in self.required and not unknown:
                 yield (*path, key), None, f"{rule} is needed"
 
 
-def _faults(rule: Rule | Fields, path: Path, value: object) -> Iterator[_Fault]:
+def faults_of(rule: Rule | Fields, path: Path, value: object) -> Iterator[Fault]:
     if isinstance(rule, Fields):
         yield from rule.faults(path, value)
         return
@@ -130,17 +130,17 @@ class Hosts:
             raise ValueError(value) from None
         return tuple(sorted(found, key=lambda host: (host.remote, host.name)))
 
-    def _faults(self, value: object) -> Iterator[_Fault]:
+    def _faults(self, value: object) -> Iterator[Fault]:
         if not isinstance(value, Mapping | None):
             yield (), value, f"{self} is needed, like {{lab-1: {{address: 192.0.2.11, memory: 65536}}}}"
         elif value and not 2 <= len(value) <= MOST:
             yield (), len(value), f"2 to {MOST} hosts are needed; hypervisor.uri names a single host"
         else:
             for name, given in (value or {}).items():
-                yield from _faults(NAME, (name,), name)
+                yield from faults_of(NAME, (name,), name)
                 yield from HOST.faults((name,), given)
 
-    def _clashes(self, hosts: tuple[LabHost, ...]) -> Iterator[_Fault]:
+    def _clashes(self, hosts: tuple[LabHost, ...]) -> Iterator[Fault]:
         if hosts and hosts[0].remote:
             yield (), len(hosts), "every host has a uri, but halab runs on one of them: remove that host's uri"
         seen: dict[tuple[str, object], str] = {}

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from halab.components.variant.guests import Guests
 from halab.components.variant.hosts import Hosts
 from halab.components.variant.model import (
     MANAGEABLE,
@@ -104,6 +105,7 @@ TOP: tuple[Key, ...] = (
     ),
     Key("settings", Settings(), "[your options](../guides/own-change.md), by service", ()),
     Key("code", Texts(_PATH, "a list of paths"), "checkouts or wheels that replace the release's Python packages", ()),
+    Key("images", Guests(), "[real guests](../guides/test-cloud.md#real-guests) for glance", ()),
     Key(
         "differs",
         Texts(_SENTENCE, "a list of sentences"),

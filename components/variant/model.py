@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from ipaddress import IPv4Network
 
+from halab.components.variant.guests import Guest
 from halab.components.variant.hosts import LabHost, is_remote
 from halab.components.variant.own import Contents, Setting
 from halab.components.variant.releases import CORE, DEBIAN, Build, shipped
@@ -266,6 +267,7 @@ class Stack:
     release_lock: str | None = None
     lock_digest: str = field(default="", compare=False)
     builds: tuple[Build, ...] = ()
+    images: tuple[Guest, ...] = ()
 
     @property
     def history(self) -> tuple[Build, ...]:

@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from halab.components.variant import hosts, own
+from halab.components.variant import guests, hosts, own
 from halab.components.variant.keys import SECTIONS, TOP, Key, role_keys
 from halab.components.variant.loading import PULUMI_KEYS
 from halab.components.variant.model import Role
@@ -83,6 +83,8 @@ def _rule(rule: Rule | hosts.Fields) -> Schema:
             return _matching(f"auto|{_PRIVATE}/({'|'.join(map(str, range(rule.shortest, rule.longest + 1)))})")
         case hosts.Hosts():
             return _named(hosts.NAME.pattern.pattern, _rule(hosts.HOST)) | {"type": ["object", "null"]}
+        case guests.Guests():
+            return _named(guests.NAME.pattern.pattern, _rule(guests.GUEST)) | {"type": ["object", "null"]}
         case hosts.Fields():
             fields = {**rule.required, **rule.optional}
             return _mapping({name: _rule(field) for name, field in fields.items()}, list(rule.required))

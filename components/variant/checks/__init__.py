@@ -28,4 +28,5 @@ CHECKS: tuple[Check, ...] = (
     hosts.placement,
     own.settings,
     own.lock,
+    room.guests,
 )

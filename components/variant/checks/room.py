@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from halab.components.variant.checks.finding import Finding, key, running
+from halab.components.variant.checks.finding import SERVICES, Finding, key, running
 from halab.components.variant.keys import role_keys
 from halab.components.variant.model import Membership, RoleSpec, Service, Stack
 
 #: MiB that an idle node has in use without its services, and what a cluster's member has more.
 _BASE, _MEMBER = 195, 205
+#: MiB that QEMU takes beside a guest's memory.
+_QEMU = 128
 #: The first gateway's place in the outer network, and the length of the network that `auto` gives (model/topology.py).
 OUTER_FIRST, OUTER_LENGTH = 10, 24
 
@@ -51,6 +53,17 @@ def memory(stack: Stack) -> Iterator[Finding]:
             usual = next(one.default for one in role_keys(spec.role) if one.name == "memory")
             rule = f"the idle system{what} would use {least} MiB, so more is needed; the default is {usual}"
             yield Finding(key(spec, "memory"), spec.memory, rule, (key(spec, "services"), key(spec, "membership")))
+
+
+def guests(stack: Stack) -> Iterator[Finding]:
+    computes = running(stack, Service.COMPUTE)
+    if stack.images and not computes:
+        yield Finding("images", {}, "no role runs nova-compute, so nothing could boot them", (SERVICES,))
+    for guest in stack.images if computes else ():
+        roomiest = max(computes, key=lambda spec: spec.memory - idle(spec))
+        if roomiest.memory < (least := idle(roomiest) + guest.memory + _QEMU):
+            rule = f"a server of the image {guest.name} needs {guest.memory} MiB, and so a compute at least {least}"
+            yield Finding(key(roomiest, "memory"), roomiest.memory, rule, ("images", key(roomiest, "services")))
 
 
 def fork(stack: Stack) -> Iterator[Finding]:

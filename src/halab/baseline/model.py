@@ -75,6 +75,7 @@ def shape(topology: Topology) -> dict[str, str]:
     return {
         "release": str(stack.release),
         **{f"node {node.name}": " ".join(sorted(node.services)) for node in topology.nodes},
+        **{f"image {guest.name}": guest.checksum for guest in stack.images},
         **{f"VIP {vip.name}": str(vip.ip) for vip in topology.vips},
     }
 

@@ -36,7 +36,7 @@ def read(topology: Topology, project: Path, roles: tuple[str, ...]) -> Contents:
     """
     if refusals := review.refusals(topology):
         raise RefusedError("\n".join(refusals))
-    base = _base(project)
+    base = base_of(project)
     role_bundles = [bundle for spec in topology.stack.roles for bundle in _of_role(topology, spec, base)]
     contents = Contents(tuple(sorted([*role_bundles, *_code(topology, base)])), roles)
     steps = plan(replace(topology, stack=replace(topology.stack, contents=contents))).steps
@@ -46,14 +46,14 @@ def read(topology: Topology, project: Path, roles: tuple[str, ...]) -> Contents:
 
 def lock_digest(value: str, project: Path) -> str:
     """That of the lock which the key `release_lock` names. Raises RefusedError."""
-    with _named("release_lock", value, _base(project)) as path:
+    with _named("release_lock", value, base_of(project)) as path:
         try:
             return locks.take(path)
         except ValueError as error:
             raise InputError(str(error)) from None
 
 
-def _base(project: Path) -> Path:
+def base_of(project: Path) -> Path:
     """Where relative paths start. An installed halab generates its project, with a link to the user's stacks/."""
     return (project / "stacks").readlink().parent if (project / "shipped").is_symlink() else project
 

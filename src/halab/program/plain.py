@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import atexit
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 
@@ -22,6 +22,7 @@ from halab.departure.departure import Departure, settle, unsettled
 from halab.embedded.engine.errors import LockedError
 from halab.engines import config
 from halab.errors import HalabError, RefusedError
+from halab.guests import files as guests
 from halab.host.files import write_text
 from halab.overlay import ineffective, packages
 from halab.program import building, caller, placement, unconfigured
@@ -195,6 +196,7 @@ class Update:
         before = workspace.as_deployed() if old_description else workspace
         stopped = before if (workspace.paths.root / STOPPED).exists() else None
         say = invocation.from_any_thread(invocation.info)
+        guest_files = guests.obtain(workspace, self.backend.kind, invocation.info) if caller.updates() else []
 
         def check() -> None:
             self.check()
@@ -203,10 +205,8 @@ class Update:
                 self._departure(before)
 
         def built() -> None:
-            if (workspace.record() or Record()).is_new and caller.updates():
-                from halab.baseline import marking  # It is slow to import.
-
-                marking.mark_new_cloud(workspace, invocation.warn)
+            if caller.updates():
+                self._fill(guest_files, say)
             workspace.note(built=now())
             account.note(workspace)
             if self.deployed.domains and caller.updates():
@@ -243,6 +243,15 @@ class Update:
         departure.begin(say, forced=is_forced)
         departure.leave(say, only_removed=is_forced)
         return Begun(built, departure.turns)
+
+    def _fill(self, guest_files: Sequence[guests.File], say: Callable[[str], None]) -> None:
+        """Give the cloud its guests' images, and a new cloud its baseline."""
+        from halab.baseline import marking  # Both are slow to import.
+        from halab.guests import uploading
+
+        uploading.run(self.workspace, guest_files, say)
+        if (self.workspace.record() or Record()).is_new:
+            marking.mark_new_cloud(self.workspace, say)
 
     def _settle(self, departure: Departure, say: Callable[[str], None]) -> None:
         """Pulumi deletes the removed nodes only after the program, so they are still there."""

@@ -169,7 +169,8 @@ def _state(site: Site, folder: Path, found: Manifest) -> FenceConfig | None:
     saved = {
         key: value for key, value in found.record.items() if key in ("engine", "fenced", "verified", "built", "nodes")
     }
-    workspace.note(hypervisor=site.backend.name, baselines=found.record.get("baselines", {}), **saved)
+    of_data = {key: found.record.get(key, {}) for key in ("guests", "baselines")}
+    workspace.note(hypervisor=site.backend.name, **saved, **of_data)
     given = state.fencing(loaded)
     return fence_daemon.parse(given)[1] if given else None
 

@@ -68,6 +68,8 @@ class Record:
     cloud_id: str = ""
     #: The nodes' domain type, for a cloud whose state halab cannot read.
     domain_type: str = ""
+    #: The checksum of each of the stack's images that glance has got, by name.
+    guests: Mapping[str, str] = field(default_factory=dict)
     #: The id of each baseline that a user has marked, by name.
     baselines: Mapping[str, str] = field(default_factory=dict)
 

@@ -90,5 +90,5 @@ def _forget_cloud(workspace: Workspace) -> None:
         for file in workspace.checkpoint.parent.glob(f"{workspace.checkpoint.name}*"):
             file.unlink()
     shutil.rmtree(workspace.paths.keys, ignore_errors=True)
-    workspace.note(fenced={}, baselines={}, used="", cloud_id="")
+    workspace.note(fenced={}, guests={}, baselines={}, used="", cloud_id="")
     workspace.mark_untouched()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from halab.admission import admission
@@ -12,6 +12,8 @@ from halab.components.model import naming
 from halab.components.variant.problems import did_you_mean, shown
 from halab.departure import departure
 from halab.errors import HalabError, RefusedError
+from halab.guests import files as guests
+from halab.guests import uploading
 from halab.screen.progress import Reporter
 from halab.snapshot import golden
 from halab.snapshot.store import Snapshot
@@ -38,6 +40,7 @@ def run(
     targets = options.only or _targets(workspace, options.until)
     with parts.timed("host"):
         setting = preflight.run(workspace, options, reporter)
+        guest_files = [] if options.until else guests.obtain(setting.workspace, setting.backend.kind, reporter.say)
     workspace = setting.workspace
     # Admission replaces the description, so this is the last moment to read what is deployed.
     deployed_topology = workspace.as_deployed().topology if workspace.record() else workspace.topology
@@ -46,7 +49,7 @@ def run(
         workspace, setting.backend, setting.engine.name, overcommit=options.overcommit, first=admitted
     ):
         workspace.note(nodes=setting.why_nodes)
-        return _Deployment(setting, before, options, targets, parts, reporter).run()
+        return _Deployment(setting, before, options, targets, parts, reporter).run(guest_files)
 
 
 def _with_contents(workspace: Workspace, options: UpOptions, reporter: Reporter) -> Workspace:
@@ -106,7 +109,7 @@ class _Deployment:
         self._reporter = reporter
         self._build = Build(setting, before, options, targets, reporter)
 
-    def run(self) -> UpResult:
+    def run(self, guest_files: Sequence[guests.File]) -> UpResult:
         workspace = self._workspace
         options = self._options
         restored = self._start()
@@ -122,7 +125,7 @@ class _Deployment:
             waiting.health(workspace, wait=True)
         tell(workspace, built, self._reporter)
         if is_built and not options.until:
-            self._note_built()
+            self._finish_build(guest_files)
 
         repaired = self._build.repaired
         if is_built and options.repair:
@@ -158,8 +161,12 @@ class _Deployment:
                 restored = golden.use(workspace, backend, self._reporter)
         return restored
 
-    def _note_built(self) -> None:
+    def _finish_build(self, guest_files: Sequence[guests.File]) -> None:
         workspace = self._workspace
+        # A golden snapshot has brought its images along.
+        if lacking := [file for file in guest_files if file.guest in guests.lacking(workspace)]:
+            with self._parts.timed("guests"):
+                uploading.run(workspace, lacking, self._reporter.say)
         if (workspace.record() or Record()).is_new:
             with self._parts.timed("baseline"):
                 marking.mark_new_cloud(workspace, self._reporter.warn)
