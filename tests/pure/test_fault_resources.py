@@ -82,6 +82,29 @@ def test_a_server_that_is_built_too_late_is_deleted_by_the_next_request_and_a_st
     assert api.compute.delete_server.called is is_deleted
 
 
+@pytest.mark.parametrize(
+    ("seconds", "kind", "interval"),
+    [
+        ((9.0, 0.3, 0.5), NodeKind.CONTAINERS, 20),
+        ((9.0, 1.2, 1.5), NodeKind.CONTAINERS, 40),
+        ((9.0, 9.0, 9.0), NodeKind.KVM, 80),
+        ((), NodeKind.EMULATED, 100),
+    ],
+)
+def test_a_cloud_that_is_slow_to_make_a_port_gets_fewer_servers_and_more_time_for_each(
+    seconds: tuple[float, ...], kind: NodeKind, interval: float
+) -> None:
+    api, workload = MagicMock(), Servers()
+    api.network.get_network.return_value.subnet_ids = ["subnet"]
+    cloud = Mock(**{"openstack.return_value": api, "connection.kind": kind})
+    workload._time_a_port = iter(seconds).__next__
+    workload.setup(cloud)
+    pace = workload.pace(cloud)
+    assert pace.interval == interval
+    assert cloud.openstack.call_args.kwargs == {"timeout": pace.timeout}
+    assert pace.timeout >= 2 * interval
+
+
 def test_a_new_error_is_listed_at_once_and_an_old_error_is_not() -> None:
     old = server("old", "ERROR")
     assert stuck([old], [old, server("new", "ERROR"), server("fine", "ACTIVE")]) == ["server new: ERROR"]

@@ -320,7 +320,7 @@ class Scenario:
             return all(runner.has_baseline(seconds) for runner in probes)
 
         timeouts = [self._workloads[name].pace(self.cloud).timeout for name, _ in self._probes()]
-        patience = max([_FIRST_ANSWER, *timeouts])
+        patience = min(max([_FIRST_ANSWER, *timeouts]), _BASELINE_TIMEOUT)
         answered = self.wait(lambda: stopped() or all(runner.last_success >= 0 for runner in probes), patience)
         if not (answered and self.wait(lambda: stopped() or steady(), _BASELINE_TIMEOUT)) or stopped():
             raise HalabError(
