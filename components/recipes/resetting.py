@@ -64,7 +64,9 @@ class Worker:
     work: str = ""
     #: The tables, as "database.table", of which it keeps something in memory.
     remembers: tuple[str, ...] = ()
-    #: The name of a store. While that holds anything, the worker is restarted, and acts on it when it starts.
+    #: An RPC request after which it has read those anew. Without one it is restarted.
+    refresh: Mapping[str, object] = field(default_factory=dict, compare=False)
+    #: The name of a store. If the baseline has anything there, the worker is restarted, and acts on it as it starts.
     tends: str = ""
     #: RabbitMQ's virtual host whose messages are dropped when it has work.
     queues: str = ""

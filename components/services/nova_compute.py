@@ -287,7 +287,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 PART = ServicePart(Service.COMPUTE, steps)
 
-#: nova-compute counts these anew when it starts, and every ten minutes.
+#: nova-compute counts these anew at a reset, and every ten minutes.
 USAGE = Bookkeeping(
     Service.COMPUTE,
     "nova.compute_nodes",
@@ -308,11 +308,20 @@ OWN_FILES = folder(Service.COMPUTE, "instances' files", INSTANCES, applies=rbd.u
 OWN_CACHE = folder(
     Service.COMPUTE, "cached kernels", f"{INSTANCES}/_base", applies=rbd.used, spares=_CACHED, linked=True, touched=True
 )
+#: Work without a task state, such as attaching a volume. An event that a crash has left open counts for ten minutes.
+_ACTIONS = (
+    "SELECT CONCAT('server ', instance_uuid, ': ', action) FROM nova.instance_actions AS actions "
+    "LEFT JOIN nova.instance_actions_events AS events ON action_id = actions.id "
+    "WHERE events.finish_time IS NULL AND (events.id IS NOT NULL OR action LIKE '%tach\\_%') "
+    "AND actions.start_time > UTC_TIMESTAMP() - INTERVAL 10 MINUTE"
+)
 MANAGER = Worker(
     Service.COMPUTE,
     str(Service.COMPUTE),
-    nova.WORK,
+    f"{nova.WORK} UNION {_ACTIONS}",
     remembers=("nova.instances",),
+    # Its periodic task. A start takes ten seconds, since oslo.messaging looks for each reply only twice a second.
+    refresh={"method": "update_available_resource", "version": "6.0", "_context_is_admin": True},
     tends=DOMAINS.name,
     queues=messaging.NOVA.host,
 )

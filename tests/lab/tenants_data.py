@@ -25,7 +25,7 @@ _LISTINGS = {
     Service.NOVA: (
         "compute",
         "servers/detail?all_tenants=1 servers?all_tenants=1&deleted=1 flavors/detail?is_public=None os-keypairs "
-        "os-aggregates os-server-groups?all_projects=1 os-migrations limits",
+        "os-aggregates os-server-groups?all_projects=1 os-migrations limits os-hypervisors/statistics",
     ),
     Service.NEUTRON: (
         "network",
@@ -35,7 +35,7 @@ _LISTINGS = {
         "block-storage",
         "volumes/detail?all_tenants=1 snapshots/detail?all_tenants=1 backups/detail?all_tenants=1 types limits",
     ),
-    Service.HEAT: ("orchestration", "stacks?show_deleted=1 software_configs"),
+    Service.HEAT: ("orchestration", "stacks?show_deleted=true software_configs"),
     Service.BARBICAN: ("key-manager", "secrets containers orders"),
     Service.SWIFT_PROXY: ("object-store", "?format=json fixture?format=json fixture/object"),
     Service.OCTAVIA: ("load-balancer", "lbaas/loadbalancers lbaas/listeners"),
@@ -43,6 +43,7 @@ _LISTINGS = {
     Service.GNOCCHI: ("metric", "v1/archive_policy v1/resource/instance v1/resource/volume v1/metric?name=tenants"),
     Service.TROVE: ("database", "instances configurations"),
 }
+_VERSIONS = {"placement": "1.37", "compute": "2.87"}
 #: What a boot of the baseline's servers changes.
 _OF_A_BOOT = ("updated", "updated_at", "revision_number", "generation", "neutron:revision_number")
 _TEMPLATE = {
@@ -65,21 +66,18 @@ def observe(cloud: Cloud, *, has_booted: bool = False) -> dict[str, object]:
     looks: dict[str, Callable[[], object]] = {}
     for service, (kind, paths) in _LISTINGS.items():
         for path in paths.split() if topology.running(service) else ():
-            looks[f"{kind} {path}"] = lambda kind=kind, path=path: _listed(_proxy(api, kind).get(path))
+            looks[f"{kind} {path}"] = partial(_listed, api, kind, path)
     for node, command in _commands(cloud):
         looks[f"{node}: {command}"] = lambda node=node, command=command: sorted(sh(cloud, node, command).splitlines())
     with ThreadPoolExecutor(4) as pool:
         seen = dict(zip(looks, pool.map(lambda look: look(), looks.values()), strict=True))
-    return _without(seen, _OF_A_BOOT if has_booted else ())
+    # In containers that is the host's free disk.
+    return _without(seen, ("disk_available_least", *(_OF_A_BOOT if has_booted else ())))
 
 
-def _proxy(api: Any, kind: str) -> Any:
-    return getattr(api, kind.replace("-", "_"))
-
-
-def _listed(response: Any) -> object:
-    """Swift makes an account when it is first asked for it."""
-    assert response.status_code in (200, 204, 404), f"{response.url}: {response.status_code} {response.text}"
+def _listed(api: Any, kind: str, path: str) -> object:
+    response = getattr(api, kind.replace("-", "_")).get(path, microversion=_VERSIONS.get(kind))
+    assert response.ok or "/fixture" in response.url, f"{response.url}: {response.status_code} {response.text}"
     return response.json() if "json" in response.headers.get("Content-Type", "") and response.text else response.text
 
 
@@ -123,7 +121,8 @@ class Tenants:
         self._is_rough = not name
         self._image = self._api.image.find_image(GUEST, ignore_missing=False).id
 
-    def work(self) -> None:
+    def work(self, *, finish: bool = False) -> None:
+        """Unless they `finish`, they leave work under way."""
         uses = {
             Service.KEYSTONE: self._keystone,
             Service.PLACEMENT: self._placement,
@@ -146,7 +145,7 @@ class Tenants:
             ]
         for job in jobs:
             job.result()
-        if self._is_rough:
+        if self._is_rough and not finish:
             self._leave_work_under_way(random.Random(self._seed))
         self._glance(random.Random(self._seed))
 

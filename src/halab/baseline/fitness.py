@@ -9,6 +9,7 @@ from functools import partial
 from halab.baseline import model, places, tables
 from halab.baseline.database import Database
 from halab.baseline.model import Baseline, UnfitError
+from halab.host.waiting import Wait
 from halab.stack.connection import Connection
 from halab.status import Reason, waiting
 from halab.status.drift import command as drift
@@ -22,6 +23,8 @@ _OF_DATA = frozenset(
         *(Reason.QUEUE, Reason.NOT_CHECKED),
     }
 )
+#: Seconds for a service that is starting, and between two looks at it.
+_START, _PAUSE = 120.0, 1.0
 _SHOWN = 3
 
 
@@ -48,7 +51,10 @@ async def require_whole_copies(connection: Connection, baseline: Baseline) -> No
 
 async def require_health(connection: Connection) -> bool:
     """Returns whether the cloud is healthy. Otherwise it has only troubles that a reset may end."""
+    wait = Wait("the starting services", connection.kind.paced(_START, emulated=10 * _START), _PAUSE)
     report = await waiting.look(connection)
+    while any(cause.reason is Reason.STARTING for cause in report.causes) and await wait.again_async(report.troubles):
+        report = await waiting.look(connection)
     if lasting := [cause.text for cause in report.causes if cause.reason not in _OF_DATA]:
         raise UnfitError(f"it is not healthy: {_line(lasting)}")
     return report.healthy

@@ -22,7 +22,7 @@ from halab.status import waiting
 
 #: How often the data is put back. The services react to a reset, and may write something after it.
 _PASSES = 4
-#: Seconds for those reactions, unless a worker's start has given them that time.
+#: The least seconds for those reactions before the comparison.
 _REACTION = 1.0
 _SHOWN = 5
 
@@ -62,7 +62,10 @@ class _Reset:
         with self._step("checks"):
             was_healthy, differences = await self._check(is_unfinished=bool(unfinished))
         changed = tuple(differences)
-        left_ended = {worker for worker in self._workers if worker.unit in unfinished}
+        # What an unfinished reset had put back no longer differs, so it cannot tell who remembers it.
+        left_ended = {
+            worker for worker in self._workers if worker.unit in unfinished or (unfinished and worker.remembers)
+        }
         # Running servers have a state beside their disks.
         if differences or unfinished or any(map(self._has_tended_data, self._workers)):
             await self._converge(differences, left_ended)
@@ -96,22 +99,25 @@ class _Reset:
             with self._step("data put back"):
                 await self._put_back()
             with self._step("workers started"):
-                await self._start({worker for worker in self._ended if not self._writes_when_started(worker)})
+                early = {worker for worker in self._ended if not self._writes_when_started(worker)}
+                outdated = self._outdated(differences) - self._ended
+                await all_of([self._start(early), workers.refresh(self._connection, outdated), self._let_react()])
             with self._step("comparison"):
                 differences = await self._differences()
             if not differences:
                 with self._step("workers started"):
-                    await self._start(set(self._ended), pause=0.0)
+                    await self._start(set(self._ended))
                 return
             debug.log.debug("after a pass of the reset: %s", differences)
-        await self._start(set(self._ended), pause=0.0)
+        await self._start(set(self._ended))
         seen = "; ".join(f"{name}: {difference}" for name, difference in list(differences.items())[:_SHOWN])
         raise HalabError(f"after {_PASSES} attempts its data still differs from the baseline: {seen}")
 
     async def _end_workers(self, differences: dict[str, str], left_ended: set[Worker]) -> None:
         """One worker may have handed work to another just before its end, so this looks until none is left."""
         topology = self._connection.topology
-        due = left_ended | {worker for worker in self._workers if self._is_outdated(worker, differences)}
+        due = left_ended | {worker for worker in self._outdated(differences) if not worker.refresh}
+        due |= set(filter(self._writes_when_started, self._workers))
         with_messages = left_ended | {worker for worker in due if worker.follows}
         await shelf.note_unfinished(self._database, ())
         while True:
@@ -125,10 +131,8 @@ class _Reset:
             self._restarted |= running
         await workers.drop_messages(self._connection, with_messages)
 
-    def _is_outdated(self, worker: Worker, differences: dict[str, str]) -> bool:
-        tended = [place.name for place in self._places if place.store.name == worker.tends]
-        has_changed = any(name in differences for name in (*worker.remembers, *tended))
-        return has_changed or self._writes_when_started(worker)
+    def _outdated(self, differences: dict[str, str]) -> set[Worker]:
+        return {worker for worker in self._workers if differences.keys() & worker.remembers}
 
     def _writes_when_started(self, worker: Worker) -> bool:
         """Such a worker starts only after the comparison."""
@@ -151,13 +155,14 @@ class _Reset:
         with debug.ignoring(ConflictError):
             await self._database.in_transaction(partial(tables.put_back, kept=self._baseline.tables))
 
-    async def _start(self, due: set[Worker], pause: float = _REACTION) -> None:
-        await all_of([workers.start(self._connection, due), asyncio.sleep(pause if self._is_reacting() else 0.0)])
+    async def _start(self, due: set[Worker]) -> None:
+        await workers.start(self._connection, due)
         self._ended -= due
 
-    def _is_reacting(self) -> bool:
-        """Whether the cloud has anything that watches its stores: neutron follows OVN, which follows the computes."""
-        return any(place.store.is_running for place in self._places)
+    async def _let_react(self) -> None:
+        """Neutron follows OVN, which follows the instances."""
+        if any(place.store.is_running for place in self._places):
+            await asyncio.sleep(_REACTION)
 
     async def _differences(self) -> dict[str, str]:
         """By table and by place."""

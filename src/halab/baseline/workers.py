@@ -43,7 +43,17 @@ async def end(connection: Connection, workers: Iterable[Worker]) -> None:
 async def start(connection: Connection, workers: Iterable[Worker]) -> None:
     """Returns when they take work. Raises HalabError."""
     started = await _run(connection, workers, "start_workers", _START)
-    await all_of(_await_answers(connection, account, started) for account in calls.ACCOUNTS)
+    # They tell systemd that they are ready before they are. nova-compute fails the servers that reach it so early.
+    await _call(connection, started, calls.PING)
+
+
+async def refresh(connection: Connection, workers: Iterable[Worker]) -> None:
+    """Returns when they have read anew what they remember. Raises HalabError."""
+    running = connection.topology.running
+    await all_of(
+        _call(connection, {node.name: [worker.unit] for node in running(worker.service)}, worker.refresh)
+        for worker in workers
+    )
 
 
 async def drop_messages(connection: Connection, workers: Iterable[Worker]) -> None:
@@ -85,21 +95,27 @@ async def _run(connection: Connection, workers: Iterable[Worker], action: str, s
     return {node: output.split() for node, output in zip(units, outputs, strict=True)}
 
 
-async def _await_answers(
-    connection: Connection, account: messaging.Account, started: Mapping[str, Collection[str]]
-) -> None:
-    """They tell systemd that they are ready before they are. nova-compute fails the servers that reach it so early."""
+async def _call(connection: Connection, units: Mapping[str, Collection[str]], request: Mapping[str, object]) -> None:
+    """Call the units of each node that take calls, until they have answered."""
     topology = connection.topology
-    silent = list(calls.callees(topology, account, lambda node, unit: unit in started.get(node, ())))
-    if not silent:
-        return
+    callees = {
+        account: list(calls.callees(topology, account, lambda node, unit: unit in units.get(node, ())))
+        for account in calls.ACCOUNTS
+    }
+    await all_of(_call_as(connection, account, silent, request) for account, silent in callees.items() if silent)
+
+
+async def _call_as(
+    connection: Connection, account: messaging.Account, silent: list[calls.Callee], request: Mapping[str, object]
+) -> None:
+    topology = connection.topology
     timeout = _patience(connection, _ANSWER)
     password = connection.keys.secrets.value(account.secret)
     client = brokers.Client(rabbitmq.PORT, account.name, password, timeout / 4, account.host)
     broker = str(topology.running(Service.RABBITMQ)[0].ip)
-    wait = Wait("the restarted workers to answer", timeout, _PAUSE)
+    wait = Wait("the workers to answer", timeout, _PAUSE)
     while True:
-        replies = await asyncio.to_thread(calls.call, client, broker, silent)
+        replies = await asyncio.to_thread(calls.call, client, broker, silent, request)
         silent = [callee for callee in silent if replies[callee.unit, callee.host].reason]
         if not silent:
             return
@@ -107,7 +123,7 @@ async def _await_answers(
         node = first.host or topology.running(account.service)[0].name
         seen = f"{first.unit} on {node} {replies[first.unit, first.host].text}"
         if not await wait.again_async(seen):
-            raise HalabError(f"waited {timeout:.0f} s for the restarted workers; saw: {seen}; see ./halab logs {node}")
+            raise HalabError(f"waited {timeout:.0f} s for the workers to answer; saw: {seen}; see ./halab logs {node}")
 
 
 def _patience(connection: Connection, seconds: float) -> float:

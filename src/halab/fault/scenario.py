@@ -319,8 +319,8 @@ class Scenario:
         def steady() -> bool:
             return all(runner.has_baseline(seconds) for runner in probes)
 
-        timeouts = [self._workloads[name].pace(self.cloud).timeout for name, _ in self._probes()]
-        patience = min(max([_FIRST_ANSWER, *timeouts]), _BASELINE_TIMEOUT)
+        costly = [workload for workload in self._workloads.values() if workload.costly]
+        patience = max([_FIRST_ANSWER, *(workload.pace(self.cloud).timeout for workload in costly)])
         answered = self.wait(lambda: stopped() or all(runner.last_success >= 0 for runner in probes), patience)
         if not (answered and self.wait(lambda: stopped() or steady(), _BASELINE_TIMEOUT)) or stopped():
             raise HalabError(

@@ -39,6 +39,8 @@ _WORKERS = {
 ACCOUNTS = tuple(_WORKERS)
 #: Their clients call whichever of them is free.
 _SHARED = ("nova-conductor", "nova-scheduler", "cinder-scheduler")
+#: oslo.messaging's own method for this (rpc_ping_enabled).
+PING: Mapping[str, object] = {"method": "oslo_rpc_server_ping"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,13 +63,15 @@ def callees(topology: Topology, account: messaging.Account, runs: Callable[[str,
             yield Callee(unit, host, f"{topic}.{name}")
 
 
-def call(client: brokers.Client, broker: str, wanted: list[Callee]) -> dict[tuple[str, str], Reply]:
+def call(
+    client: brokers.Client, broker: str, wanted: list[Callee], request: Mapping[str, object] = PING
+) -> dict[tuple[str, str], Reply]:
     """The outcome of a call to each, by unit and host. The client's virtual host is also the workers' exchange."""
     replies: dict[Callee, Reply] = {}
     try:
         with client.channel(broker) as channel:
             replies |= dict(_without_reader(channel.connection, wanted))
-            replies |= _ping(client, channel, [callee for callee in wanted if callee not in replies])
+            replies |= _ask(client, channel, [callee for callee in wanted if callee not in replies], request)
     except brokers.ERRORS as error:
         refusal = failure(error, client.timeout)
         replies = dict.fromkeys(wanted, Reply(f"cannot be called through RabbitMQ: {refusal.text}", refusal.reason))
@@ -86,15 +90,20 @@ def _without_reader(connection: Any, wanted: list[Callee]) -> Iterator[tuple[Cal
             yield callee, Reply(f"does not read its queue {callee.queue}", Reason.NOT_REPORTING)
 
 
-def _ping(client: brokers.Client, channel: Any, wanted: list[Callee]) -> Mapping[Callee, Reply]:
-    """oslo.messaging's own method for this (rpc_ping_enabled). An error for an answer would show as much."""
+def _ask(
+    client: brokers.Client, channel: Any, wanted: list[Callee], request: Mapping[str, object]
+) -> Mapping[Callee, Reply]:
     inbox = f"halab-status-{secrets.token_hex(6)}"
     waiting = {secrets.token_hex(16): callee for callee in wanted}
     replies: dict[Callee, Reply] = {}
 
     def answered(message: Any) -> None:
-        if callee := waiting.pop(json.loads(json.loads(message.body)["oslo.message"]).get("_msg_id"), None):
-            replies[callee] = Reply("answers")
+        answer = json.loads(json.loads(message.body)["oslo.message"])
+        if callee := waiting.pop(answer.get("_msg_id"), None):
+            # To a ping, an error shows as much as a result.
+            has_failed = answer.get("failure") and request is not PING
+            refusal = f"fails {request['method']}"
+            replies[callee] = Reply(refusal, Reason.REQUEST_FAILED) if has_failed else Reply("answers")
 
     def returned(error: object, exchange: str, queue: str, message: Any) -> None:
         callee = waiting.pop(message.correlation_id)
@@ -104,9 +113,9 @@ def _ping(client: brokers.Client, channel: Any, wanted: list[Callee]) -> Mapping
     channel.basic_consume(inbox, no_ack=True, callback=answered)
     channel.events["basic_return"].add(returned)
     for call_id, callee in list(waiting.items()):
-        request = {"method": "oslo_rpc_server_ping", "args": {}, "_msg_id": call_id, "_reply_q": inbox}
+        body = {**request, "args": {}, "_msg_id": call_id, "_reply_q": inbox}
         message = amqp.Message(
-            json.dumps({"oslo.version": "2.0", "oslo.message": json.dumps(request)}),
+            json.dumps({"oslo.version": "2.0", "oslo.message": json.dumps(body)}),
             content_type="application/json",
             content_encoding="utf-8",
             correlation_id=call_id,
