@@ -48,6 +48,8 @@ class Store:
     spares: str = ""
     #: Whether it writes to other stores. It is put back before them, and stands still while they are copied.
     is_running: bool = False
+    #: A unit whose children rewrite its files from time to time. It is held still during a mark and a reset.
+    upkeep: str = ""
 
     @property
     def source(self) -> str:

@@ -177,4 +177,4 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 PART = ServicePart(Service.SWIFT_STORAGE, steps)
 
-OBJECTS = folder(Service.SWIFT_STORAGE, "swift's objects", DEVICE)
+OBJECTS = replace(folder(Service.SWIFT_STORAGE, "swift's objects", DEVICE), upkeep=_UPKEEP)

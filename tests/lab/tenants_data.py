@@ -37,7 +37,7 @@ _LISTINGS = {
     ),
     Service.HEAT: ("orchestration", "stacks?show_deleted=true software_configs"),
     Service.BARBICAN: ("key-manager", "secrets containers orders"),
-    Service.SWIFT_PROXY: ("object-store", "?format=json fixture?format=json fixture/object"),
+    Service.SWIFT_PROXY: ("object-store", "?format=plain fixture?format=json fixture/object"),
     Service.OCTAVIA: ("load-balancer", "lbaas/loadbalancers lbaas/listeners"),
     Service.AODH: ("alarming", "v2/alarms"),
     Service.GNOCCHI: ("metric", "v1/archive_policy v1/resource/instance v1/resource/volume v1/metric?name=tenants"),

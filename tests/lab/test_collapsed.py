@@ -30,6 +30,7 @@ from tests.lab.incidents.proxy import TestProxy, holder
 from tests.lab.incidents.scenarios import TestScenarios
 from tests.lab.incidents.stock import TestStock, logs_have_the_previous_boot
 from tests.lab.incidents.verify import TestVerify
+from tests.lab.tenants_data import observe
 
 __all__ = [
     "TestApi",
@@ -211,6 +212,17 @@ def test_after_a_down_an_up_restores_the_golden_snapshot(cloud: Cloud) -> None:
     assert document["golden"]["from"]
     assert document["changed"] is False
     cli(cloud).run("verify")
+
+
+@pytest.mark.thorough
+def test_a_reset_takes_a_restored_cloud_back_to_the_new_one(cloud: Cloud) -> None:
+    assert "there is no terminal: use --yes" in cli(cloud).run("reset", code=2)
+    cloud.reset()
+    expected = observe(cloud)
+    cloud.openstack().identity.create_project(name="later")
+    cloud.openstack().image.create_image("later", data=b"later", disk_format="raw", container_format="bare")
+    assert {"keystone.project", "images on storage-1"} <= set(cli(cloud).json("reset", "--yes")["changed"])
+    assert observe(cloud) == expected
 
 
 @pytest.mark.long("incidents")

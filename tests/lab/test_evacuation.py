@@ -13,12 +13,16 @@ from halab.components.services import cinder_volume
 from halab.components.services.nfs import CINDER_ID
 from halab.fault import faults, workloads
 from halab.host.waiting import wait_for
+from halab.verify.checks.instances import answering
+from halab.verify.client import User
+from halab.verify.command import context
 from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh, undone
 from tests.lab.day_two import hosts, leak_an_allocation, services_that_list, undisturbed
 from tests.lab.incidents.health import follow, members, status
 from tests.lab.instances import ONE_CONTROLLER, assert_evacuated, assert_outlives
 from tests.lab.support.own_changes import UP, change
+from tests.lab.tenants_data import observe
 
 #: A verification would boot a second instance.
 pytestmark = [
@@ -139,3 +143,17 @@ def test_a_compute_is_removed_after_its_instance_has_moved_live_and_is_forgotten
     assert f"({instance.server}) has moved live from compute-2 to compute-1" in output
     assert services_that_list(cloud, "compute-2") == set() != services_that_list(cloud, "compute-1")
     cloud.wait_healthy(120)
+
+
+def test_a_reset_needs_a_baseline_of_this_stack_and_then_brings_a_deleted_instance_back(
+    cloud: Cloud, instance: workloads.Canary
+) -> None:
+    assert "node compute-2 is missing" in cli(cloud).run("reset", "--yes", code=2)
+    cli(cloud).run("reset", "--mark")
+    expected, api = observe(cloud, has_booted=True), cloud.openstack()
+    api.compute.delete_server(instance.server)
+    api.network.create_network(name="later")
+    api.block_storage.create_volume(size=1)
+    assert cli(cloud).json("reset", "--yes")["restored"] == ""
+    cloud.connection.wait(answering(User(context(cloud.connection)), instance.server, instance.address))
+    assert observe(cloud, has_booted=True) == expected

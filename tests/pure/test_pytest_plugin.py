@@ -113,6 +113,23 @@ def test_last(cloud): note("last"); cloud.injections += 1
     ]
 
 
+def test_a_test_that_asks_for_it_gets_a_cloud_that_is_reset_or_else_a_new_one(project: Project) -> None:
+    tests = """
+@halab(reset=True)
+def test_first(cloud): note("first")
+def test_plain(cloud): note("plain")
+@halab(reset=True)
+def test_drifts(cloud): note("drifts"); cloud.has_drifted = True
+@halab(reset=True)
+def test_last(cloud): note("last")
+"""
+    project.run(tests).assert_outcomes(passed=4)
+    assert [call.split()[0] for call in project.calls] == [
+        *("up", "reset", "first", "plain", "reset", "drifts"),
+        *("reset", "down", "up", "reset", "last", "down"),
+    ]
+
+
 @pytest.mark.parametrize(
     "damage",
     [

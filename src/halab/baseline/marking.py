@@ -99,7 +99,8 @@ async def _copy(connection: Connection, database: Database) -> Baseline:
     copies = await keep(running)
     try:
         await places.call(connection, running, "freeze", baseline_id, {})
-        copies |= await keep([place for place in everywhere if not place.store.is_running])
+        async with workers.upkeep_held(connection, everywhere):
+            copies |= await keep([place for place in everywhere if not place.store.is_running])
     finally:
         await places.call(connection, running, "thaw", baseline_id, {})
     return Baseline(baseline_id, model.shape(topology), kept_tables, copies)

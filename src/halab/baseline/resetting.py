@@ -68,7 +68,8 @@ class _Reset:
         }
         # Running servers have a state beside their disks.
         if differences or unfinished or any(map(self._has_tended_data, self._workers)):
-            await self._converge(differences, left_ended)
+            async with workers.upkeep_held(self._connection, self._places):
+                await self._converge(differences, left_ended)
         if not was_healthy or any(worker.is_api for worker in self._restarted):
             with self._step("health"):
                 await self._await_health()

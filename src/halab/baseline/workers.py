@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import AsyncIterator, Collection, Iterable, Mapping
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 from halab.baseline.database import Database
-from halab.baseline.places import all_of
+from halab.baseline.places import Place, all_of
 from halab.components.model.topology import Topology
 from halab.components.recipes.resetting import Worker
 from halab.components.services import memcached, messaging, rabbitmq
@@ -54,6 +55,25 @@ async def refresh(connection: Connection, workers: Iterable[Worker]) -> None:
         _call(connection, {node.name: [worker.unit] for node in running(worker.service)}, worker.refresh)
         for worker in workers
     )
+
+
+@asynccontextmanager
+async def upkeep_held(connection: Connection, places: Iterable[Place]) -> AsyncIterator[None]:
+    """Within the block, nothing tidies the stores up."""
+    tidied = [place for place in places if place.store.upkeep]
+
+    async def run(action: str) -> None:
+        body, timeout = f"{_SCRIPT.read_text()}\n{action}\n", _patience(connection, _END)
+        await all_of(
+            connection.remote.run(place.node, script(body, UNIT=place.store.upkeep), timeout=timeout)
+            for place in tidied
+        )
+
+    try:
+        await run("hold")
+        yield
+    finally:
+        await run("release")
 
 
 async def drop_messages(connection: Connection, workers: Iterable[Worker]) -> None:

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Ends and starts the workers of one node for a reset. STOPPED: units that stay down until they are started.
 # WATCHED: units that run only where Pacemaker or an operator wants them. To them, a killed unit is one that restarts.
-# drop_messages: HOSTS (RabbitMQ's virtual hosts).
+# hold, release: UNIT. drop_messages: HOSTS (RabbitMQ's virtual hosts).
 set -euo pipefail
 
 is_wanted() { [[ $(systemctl show -P ActiveState "$1") == @(active|activating) ]]; }
@@ -34,6 +34,17 @@ start_workers() {
     [ -z "$units" ] || systemctl start $units
     echo "$units"
 }
+
+# Its children would go on with what they have read before.
+hold() {
+    local main
+    main=$(systemctl show -P MainPID "$UNIT")
+    [ "$main" != 0 ] || return 0
+    systemctl kill --signal STOP "$UNIT"
+    { grep -vx "$main" "/sys/fs/cgroup$(systemctl show -P ControlGroup "$UNIT")/cgroup.procs" || :; } | xargs -r kill -KILL
+}
+
+release() { ! is_wanted "$UNIT" || systemctl kill --signal CONT "$UNIT"; }
 
 drop_messages() {
     rabbitmqctl eval "[rabbit_amqqueue:purge(Queue) || Host <- string:lexemes(<<\"$HOSTS\">>, \" \"),

@@ -44,5 +44,7 @@ def describe(head: bytes, length: int) -> Disk:
         return Disk("iso", length)
     for signature, words in _OTHERS.items():
         if head.startswith(signature):
-            raise ValueError(f"it is {words}; a qcow2, raw or ISO image is needed, or one of those in xz, gzip or bzip2")
+            raise ValueError(
+                f"it is {words}; a qcow2, raw or ISO image is needed, or one of those in xz, gzip or bzip2"
+            )
     return Disk("raw", length)

@@ -131,7 +131,9 @@ def _require_room(topology: Topology, kind: NodeKind, files: Sequence[File]) -> 
     node = topology.running(Service.CEPH if on_ceph else Service.NFS)[0]
     needed = sum(2 * file.path.stat().st_size for file in files) + max(file.disk.size for file in files)
     if node.disk < (least := ceph.SYSTEM + -(-needed // _GIB)):
-        raise RefusedError(f"roles.{node.role}.disk: {node.disk}: at least {least} GiB are needed for the stack's images")
+        raise RefusedError(
+            f"roles.{node.role}.disk: {node.disk}: at least {least} GiB are needed for the stack's images"
+        )
 
 
 def _refusal(guest: Guest, field: str, rule: str) -> RefusedError:

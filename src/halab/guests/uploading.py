@@ -41,7 +41,9 @@ def run(workspace: Workspace, files: Sequence[File], say: Callable[[str], None])
         workspace.note(guests={**(workspace.record() or Record()).guests, guest.name: guest.checksum})
         say(f"image {guest.name}: {size(file.path.stat().st_size)} of {file.disk.format}, with a flavor of that name")
     if files and not (workspace.record() or Record()).is_new:
-        say(f"the baselines lack the new images; ./halab reset --mark --stack {workspace.stack} marks one that has them")
+        say(
+            f"the baselines lack the new images; ./halab reset --mark --stack {workspace.stack} marks one that has them"
+        )
 
 
 async def _put(connection: Connection, file: File) -> None:

@@ -49,6 +49,11 @@ class Cloud:
 
     def close(self): ...
 
+    def reset(self):
+        note("reset")
+        if getattr(self, "has_drifted", False):
+            raise RefusedError("it has drifted")
+
     def status(self):
         if self.report is None:
             raise HalabError("no node answers")

@@ -1,0 +1,163 @@
+"""`halab reset` after tenants who use every service at random. Each cloud has the baselines "default" and "fixtures"."""
+
+from __future__ import annotations
+
+import signal
+import subprocess
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+
+import pytest
+
+from halab import Cloud, HalabError, RefusedError
+from halab.baseline import tables
+from halab.host.waiting import wait_for
+from halab.project import ROOT
+from tests.lab.cli import LIMIT, Cli, cli
+from tests.lab.cloud import described, sh, shipped, undone
+from tests.lab.support.own_changes import change
+from tests.lab.tenants_data import Tenants, observe
+
+pytestmark = pytest.mark.timeout(4 * LIMIT)
+UP = ("up", "--no-fence-proof", "--overcommit")
+
+
+@contextmanager
+def built(stack: str, changes: str = "{}", *options: str) -> Iterator[Cloud]:
+    with described(stack, shipped(stack)) as lab:
+        change(lab, changes)
+        lab.run(*UP, *options)
+        with Cloud.attach(stack, project=lab.folder / "p", state=lab.folder / "s") as cloud:
+            yield cloud
+
+
+def play(cloud: Cloud, baseline: str, seeds: Iterable[int]) -> None:
+    """The servers of "fixtures" boot at each reset, which changes their times and revisions."""
+    has_booted = baseline == "fixtures"
+    cloud.reset()
+    if has_booted:
+        Tenants(cloud, 0, "fixture").work()
+        cloud.mark(baseline)
+        cloud.reset(baseline)
+    expected = observe(cloud, has_booted=has_booted)
+    for seed in seeds:
+        Tenants(cloud, seed).work()
+        assert observe(cloud, has_booted=has_booted) != expected
+        done = cloud.reset(baseline)
+        print(f"[lab] round {seed}: {done.seconds:.1f} s; restarted: {done.restarted}")
+        assert done.restored == ""
+        assert observe(cloud, has_booted=has_booted) == expected
+
+
+@pytest.fixture(scope="module")
+def instances() -> Iterator[Cloud]:
+    with built("instances") as cloud:
+        yield cloud
+
+
+@pytest.mark.long("reset")
+@pytest.mark.parametrize(("baseline", "seeds"), [("default", range(1, 15)), ("fixtures", range(15, 21))])
+def test_after_each_round_the_cloud_equals_its_baseline(instances: Cloud, baseline: str, seeds: range) -> None:
+    play(instances, baseline, seeds)
+
+
+@pytest.mark.long("reset")
+def test_after_all_rounds_the_cloud_is_verified(instances: Cloud) -> None:
+    Tenants(instances, 21).work(finish=True)
+    print(f"[lab] without work under way: {cli(instances).json('reset', '--yes')}")
+    cli(instances).run("verify")
+    print(f"[lab] a restore: {instances.restore(overcommit=True).seconds:.0f} s")
+
+
+@pytest.mark.long("reset-others")
+@pytest.mark.parametrize(("stack", "changes"), [("ceph", "{}"), ("trial-full", "{}"), ("trial", "release: '2026.2'")])
+def test_other_clouds_equal_their_baselines_too(stack: str, changes: str) -> None:
+    with built(stack, changes, "--no-golden", "--no-verify") as cloud:
+        play(cloud, "default", (1, 2))
+        play(cloud, "fixtures", (3,))
+        cloud.reset()
+        cli(cloud).run("verify")
+
+
+@pytest.fixture(scope="module")
+def compact() -> Iterator[Cloud]:
+    with built("compact") as cloud:
+        yield cloud
+
+
+@pytest.fixture
+def lab(compact: Cloud) -> Cli:
+    return cli(compact)
+
+
+def projects(cloud: Cloud) -> set[str]:
+    return {project.name for project in cloud.openstack().identity.projects()}
+
+
+@pytest.mark.long("compact")
+def test_an_admin_s_harm_through_the_apis_is_put_back(compact: Cloud) -> None:
+    api = compact.openstack()
+    (service,) = api.compute.services(binary="nova-compute")
+    api.compute.disable_service(service)
+    api.identity.delete_service(api.identity.find_service("cinder"))
+    assert not compact.status().healthy
+    assert compact.reset().restored == ""
+    assert compact.status().healthy
+
+
+@pytest.mark.long("compact")
+def test_the_same_command_finishes_a_reset_that_was_killed(compact: Cloud, lab: Cli) -> None:
+    expected = observe(compact)
+    Tenants(compact, 1).work()
+    with subprocess.Popen([ROOT / "halab", "reset", "--yes"], env=lab.environment) as resetting:
+        is_stopped = "systemctl is-active nova-compute || :"
+        assert wait_for(lambda: sh(compact, "compute-1", is_stopped) != "active" or resetting.poll() is not None, 120)
+        resetting.send_signal(signal.SIGKILL)
+    assert "a reset is unfinished" in lab.run("reset", "--mark", code=2)
+    assert lab.json("reset", "--yes")["restored"] == ""
+    assert observe(compact) == expected
+
+
+@pytest.mark.long("compact")
+def test_without_a_snapshot_a_cloud_that_cannot_be_reset_stays_as_it_is(
+    compact: Cloud, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    compact.mark("unsaved")
+    compact.openstack().identity.create_project(name="stays")
+    harms = {
+        "it is not healthy: glance": ("systemctl stop glance-api", "systemctl start glance-api"),
+        "it has drifted": ("echo '#' >>/etc/nova/nova.conf", "sed -i '$d' /etc/nova/nova.conf"),
+        "nova.mine is new": ("mysql -e 'CREATE TABLE nova.mine (id INT KEY)'", "mysql -e 'DROP TABLE nova.mine'"),
+    }
+    for reason, (damage, repair) in harms.items():
+        with undone(compact, "controller-1", damage, repair), pytest.raises(RefusedError, match=reason):
+            compact.reset("unsaved")
+        compact.wait_healthy(120)
+    monkeypatch.setattr(tables, "put_back", lambda *_, **__: None)
+    with pytest.raises(HalabError, match=r"is not reset: .* still differs from the baseline: keystone\.project"):
+        compact.reset("unsaved")
+    assert "stays" in projects(compact)
+    monkeypatch.undo()
+    compact.reset("unsaved")
+    compact.delete_baseline("unsaved")
+    assert "stays" not in projects(compact)
+    assert len(sh(compact, "storage-1", "ls /srv/halab/baselines").split()) == 1
+
+
+@pytest.mark.long("compact")
+@pytest.mark.parametrize("baseline", ["saved", "default"])
+def test_a_cloud_that_cannot_be_reset_is_restored_from_a_snapshot_with_that_baseline(
+    compact: Cloud, lab: Cli, baseline: str
+) -> None:
+    if baseline == "saved":
+        compact.openstack().identity.create_project(name="marked")
+        compact.mark(baseline)
+        compact.openstack().identity.create_project(name="later")
+        compact.snapshot("both")
+    lab.run("node", "off", "compute-1")
+    done = lab.json("reset", baseline, "--yes")
+    print(f"[lab] {done}")
+    assert "compute-1" in done["why"]
+    assert done["restored"].startswith("both" if baseline == "saved" else "golden-")
+    assert projects(compact) & {"marked", "later"} == ({"marked"} if baseline == "saved" else set())
+    assert compact.status().healthy
