@@ -70,7 +70,8 @@ def _instance(topology: Topology, node: Node, vip: Vip) -> str:
     # A trial's only node has nobody to tell; keepalived refuses a list of none.
     unicast = f"    unicast_src_ip {node.ip}\n    unicast_peer {{\n{listed}    }}\n" if peers else ""
     vrrp = topology.timing.vrrp
-    own = _PASSWORD if _version(vrrp) == 2 else f"    down_timer_adverts {vrrp.missed}\n    check_unicast_src\n"
+    checked = "    check_unicast_src\n" if peers else ""
+    own = _PASSWORD if _version(vrrp) == 2 else f"    down_timer_adverts {vrrp.missed}\n{checked}"
     return f"""
 vrrp_instance {vip.name} {{
     state BACKUP

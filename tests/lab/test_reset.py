@@ -1,4 +1,4 @@
-"""`halab reset` after tenants who use every service at random. Each cloud has the baselines "default" and "fixtures"."""
+"""`halab reset` after tenants who use every service at random, to the baselines "default" and "fixtures"."""
 
 from __future__ import annotations
 
