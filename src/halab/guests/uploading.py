@@ -60,7 +60,7 @@ async def _put(connection: Connection, file: File) -> None:
     for image in earlier:
         # Servers may still need it. Hidden, it leaves the name to its successor.
         if image[_SOURCE] != guest.checksum and image["status"] == "active":
-            patch = [b'[{"op": "replace", "path": "/os_hidden", "value": true}]']
+            patch = b'[{"op": "replace", "path": "/os_hidden", "value": true}]'
             kind = "application/openstack-images-v2.1-json-patch"
             await _send(connection, user, "PATCH", f"/images/{image['id']}", kind, patch)
     await _make_flavor(user, file)
@@ -91,7 +91,7 @@ async def _make_flavor(user: User, file: File) -> None:
         raise Refused(f"nova answered {answer.status} to the flavor {name}: {answer.body[:200].decode()}")
 
 
-async def _send(connection: Connection, user: User, method: str, path: str, kind: str, blocks: Any) -> None:
+async def _send(connection: Connection, user: User, method: str, path: str, kind: str, body: Any) -> None:
     """A request to glance whose body need not fit into memory."""
     topology = connection.topology
     tls = ssl.create_default_context(cafile=connection.keys.ca)
@@ -100,7 +100,7 @@ async def _send(connection: Connection, user: User, method: str, path: str, kind
     def send() -> None:
         headers = {"X-Auth-Token": user.token, "Content-Type": kind}
         response = streaming.open_stream(
-            method, target, f"/v2{path}", headers=headers, body=blocks, connect_timeout=_CONNECT, read_timeout=_STORE
+            method, target, f"/v2{path}", headers=headers, body=body, connect_timeout=_CONNECT, read_timeout=_STORE
         )
         said = b"".join(streaming.blocks(response)).decode(errors="replace")
         if not response.is_success:

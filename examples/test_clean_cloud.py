@@ -1,0 +1,14 @@
+"""Each of these tests begins with a clean cloud. Run it as root: pytest test_clean_cloud.py"""
+
+import pytest
+
+pytestmark = pytest.mark.halab("compact", reset=True)
+
+
+def test_a_server_boots(cloud):
+    server = cloud.openstack().create_server("web", image="tiny", flavor="tiny", network="private", wait=True)
+    assert server.status == "ACTIVE"
+
+
+def test_that_server_is_gone(cloud):
+    assert cloud.openstack().list_servers(all_projects=True) == []
