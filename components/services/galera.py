@@ -64,7 +64,12 @@ WantedBy=multi-user.target
 
 
 def _address(topology: Topology) -> str:
-    """Names, not addresses: the agent compares them with Pacemaker's node names."""
+    """Names, not addresses: the agent compares them with Pacemaker's node names.
+
+    A trial's only member under systemd gets none, so that it makes its cluster at each start.
+    """
+    if len(topology.voters(Service.GALERA)) == 1 and not topology.managed(Service.GALERA):
+        return "gcomm://"
     return "gcomm://" + ",".join(node.name for node in topology.running(Service.GALERA))
 
 

@@ -43,7 +43,7 @@ def keep(id: str, options: Options) -> State:
 
 
 def look(id: str, options: Options, kept: State) -> State:
-    state = {}
+    state: State = {}
     for pool in options["pools"]:
         with _opened(pool) as images, _opened(pool, _namespace(id)) as copies:
             state |= {f"{pool}/{_TRASH}{entry['id']}": False for entry in rbd.RBD().trash_list(images)}

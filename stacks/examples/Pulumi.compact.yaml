@@ -1,4 +1,4 @@
-# A small cloud for your tests: one controller and one compute with nova, neutron and cinder. It is not highly available.
+# For your tests: one controller and one compute with nova, neutron and cinder. It is not highly available.
 config:
   halab:stack:
     variant: keepalived

@@ -66,6 +66,9 @@ class Cli:
         assert missing_keys(command + " A B" * ("results" in document), document) == set()
         return document
 
+    def reset(self, *arguments: str) -> Any:
+        return json.loads(self.run("reset", *arguments, "--yes", "--json"))
+
     def watch(self, *arguments: str) -> Any:
         """What clients notice of another command."""
         return json.loads(self.run("fault", "watch", "--json", "--limit", "900", "--", str(ROOT / "halab"), *arguments))

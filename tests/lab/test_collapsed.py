@@ -221,7 +221,7 @@ def test_a_reset_takes_a_restored_cloud_back_to_the_new_one(cloud: Cloud) -> Non
     expected = observe(cloud)
     cloud.openstack().identity.create_project(name="later")
     cloud.openstack().image.create_image("later", data=b"later", disk_format="raw", container_format="bare")
-    assert {"keystone.project", "images on storage-1"} <= set(cli(cloud).json("reset", "--yes")["changed"])
+    assert {"keystone.project", "images on storage-1"} <= set(cli(cloud).reset()["changed"])
     assert observe(cloud) == expected
 
 

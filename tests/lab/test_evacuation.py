@@ -154,6 +154,6 @@ def test_a_reset_needs_a_baseline_of_this_stack_and_then_brings_a_deleted_instan
     api.compute.delete_server(instance.server)
     api.network.create_network(name="later")
     api.block_storage.create_volume(size=1)
-    assert cli(cloud).json("reset", "--yes")["restored"] == ""
+    assert cli(cloud).reset()["restored"] == ""
     cloud.connection.wait(answering(User(context(cloud.connection)), instance.server, instance.address))
     assert observe(cloud, has_booted=True) == expected

@@ -64,7 +64,7 @@ def test_after_each_round_the_cloud_equals_its_baseline(instances: Cloud, baseli
 @pytest.mark.long("reset")
 def test_after_all_rounds_the_cloud_is_verified(instances: Cloud) -> None:
     Tenants(instances, 21).work(finish=True)
-    print(f"[lab] without work under way: {cli(instances).json('reset', '--yes')}")
+    print(f"[lab] without work under way: {cli(instances).reset()}")
     cli(instances).run("verify")
     print(f"[lab] a restore: {instances.restore(overcommit=True).seconds:.0f} s")
 
@@ -114,7 +114,7 @@ def test_the_same_command_finishes_a_reset_that_was_killed(compact: Cloud, lab: 
         assert wait_for(lambda: sh(compact, "compute-1", is_stopped) != "active" or resetting.poll() is not None, 120)
         resetting.send_signal(signal.SIGKILL)
     assert "a reset is unfinished" in lab.run("reset", "--mark", code=2)
-    assert lab.json("reset", "--yes")["restored"] == ""
+    assert lab.reset()["restored"] == ""
     assert observe(compact) == expected
 
 
@@ -155,7 +155,7 @@ def test_a_cloud_that_cannot_be_reset_is_restored_from_a_snapshot_with_that_base
         compact.openstack().identity.create_project(name="later")
         compact.snapshot("both")
     lab.run("node", "off", "compute-1")
-    done = lab.json("reset", baseline, "--yes")
+    done = lab.reset(baseline)
     print(f"[lab] {done}")
     assert "compute-1" in done["why"]
     assert done["restored"].startswith("both" if baseline == "saved" else "golden-")
