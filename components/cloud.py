@@ -120,7 +120,7 @@ class CloudBase(Lab):
             turns=host.turns and replace(host.turns, prepare=partial(self._as_run_error, host.turns.prepare)),
         )
         all_steps = pulumi.Output.all(*(step.id for step in self.bootstrap.commands.values()))
-        self._finished: pulumi.Output[None] = all_steps.apply(lambda _: self._finish(host))
+        self._finished = all_steps.apply(lambda _: self._finish(host))
 
     async def _finish(self, host: Host) -> None:
         """Call `host.built` in a thread. A verification takes a while, and must not hold up the program's other

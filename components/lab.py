@@ -135,6 +135,8 @@ class Lab(pulumi.ComponentResource):
             before_steps.append(self._host_link())
         with_provider = pulumi.ResourceOptions(parent=self, providers=[self._commands])
         self.bootstrap = Bootstrap(plan, topology, secrets, self.machines, before_steps, with_provider)
+        #: Resolves when the host has done its part after the last step. `Cloud` replaces it.
+        self._finished: pulumi.Output[None] = pulumi.Output.from_input(None)
         self._ready = self._readiness(plan)
         self._set_outputs(endpoints, ca)
         self.register_outputs(self.outputs)
@@ -198,6 +200,13 @@ class Lab(pulumi.ComponentResource):
         if not self._prefix:
             return pulumi.Output.unsecret(pulumi.Output.all(*(command.stdout for command in last)))
         verify = f"{invocation.halab()} verify --stack {self.name}"
+
+        async def after_finish() -> pulumi.Resource:
+            """A new cloud's baseline must not have what the verification or the user's program creates."""
+            await self._finished.is_known()
+            return last[0]
+
+        earlier = [*last, pulumi.Output.from_input(after_finish())]
         return local.Command(
             f"{self._prefix}verify",
             # Workers start after their APIs, and a busy host may need longer for them than one run waits.
@@ -205,7 +214,7 @@ class Lab(pulumi.ComponentResource):
             triggers=[self._secrets.cloud_id],
             add_previous_output_in_env=False,
             logging=local.Logging.STDERR,
-            opts=pulumi.ResourceOptions(parent=self, provider=self._commands, depends_on=last),
+            opts=pulumi.ResourceOptions(parent=self, provider=self._commands, depends_on=earlier),
         ).stdout
 
     def _cleanup(self, stored: Stored) -> local.Command:

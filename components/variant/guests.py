@@ -77,7 +77,7 @@ class Guests:
 
     def _faults(self, value: object) -> Iterator[Fault]:
         if not isinstance(value, Mapping | None):
-            yield (), value, f"{self} is needed, like {{debian: {{source: debian.qcow2, checksum: 9f86…}}}}"
+            yield (), value, f"{self} is needed, like {{debian: {{source: debian.qcow2, checksum: DIGITS}}}}"
         elif value and len(value) > MOST:
             yield (), len(value), f"at most {MOST} images are possible"
         else:

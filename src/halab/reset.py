@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Coroutine, Mapping
 from dataclasses import dataclass
 from functools import partial
+from typing import Any, TypeVar
 
 from halab import debug
 from halab.admission import admission
@@ -17,9 +18,11 @@ from halab.screen.progress import Reporter
 from halab.snapshot import golden, store
 from halab.snapshot.manifest import DamagedError
 from halab.snapshot.store import Snapshot
-from halab.stack.connection import connected, running
+from halab.stack.connection import Connection, connected, running
 from halab.stack.record import Record
 from halab.stack.workspace import DESCRIPTION, Workspace
+
+_T = TypeVar("_T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,7 +72,7 @@ def mark(workspace: Workspace, name: str) -> None:
     running(workspace)
     with admission.locked(workspace):
         workspace.mark_touched()
-        baseline_id = connected(workspace, partial(marking.mark, name=name))
+        baseline_id = _asked(workspace, partial(marking.mark, name=name))
         workspace.note(baselines={**_marked(workspace), name: baseline_id})
 
 
@@ -80,12 +83,19 @@ def forget(workspace: Workspace, name: str) -> None:
     if name == DEFAULT:
         raise RefusedError(f"baseline: {name!r}: a cloud keeps that one; ./halab reset --mark replaces it")
     with admission.locked(workspace):
-        connected(workspace, partial(marking.forget, name=name))
+        _asked(workspace, partial(marking.forget, name=name))
         workspace.note(baselines={other: id for other, id in _marked(workspace).items() if other != name})
 
 
 def baselines(workspace: Workspace) -> tuple[BaselineEntry, ...]:
-    return tuple(connected(workspace, marking.listing))
+    return tuple(_asked(workspace, marking.listing))
+
+
+def _asked(workspace: Workspace, work: Callable[[Connection], Coroutine[Any, Any, _T]]) -> _T:
+    try:
+        return connected(workspace, work)
+    except UnfitError as error:
+        raise RefusedError(f"{workspace.stack}: {error}; see ./halab status --stack {workspace.stack}") from None
 
 
 def _marked(workspace: Workspace) -> Mapping[str, str]:

@@ -7,9 +7,10 @@ from typing import Any, Literal, get_type_hints
 
 import pytest
 
-from halab.components.arguments import CloudArgs, HostArgs, RoleArgs, RolesArgs, describe
+from halab.components.arguments import CloudArgs, HostArgs, ImageArgs, RoleArgs, RolesArgs, describe
 from halab.components.model import naming
 from halab.components.variant import Role, Service, StackError, Variant, keys, load, parse
+from halab.components.variant.guests import Guests
 from halab.components.variant.hosts import Hosts
 from halab.components.variant.own import Settings
 from halab.components.variant.values import Choice, Choices, Flag, Texts, Version, Whole
@@ -27,6 +28,7 @@ def types(of: Iterable[keys.Key]) -> dict[str, object]:
                 Whole: int,
                 Flag: bool,
                 Hosts: Mapping[str, HostArgs],
+                Guests: Mapping[str, ImageArgs],
                 Texts: Sequence[str],
                 Settings: Mapping[str, Mapping[str, Any]],
             }.get(type(key.rule), str)

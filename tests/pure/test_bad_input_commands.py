@@ -81,6 +81,7 @@ COMMANDS = (
         ["bench"],
         ["down"],
         ["recover"],
+        ["reset", "--yes"],
         ["compare"],
         ["compare", "--run"],
     ),

@@ -61,7 +61,7 @@ def test_every_rule_takes_its_own_default() -> None:
         if key.default is None or key.required:
             continue
         raw = [str(one) for one in key.default] if isinstance(key.default, tuple | frozenset) else key.default
-        raw = {} if key.name in ("settings", "hosts") else raw
+        raw = {} if key.name in ("settings", "hosts", "images") else raw
         assert key.rule.read(str(raw) if isinstance(raw, str) else raw) == key.default, key.name
 
 

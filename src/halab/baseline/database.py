@@ -15,7 +15,7 @@ from halab import debug
 from halab.baseline.model import UnfitError
 from halab.components.services import galera
 from halab.components.variant import Service
-from halab.errors import HalabError
+from halab.errors import HalabError, RefusedError
 from halab.stack.connection import Connection
 
 _T = TypeVar("_T")
@@ -79,6 +79,8 @@ async def opened(connection: Connection) -> AsyncIterator[Database]:
     A transaction on another member than the writer would lose against the services' own.
     """
     members = [node.name for node in connection.topology.running(Service.GALERA)]
+    if not members:
+        raise RefusedError(f"{connection.workspace.stack}: it has no database, and so no tenants' data")
     answers = await asyncio.gather(*(_log_in(connection, member) for member in members), return_exceptions=True)
     sessions = {member: one for member, one in zip(members, answers, strict=True) if isinstance(one, tuple)}
     try:

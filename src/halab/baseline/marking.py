@@ -30,6 +30,8 @@ _IN_MEMORY = (
 
 def mark_new_cloud(workspace: Workspace, warn: Callable[[str], None]) -> None:
     """For the first update that ends. The cloud is good without a baseline too."""
+    if not workspace.topology.running(Service.GALERA):
+        return
     try:
         connected(workspace, partial(mark, name=DEFAULT))
     except HalabError as error:

@@ -68,6 +68,7 @@ class _Reset:
         }
         # Running servers have a state beside their disks.
         if differences or unfinished or any(map(self._has_tended_data, self._workers)):
+            await shelf.note_unfinished(self._database, ())
             async with workers.upkeep_held(self._connection, self._places):
                 await self._converge(differences, left_ended)
         if not was_healthy or any(worker.is_api for worker in self._restarted):
@@ -120,7 +121,6 @@ class _Reset:
         due = left_ended | {worker for worker in self._outdated(differences) if not worker.refresh}
         due |= set(filter(self._writes_when_started, self._workers))
         with_messages = left_ended | {worker for worker in due if worker.follows}
-        await shelf.note_unfinished(self._database, ())
         while True:
             busy = set(await workers.under_way(self._database, topology))
             with_messages |= busy

@@ -75,7 +75,8 @@ async def retire(database: Database, name: str) -> None:
 
 async def retired(database: Database) -> list[str]:
     """The ids whose copies can go."""
-    return await database.lines("SELECT id FROM halab_baselines.baselines WHERE name IS NULL")
+    is_known = await _exists(database)
+    return await database.lines("SELECT id FROM halab_baselines.baselines WHERE name IS NULL") if is_known else []
 
 
 async def delete(database: Database, baseline_id: str) -> None:

@@ -53,7 +53,8 @@ def _limits(topology: Topology) -> Iterator[Limit]:
     if topology.stack.vips.manager is VipManager.KEEPALIVED:
         text = "during a network partition, a load balancer on each side holds the VIPs"
         yield Limit("VRRP partition", text, _KEEPALIVED, "Keepalived and network partitions")
-    unmanaged = [s for s in (Service.GALERA, Service.RABBITMQ) if topology.running(s) and not topology.managed(s)]
+    replicated = (service for service in (Service.GALERA, Service.RABBITMQ) if len(topology.voters(service)) > 1)
+    unmanaged = [service for service in replicated if not topology.managed(service)]
     if unmanaged:
         text = (
             f"after all members of {' and '.join(unmanaged)} have stopped, run ./halab recover --stack "
