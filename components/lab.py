@@ -206,7 +206,7 @@ class Lab(pulumi.ComponentResource):
             await self._finished.is_known()
             return last[0]
 
-        earlier = [*last, pulumi.Output.from_input(after_finish())]
+        finish: pulumi.Output[pulumi.Resource] = pulumi.Output.from_input(after_finish())
         return local.Command(
             f"{self._prefix}verify",
             # Workers start after their APIs, and a busy host may need longer for them than one run waits.
@@ -214,7 +214,7 @@ class Lab(pulumi.ComponentResource):
             triggers=[self._secrets.cloud_id],
             add_previous_output_in_env=False,
             logging=local.Logging.STDERR,
-            opts=pulumi.ResourceOptions(parent=self, provider=self._commands, depends_on=earlier),
+            opts=pulumi.ResourceOptions(parent=self, provider=self._commands, depends_on=[*last, finish]),
         ).stdout
 
     def _cleanup(self, stored: Stored) -> local.Command:
