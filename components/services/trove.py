@@ -115,11 +115,11 @@ def resource(topology: Topology) -> Resource:
 
 PART = ServicePart(Service.TROVE, steps, resource, lambda topology: openstack.listener(topology, TROVE))
 
-#: Task 1 is none, and those from 0x50 on are errors.
+#: Of the ids in trove/instance/tasks.py, these stand for work. The others are errors, or wait for the user.
 TASKS = Worker(
     Service.TROVE,
     TROVE.workers[0],
     work="SELECT CONCAT('database instance ', id, ': ', task_description) FROM trove.instances "
-    "WHERE NOT deleted AND task_id BETWEEN 2 AND 0x4f",
+    "WHERE NOT deleted AND task_id IN (2, 3, 4, 5, 6, 8, 9, 10, 11, 12, 89)",
     queues=messaging.TROVE.host,
 )
