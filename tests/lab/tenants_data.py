@@ -10,6 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any
 
+from keystoneauth1.adapter import Adapter
+
 from halab import Cloud
 from halab.components.services import rbd
 from halab.components.services.cloud import GUEST, OUTER
@@ -39,13 +41,13 @@ _LISTINGS = {
     Service.BARBICAN: ("key-manager", "secrets containers orders"),
     Service.SWIFT_PROXY: ("object-store", "?format=plain fixture?format=json fixture/object"),
     Service.OCTAVIA: ("load-balancer", "lbaas/loadbalancers lbaas/listeners"),
-    Service.AODH: ("alarming", "v2/alarms"),
+    Service.AODH: ("alarming", "alarms"),
     Service.GNOCCHI: ("metric", "v1/archive_policy v1/resource/instance v1/resource/volume v1/metric?name=tenants"),
     Service.TROVE: ("database", "instances configurations"),
 }
 _VERSIONS = {"placement": "1.37", "compute": "2.87"}
-#: What a boot of the baseline's servers changes.
-_OF_A_BOOT = ("updated", "updated_at", "revision_number", "generation", "neutron:revision_number")
+#: What a boot of the baseline's servers changes. Nova then also counts them anew, which it does late after a migration.
+_OF_A_BOOT = ("updated", "updated_at", "revision_number", "generation", "hypervisor_statistics")
 _TEMPLATE = {
     "heat_template_version": "2018-08-31",
     "parameters": {"seconds": {"type": "number"}},
@@ -75,8 +77,16 @@ def observe(cloud: Cloud, *, has_booted: bool = False) -> dict[str, object]:
     return _without(seen, ("disk_available_least", *(_OF_A_BOOT if has_booted else ())))
 
 
+def _client(api: Any, kind: str) -> Any:
+    """The SDK does not know gnocchi."""
+    if kind == "metric":
+        url = api.session.get_endpoint(service_type=kind, interface="admin")
+        return Adapter(api.session, endpoint_override=url, raise_exc=False)
+    return getattr(api, kind.replace("-", "_"))
+
+
 def _listed(api: Any, kind: str, path: str) -> object:
-    response = getattr(api, kind.replace("-", "_")).get(path, microversion=_VERSIONS.get(kind))
+    response = _client(api, kind).get(path, microversion=_VERSIONS.get(kind))
     assert response.ok or "/fixture" in response.url, f"{response.url}: {response.status_code} {response.text}"
     return response.json() if "json" in response.headers.get("Content-Type", "") and response.text else response.text
 
@@ -258,13 +268,13 @@ class Tenants:
 
     def _aodh(self, chance: random.Random) -> None:
         aodh = self._api.alarming
-        found = next((alarm for alarm in aodh.get("v2/alarms").json() if alarm["name"] == "fixture"), None)
+        found = next((alarm for alarm in aodh.get("alarms").json() if alarm["name"] == "fixture"), None)
         alarm = {"name": self._name, "type": "event", "event_rule": {"event_type": "never"}}
-        aodh.post("v2/alarms", json=alarm).raise_for_status()
-        self._harm(chance, found, lambda alarm: aodh.delete(f"v2/alarms/{alarm['alarm_id']}"))
+        aodh.post("alarms", json=alarm).raise_for_status()
+        self._harm(chance, found, lambda alarm: aodh.delete(f"alarms/{alarm['alarm_id']}"))
 
     def _gnocchi(self, chance: random.Random) -> None:
-        gnocchi = self._api.metric
+        gnocchi = _client(self._api, "metric")
         found = next(iter(gnocchi.get("v1/metric?name=tenants").json()), None)
         policy = {"name": self._name, "definition": [{"granularity": "1s", "points": 10}]}
         gnocchi.post("v1/archive_policy", json=policy).raise_for_status()
