@@ -42,7 +42,11 @@ _LISTINGS = {
     Service.SWIFT_PROXY: ("object-store", "?format=plain fixture?format=json fixture/object"),
     Service.OCTAVIA: ("load-balancer", "lbaas/loadbalancers lbaas/listeners"),
     Service.AODH: ("alarming", "alarms"),
-    Service.GNOCCHI: ("metric", "v1/archive_policy v1/resource/instance v1/resource/volume v1/metric?name=tenants"),
+    # Ceilometer goes on updating the other attributes.
+    Service.GNOCCHI: (
+        "metric",
+        "v1/archive_policy v1/resource/instance?attrs=id v1/resource/volume?attrs=id v1/metric?name=tenants",
+    ),
     Service.TROVE: ("database", "instances configurations"),
 }
 _VERSIONS = {"placement": "1.37", "compute": "2.87"}
