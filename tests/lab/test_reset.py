@@ -107,6 +107,7 @@ def test_an_admin_s_harm_through_the_apis_is_put_back(compact: Cloud) -> None:
 
 @pytest.mark.long("compact")
 def test_the_same_command_finishes_a_reset_that_was_killed(compact: Cloud, lab: Cli) -> None:
+    compact.reset()
     expected = observe(compact)
     Tenants(compact, 1).work()
     with subprocess.Popen([ROOT / "halab", "reset", "--yes"], env=lab.environment) as resetting:
