@@ -136,6 +136,8 @@ class World:
 
     def __init__(self, topology: Topology, monkeypatch: pytest.MonkeyPatch) -> None:
         self.connection = Mock(topology=topology, **{"kind.paced": lambda usual, emulated: usual})
+        self.power = {node.name: "running" for node in topology.nodes}
+        self.connection.power.states = lambda: self.power
         self.baseline = Baseline(
             "id", model.shape(topology), {"nova.instances": TABLE}, {one.name: Copy({}) for one in places.of(topology)}
         )
@@ -234,6 +236,7 @@ def test_a_step_that_silently_does_nothing_fails_the_reset_and_the_next_one_fini
     ("harm", "reason"),
     [
         ({"troubles": (Trouble("glance is stopped", Reason.UNIT_STOPPED),)}, "it is not healthy: glance is stopped"),
+        ({"power": {"compute-1": "shut off"}}, "it is not healthy: compute-1: shut off"),
         ({"drift": Drift(("nova.conf differs",), ())}, "it has drifted: nova.conf differs"),
         ({"drift": Drift((), ("compute-1 is silent",))}, "its drift is unknown: compute-1 is silent"),
         (

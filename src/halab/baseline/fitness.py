@@ -33,6 +33,13 @@ def require_same_stack(connection: Connection, baseline: Baseline) -> None:
         raise UnfitError(f"its stack has changed since the baseline was marked: {_line(changes)}")
 
 
+async def require_running_nodes(connection: Connection) -> None:
+    """The other checks would wait for a node that is off."""
+    states = await asyncio.to_thread(connection.power.states)
+    if stopped := [f"{node}: {state}" for node, state in states.items() if state != "running"]:
+        raise UnfitError(f"it is not healthy: {_line(stopped)}")
+
+
 async def require_same_schema(connection: Connection, database: Database, baseline: Baseline) -> None:
     found = await database.in_transaction(partial(tables.layouts, topology=connection.topology))
     if changes := model.differences({name: table.layout for name, table in baseline.tables.items()}, found):

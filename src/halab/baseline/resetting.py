@@ -81,6 +81,7 @@ class _Reset:
         """Whether the cloud is healthy, and its differences. An unfinished reset may have left workers stopped."""
         connection, baseline = self._connection, self._baseline
         fitness.require_same_stack(connection, baseline)
+        await fitness.require_running_nodes(connection)
 
         async def compare() -> dict[str, str]:
             await fitness.require_same_schema(connection, self._database, baseline)
