@@ -155,8 +155,7 @@ class World:
             tables: {"changes": lambda *_, **__: dict(self.tables), "layouts": lambda *_, **__: self.layouts},
             workers: {name: self._acting(name) for name in ("end", "start", "refresh", "drop_messages")},
             fitness.waiting: {"look": self._look},
-            fitness.drift: {"ask": AsyncMock()},
-            fitness.compare: {"drift": lambda *_: self.drift},
+            fitness.drift: {"look": AsyncMock(side_effect=lambda _: self.drift)},
             resetting: {"_REACTION": 0.0},
             shelf: {
                 "unfinished": AsyncMock(side_effect=lambda _: frozenset(self.unfinished)),

@@ -13,7 +13,6 @@ from halab.host.waiting import Wait
 from halab.stack.connection import Connection
 from halab.status import Reason, waiting
 from halab.status.drift import command as drift
-from halab.status.drift import compare
 
 #: Troubles that an admin can cause through the APIs alone. They are data, which a reset puts back.
 _OF_DATA = frozenset(
@@ -68,9 +67,7 @@ async def require_health(connection: Connection) -> bool:
 
 
 async def require_no_drift(connection: Connection) -> None:
-    workspace = connection.workspace
-    facts = await drift.ask(workspace, connection.remote, await asyncio.to_thread(connection.power.states))
-    found = compare.drift(workspace.topology, workspace.plan, facts)
+    found = await drift.look(connection)
     if found.differences:
         raise UnfitError(f"it has drifted: {_line([str(difference) for difference in found.differences])}")
     if found.unknown:

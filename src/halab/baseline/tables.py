@@ -16,7 +16,7 @@ from halab.baseline.model import Layout, Table
 from halab.baseline.rows import Change
 from halab.components.model.topology import Topology
 from halab.components.recipes.resetting import Bookkeeping
-from halab.components.services import openstack
+from halab.components.services import galera
 from halab.components.services.registry import declared
 
 _COLUMNS = (
@@ -29,9 +29,8 @@ _BATCH = 500
 
 def layouts(cursor: Cursor, topology: Topology) -> dict[str, Layout]:
     """By "database.table"."""
-    databases = [name for api in openstack.apis() if topology.running(api.service) for name in api.schemas]
     columns = defaultdict(list)
-    for database in databases:
+    for database in galera.databases(topology):
         for table, *column in fetch(cursor, _COLUMNS, (database,)):
             columns[table].append(column)
     return {

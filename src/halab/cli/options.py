@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -98,6 +99,15 @@ def cloud(found: Workspace, as_json: bool = False) -> Cloud:
     from halab.api.cloud import Cloud
 
     return Cloud(found, reporter(as_json))
+
+
+def confirmed(action: str, question: str) -> bool:
+    """Ask the user. Raises RefusedError, which names the `action`, if there is no terminal."""
+    from halab.errors import RefusedError
+
+    if not sys.stdin.isatty():
+        raise RefusedError(f"{action}: needs a confirmation, and there is no terminal: use --yes")
+    return typer.confirm(question, err=True)
 
 
 def prose(text: str) -> str:

@@ -83,6 +83,4 @@ def replace(
 
 
 def _confirmed(nodes: str) -> bool:
-    if not sys.stdin.isatty():
-        raise RefusedError(f"replace {nodes}: needs a confirmation, and there is no terminal: use --yes")
-    return typer.confirm(f"replace {nodes}?", err=True)
+    return options.confirmed(f"replace {nodes}", f"replace {nodes}?")

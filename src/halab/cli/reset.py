@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import sys
 from dataclasses import asdict
 from typing import TYPE_CHECKING, Annotated
 
@@ -56,7 +55,8 @@ def reset(
 
     require_name(name)
     running(workspace)
-    if not (mark or forget or listing or yes or _confirmed(stack, name)):
+    question = f"delete all that tenants have done in {stack} since the baseline {name}?"
+    if not (mark or forget or listing or yes or options.confirmed(f"reset {stack}", question)):
         raise RefusedError(f"reset {stack}: not confirmed; nothing was done")
     with options.cloud(workspace, as_json) as cloud:
         if mark:
@@ -70,12 +70,6 @@ def reset(
             _list(cloud, as_json=as_json)
         else:
             options.reporter().say(f" the baseline {name}", "success", f"{stack} {'has' if mark else 'no longer has'}")
-
-
-def _confirmed(stack: str, name: str) -> bool:
-    if not sys.stdin.isatty():
-        raise RefusedError(f"reset {stack}: needs a confirmation, and there is no terminal: use --yes")
-    return typer.confirm(f"delete all that tenants have done in {stack} since the baseline {name}?", err=True)
 
 
 def _reset(cloud: Cloud, name: str, *, as_json: bool) -> None:

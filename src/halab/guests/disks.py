@@ -5,9 +5,10 @@ from __future__ import annotations
 import struct
 from dataclasses import dataclass
 
+from halab.host import budget
+
 #: Bytes that `describe` needs.
 HEAD = 0x8006
-_GIB = 1024**3
 #: The signatures of archives, and of disk formats that nova does not take without more settings.
 _OTHERS = {
     b"KDMV": "a VMDK",
@@ -28,7 +29,7 @@ class Disk:
 
     @property
     def gib(self) -> int:
-        return -(-self.size // _GIB)
+        return budget.gib(self.size)
 
 
 def describe(head: bytes, length: int) -> Disk:

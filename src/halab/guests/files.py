@@ -24,6 +24,7 @@ from halab.components.variant.problems import shown
 from halab.errors import HalabError, RefusedError
 from halab.guests import disks
 from halab.guests.disks import Disk
+from halab.host import budget
 from halab.overlay.reading import base_of
 from halab.project import cache_root
 from halab.stack.record import Record
@@ -32,7 +33,6 @@ from halab.stack.workspace import Workspace
 _UNPACKERS: dict[bytes, Callable[[Path], Any]] = {b"\xfd7zXZ\0": lzma.open, b"\x1f\x8b": gzip.open, b"BZh": bz2.open}
 #: Seconds for which a download may pause.
 _PAUSE = 60.0
-_GIB = 1024**3
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,7 +130,7 @@ def _require_room(topology: Topology, kind: NodeKind, files: Sequence[File]) -> 
         return
     node = topology.running(Service.CEPH if on_ceph else Service.NFS)[0]
     needed = sum(2 * file.path.stat().st_size for file in files) + max(file.disk.size for file in files)
-    if node.disk < (least := ceph.SYSTEM + -(-needed // _GIB)):
+    if node.disk < (least := ceph.SYSTEM + budget.gib(needed)):
         raise RefusedError(
             f"roles.{node.role}.disk: {node.disk}: at least {least} GiB are needed for the stack's images"
         )

@@ -23,7 +23,7 @@ _LOGIN, _ANSWER = 30.0, 120.0
 
 
 def run(workspace: Workspace, *, as_json: bool) -> int:
-    found = connected(workspace, _look)
+    found = connected(workspace, look)
     if as_json:
         print(json.dumps(document(workspace.topology, found), indent=1))
     else:
@@ -36,7 +36,7 @@ def run(workspace: Workspace, *, as_json: bool) -> int:
     return DONE if found.clean else FAILED
 
 
-async def _look(connection: Connection) -> Drift:
+async def look(connection: Connection) -> Drift:
     workspace = connection.workspace
     return compare.drift(
         workspace.topology, workspace.plan, await ask(workspace, connection.remote, connection.power.states())
