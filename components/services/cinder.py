@@ -25,6 +25,19 @@ def secrets(topology: Topology) -> frozenset[str]:
     return messaging.notifier(topology) | ({redis.PASSWORD} if topology.running(Service.REDIS) else set())
 
 
+def has_snapshots(topology: Topology) -> bool:
+    """Whether volumes can have snapshots: on NFS, unless the stack's own settings keep cinder from working as root."""
+    if rbd.used(topology):
+        return True
+    given = {
+        setting.option: str(setting.value).lower()
+        for setting in topology.stack.settings
+        if setting.service in (Service.CINDER, Service.VOLUME) and setting.section == "nfs"
+    }
+    works_as_root = given.get("nas_secure_file_operations", "false") == "false"
+    return works_as_root and given.get("nfs_snapshot_support", "true") not in ("false", "no", "off", "0")
+
+
 def common(topology: Topology, node: Node) -> dict[str, dict[str, str]]:
     """What the configuration of every process of cinder's has."""
     mine = openstack.credentials(topology, CINDER)
@@ -80,8 +93,8 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     uwsgi = openstack.uwsgi(CINDER, node)
     return (
         File(CONFIG, config(topology, node), "root", group, 0o640),
-        # The NFS driver makes snapshots only as root on the export: each would end in `error`.
-        File(_POLICY, "{}" if rbd.used(topology) else '"volume:create_snapshot": "!"\n', "root", group, 0o640),
+        # Otherwise each snapshot would be accepted, and end in `error`.
+        File(_POLICY, "{}" if has_snapshots(topology) else '"volume:create_snapshot": "!"\n', "root", group, 0o640),
         openstack.program(CINDER),
         File(openstack.uwsgi_path(CINDER), uwsgi, "root", group, 0o640),
         *wait.files,

@@ -49,7 +49,9 @@ def _driver(topology: Topology) -> dict[str, str]:
         "nfs_shares_config": _SHARES,
         "nfs_mount_options": nfs.MOUNT_OPTIONS,
         "nfs_mount_point_base": "/var/lib/cinder/mnt",
-        "nas_secure_file_operations": "true",
+        # The driver makes snapshots only as root. An NFS server takes that root for cinder's user (nfs.exports).
+        "nas_secure_file_operations": "false" if cinder.has_snapshots(topology) else "true",
+        "nfs_snapshot_support": "true" if cinder.has_snapshots(topology) else "false",
         "nas_secure_file_permissions": "true",
     }
 
@@ -73,7 +75,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     managed = topology.managed(Service.VOLUME)
     wait = openstack.wait(topology, CINDER, Service.VOLUME)
     command = f"/usr/bin/cinder-volume --config-file {CONFIG}"
-    shares = nfs.shares(topology, RECIPE.name, EXPORT, nfs.CINDER_ID, clients(topology))
+    shares = nfs.shares(topology, RECIPE.name, EXPORT, nfs.CINDER_ID, clients(topology), group_writes=True)
     # cinder-backup, which may be the first on a node to mount the export, is told the options that are named here.
     exports = [
         File(_SHARES, f"{share.node}:{EXPORT} -o {nfs.MOUNT_OPTIONS}\n", "root", CINDER.user, 0o640) for share in shares

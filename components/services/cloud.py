@@ -37,7 +37,6 @@ _COMMAND_LINE = (
 GUEST_USER = "tiny"
 #: The project that has a network and a router from the start, its member of the same name, and that member's password.
 DEMO, DEMO_PASSWORD = "demo", "DEMO_USER"
-_WANTED = "/etc/halab/cloud.json"
 
 
 def _users(topology: Topology) -> dict[str, str]:
@@ -52,65 +51,71 @@ def _private(topology: Topology) -> IPv4Network:
     return next(free, IPv4Network("100.64.0.0/16"))
 
 
-def wanted(topology: Topology) -> str:
-    """What cloud_bootstrap.py reads, as JSON; bodies of requests as OpenStack's APIs know them."""
+def _networking(topology: Topology) -> dict[str, object]:
+    """The accounts and networks for cloud_bootstrap.py; bodies of requests as OpenStack's APIs know them."""
     network = provider.network(topology)
     # Only admins may send nova events about other projects' instances. And only they see those projects' subnets,
     # without which nova drops an instance's addresses at its next refresh.
     trusted = {api.user: ["admin"] for api in (NOVA, NEUTRON, CINDER) if topology.running(api.service)}
     # Only services may delete a port's binding.
     trusted |= {name: ["admin", "service"] for name in _users(topology)}
-    return json.dumps(
-        {
-            "keystone": openstack.endpoint(topology, KEYSTONE),
-            "login": {"user": keystone.HALAB.name, "project": keystone.PROJECT},
-            "users": list(_users(topology)),
-            "roles": trusted,
-            "guest": {
-                "name": GUEST,
-                "folder": "/usr/share/halab/guest",
-                "command_line": _COMMAND_LINE,
-                "hardware": {"hw_video_model": "none", "hw_rng_model": "virtio", "hw_vif_model": "virtio"},
-            },
-            "flavors": [{"name": name, **size} for name, size in _FLAVORS.items()],
-            "network": {
-                "name": OUTER,
-                "router:external": True,
-                "provider:network_type": "flat",
-                "provider:physical_network": ovn.PHYSICAL_NETWORK,
-            },
-            "subnet": {
-                "name": OUTER,
-                "ip_version": 4,
-                "cidr": str(network),
-                "gateway_ip": str(provider.router(topology)),
-                "enable_dhcp": False,
-            },
-            "pool": {
-                "name": "default",
-                "prefixes": [str(_private(topology))],
-                "default_prefixlen": 24,
-                "shared": True,
-                "is_default": True,
-            },
-            "demo": {"name": DEMO, "network": "private", "router": "router"},
+    return {
+        "users": list(_users(topology)),
+        "roles": trusted,
+        "network": {
+            "name": OUTER,
+            "router:external": True,
+            "provider:network_type": "flat",
+            "provider:physical_network": ovn.PHYSICAL_NETWORK,
         },
-        indent=2,
+        "subnet": {
+            "name": OUTER,
+            "ip_version": 4,
+            "cidr": str(network),
+            "gateway_ip": str(provider.router(topology)),
+            "enable_dhcp": False,
+        },
+        "pool": {
+            "name": "default",
+            "prefixes": [str(_private(topology))],
+            "default_prefixlen": 24,
+            "shared": True,
+            "is_default": True,
+        },
+        "demo": {"name": DEMO, "network": "private", "router": "router"},
+    }
+
+
+def _step(topology: Topology, action: str, wanted: dict[str, object], after: set[str], *passwords: str) -> Step:
+    path = f"/etc/halab/cloud-{action}.json"
+    login = {
+        "keystone": openstack.endpoint(topology, KEYSTONE),
+        "login": {"user": keystone.HALAB.name, "project": keystone.PROJECT},
+    }
+    secrets = (keystone.HALAB.secret, *passwords)
+    return Step(
+        name=f"cloud.{action}",
+        node=topology.running(Service.NOVA)[0].name,
+        recipe=RECIPE,
+        action=action,
+        env={"CA_FILE": openstack.CA_FILE, "WANTED": path, "PASSWORDS": " ".join(secrets)},
+        files=(PROGRAM, File(path, json.dumps(login | wanted, indent=2))),
+        secrets=frozenset({CA_PEM, *secrets}),
+        after=frozenset(after),
+        timeout=1800,
     )
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """`cloud.ready`, after which an instance can be asked for."""
-    passwords = (keystone.HALAB.secret, *_users(topology).values(), DEMO_PASSWORD)
-    ready = Step(
-        name="cloud.ready",
-        node=topology.running(Service.NOVA)[0].name,
-        recipe=RECIPE,
-        action="ready",
-        env={"CA_FILE": openstack.CA_FILE, "WANTED": _WANTED, "PASSWORDS": " ".join(passwords)},
-        files=(PROGRAM, File(_WANTED, wanted(topology))),
-        secrets=frozenset({CA_PEM, *passwords}),
-        after=frozenset({"glance.ready", "neutron.ready", "nova.ready"}),
-        timeout=1800,
-    )
-    return (ready,)
+    """Each part as soon as its API answers; after `cloud.ready` an instance can be asked for."""
+    guest = {
+        "name": GUEST,
+        "folder": "/usr/share/halab/guest",
+        "command_line": _COMMAND_LINE,
+        "hardware": {"hw_video_model": "none", "hw_rng_model": "virtio", "hw_vif_model": "virtio"},
+    }
+    flavors = [{"name": name, **size} for name, size in _FLAVORS.items()]
+    passwords = (*_users(topology).values(), DEMO_PASSWORD)
+    image = _step(topology, "image", {"guest": guest}, {"glance.ready"})
+    networks = _step(topology, "networks", _networking(topology), {"neutron.ready"}, *passwords)
+    return (image, networks, _step(topology, "ready", {"flavors": flavors}, {"nova.ready", image.name, networks.name}))

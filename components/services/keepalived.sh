@@ -25,7 +25,7 @@ start() {
 ready() {
     local vip
     for vip in $VIPS; do
-        retry_until 120 "the VIP $vip" ping -c 1 -W 2 -q "$vip"
+        retry_until 120 "the VIP $vip" ping -c 1 -i 0.2 -w 10 -q "$vip"
     done
     say "keepalived: $(wc -w <<<"$VIPS") VIPs held"
 }

@@ -57,12 +57,20 @@ WantedBy=remote-fs.target
 
 
 def shares(
-    topology: Topology, stage: str, path: str, owner: int, clients: Sequence[Node], *, giving: bool = False
+    topology: Topology,
+    stage: str,
+    path: str,
+    owner: int,
+    clients: Sequence[Node],
+    *,
+    giving: bool = False,
+    group_writes: bool = False,
 ) -> tuple[Step, ...]:
     """`STAGE.share@S` on the storage node: one more export, of a directory that is the owner's (uid and gid).
     Nothing in a stack without NFS, or without clients.
 
-    `giving`: as for `exports`; who is given a file has to find it.
+    `giving`: as for `exports`; who is given a file has to find it. `group_writes`: new files belong to the owner's
+    group, also those that root makes in a container, where no server squashes it.
     """
     if not (clients and topology.running(Service.NFS)):
         return ()
@@ -72,7 +80,7 @@ def shares(
         node=storage,
         recipe=RECIPE,
         action="share",
-        env={"EXPORT": path, "OWNER": str(owner), "MODE": "0755" if giving else "0770"},
+        env={"EXPORT": path, "OWNER": str(owner), "MODE": "0755" if giving else "2770" if group_writes else "0770"},
         files=(File(f"/etc/exports.d/{Path(path).name}.exports", exports(path, owner, clients, giving=giving)),),
         after=frozenset({"nfs.ready"}),
     )

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# nova-compute and the metadata agent on one node. CA_FILE, CONFIG, VIRTUALIZATION, AGENT, LIBVIRT (files), INSTANCES
-# (a folder to mount), VOLUMES (group:gid of the volumes' files), CEPH_KEYS (uuid=secret ...);
+# nova-compute and the metadata agent on one node. CA_FILE, CONFIG, VIRTUALIZATION, DROP_IN, AGENT, LIBVIRT (files),
+# INSTANCES (a folder to mount), VOLUMES (group:gid of the volumes' files), CEPH_KEYS (uuid=secret ...);
 # start: TELEMETRY (ceilometer-compute's files, where it runs);
-# ready, on a controller: DATABASE_HOST, COUNT (computes).
+# on a controller: DATABASE_HOST; register: COMPUTES (names); ready: COUNT (computes).
 
 # By it libvirt is let into that of other computes, and they into this one: where it looks for it (libvirtd(8)).
 libvirt_pem() {
@@ -73,10 +73,33 @@ start() {
     # In the order in which they start after a boot: none without the one before.
     # shellcheck disable=SC2086
     [ -z "$TELEMETRY" ] || converge_unit ceilometer-compute.service $TELEMETRY
+    reload_units
     # A restart of libvirt makes nova disable the compute, and only a new connection undoes that.
     # shellcheck disable=SC2086
-    converge_unit nova-compute.service "$CONFIG" "$VIRTUALIZATION" /etc/systemd/system/nova-compute.service $LIBVIRT
+    converge_unit nova-compute.service "$CONFIG" "$VIRTUALIZATION" /etc/systemd/system/nova-compute.service "$DROP_IN" \
+        $LIBVIRT
     say "nova-compute: running"
+}
+
+# Of the computes that there are, or else of the API: nova refuses a compute that is older than all others.
+service_version() {
+    database nova NOVA_DB -e "SELECT IFNULL(MIN(IF(\`binary\` = 'nova-compute', version, NULL)), MAX(version))
+        FROM services WHERE deleted = 0" | grep -x '[0-9]*'
+}
+
+# The row that a new compute would write for itself. Without it the compute has to start twice, as `events` says.
+register() {
+    local compute version
+    retry_until 600 "nova to write down its version" service_version
+    version=$(service_version)
+    for compute in $COMPUTES; do
+        echo "INSERT INTO services (created_at, uuid, host, \`binary\`, topic, version, report_count, disabled,
+            forced_down, deleted)
+            SELECT UTC_TIMESTAMP(), '$(</proc/sys/kernel/random/uuid)', '$compute', 'nova-compute', 'compute', $version,
+                0, 0, 0, 0
+            WHERE NOT EXISTS (SELECT 1 FROM services WHERE host = '$compute' AND topic = 'compute' AND deleted = 0);"
+    done | database nova NOVA_DB
+    say "nova-compute: nova knows $(wc -w <<<"$COMPUTES") computes"
 }
 
 has_logged() { # TEXT, since nova-compute's last start

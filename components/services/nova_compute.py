@@ -172,6 +172,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
             stopped=_stopped(topology, node),
         ),
         *wait.files,
+        *virtualization.fitting(topology, node),
         nova_novncproxy.qemu(topology),
         *((nfs.mount(topology, EXPORT, INSTANCES),) if _mount(topology) else ()),
         File(_LISTENING, f"[Socket]\nListenStream=\nListenStream={node.ip}:16514\nFreeBind=yes\n"),
@@ -189,13 +190,14 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """`configure`, `agent` and `start` on every compute; the gate, on a node that has nova's database; `events`."""
+    """`configure`, `agent`, `start` and `events` on every compute; `register` and the gate where nova's database is."""
     nodes, asked = topology.running(Service.COMPUTE), topology.running(Service.NOVA)[0]
     # libvirt opens instances' disks as nova, and their volumes as cinder.
     accounts = (rbd.NOVA, rbd.CINDER) if rbd.used(topology) else ()
     everywhere = {
         "CA_FILE": openstack.CA_FILE,
         "VIRTUALIZATION": virtualization.CONFIG,
+        "DROP_IN": virtualization.DROP_IN,
         "AGENT": _AGENT,
         "VOLUMES": f"cinder:{nfs.CINDER_ID}" if topology.running(Service.VOLUME) and not accounts else "",
         **nova_novncproxy.placed(topology, "libvirt-qemu"),
@@ -208,6 +210,16 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         {"nova.ready"}
         if topology.managed(Service.NOVA)
         else {on(nova.RECIPE, "start", node.name) for node in topology.running(Service.NOVA)}
+    )
+    database = {"CA_FILE": openstack.CA_FILE, "DATABASE_HOST": topology.endpoint_host(Service.GALERA)}
+    register = Step(
+        name=f"{Service.COMPUTE}.register",
+        node=asked.name,
+        recipe=RECIPE,
+        action="register",
+        env={**database, "COMPUTES": " ".join(node.name for node in nodes)},
+        after=frozenset(conductors),
+        timeout=900,
     )
     shares = nfs.shares(topology, RECIPE.name, EXPORT, nfs.NOVA_ID, nodes, giving=True)
     found = list(shares)
@@ -254,7 +266,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             recipe=RECIPE,
             action="start",
             env={**env, **contents((*files, *telemetry)), "TELEMETRY": " ".join(file.path for file in telemetry)},
-            after=frozenset({agent_start.name, *conductors, *configures}),
+            after=frozenset({agent_start.name, register.name, *configures}),
             timeout=openstack.START_LIMIT + 60,
         )
         found += [configure, accelerator, agent_start, start]
@@ -263,11 +275,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         node=asked.name,
         recipe=RECIPE,
         action="ready",
-        env={
-            "CA_FILE": openstack.CA_FILE,
-            "DATABASE_HOST": topology.endpoint_host(Service.GALERA),
-            "COUNT": str(len(nodes)),
-        },
+        env={**database, "COUNT": str(len(nodes))},
         after=frozenset({"nova.ready", "neutron.ready", *(on(RECIPE, "start", node.name) for node in nodes)}),
         timeout=900,
     )
@@ -282,7 +290,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         )
         for node in nodes
     )
-    return (*rbd.before(topology, found), ready, *events, *cloud.steps(topology))
+    return (*rbd.before(topology, found), register, ready, *events, *cloud.steps(topology))
 
 
 PART = ServicePart(Service.COMPUTE, steps)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from halab.components.model.topology import Node
+from halab.components.model.topology import Node, Topology
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step, configured
 
@@ -29,6 +29,10 @@ ExecStart=-/usr/bin/udevadm settle
 [Install]
 WantedBy=multi-user.target
 """
+_FIT, _FIT_PATH = Path(__file__).parent / "files" / "fit_to_host.sh", "/usr/local/lib/halab/fit-to-host"
+_FITTED = "/run/halab-nova-compute.env"
+#: What adds that program to nova-compute's unit.
+DROP_IN = "/etc/systemd/system/nova-compute.service.d/halab-host.conf"
 
 
 def code_cache(node: Node) -> int:
@@ -37,6 +41,19 @@ def code_cache(node: Node) -> int:
     The tiny guest fills any such cache, and is no slower with 16 MiB. Larger guests, on larger nodes, gain from more.
     """
     return min(64, max(16, node.memory // 96))
+
+
+def fitting(topology: Topology, node: Node) -> tuple[File, ...]:
+    """The files that tell a container's nova-compute about its host.
+
+    Only real guests use the memory that they are given, so only a cloud with such is held to its computes' memory.
+    """
+    memory = f" {node.memory}" if topology.stack.images else ""
+    command = f"{_FIT_PATH} {CONFIG} {code_cache(node)} {_FITTED}{memory}"
+    return (
+        File(_FIT_PATH, _FIT.read_text(), mode=0o755),
+        File(DROP_IN, f"[Service]\nExecStartPre=+{command}\nEnvironmentFile=-{_FITTED}\n"),
+    )
 
 
 def step(node: Node) -> Step:

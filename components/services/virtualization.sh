@@ -20,7 +20,8 @@ guest_boots() {
 # Prints nothing if KVM works.
 why_not_kvm() {
     if in_container; then
-        echo "containers have no /dev/kvm"
+        # A container gets the device only from a host on which a guest has booted under it.
+        [ -c /dev/kvm ] || echo "the host has no KVM that works"
     elif [ -c /dev/kvm ]; then
         grep -qs '^virt_type = kvm' "$CONFIG" || guest_boots || echo "a test guest did not boot on nested KVM"
     elif [ -e /etc/halab/emulated ]; then

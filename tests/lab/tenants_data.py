@@ -237,7 +237,7 @@ class Tenants:
         cinder = self._api.block_storage
         self._volume = self._available(cinder.create_volume(name=self._name, size=1))
         cinder.create_type(name=self._name)
-        if rbd.used(self._cloud.topology) and self._is_rough:
+        if self._is_rough:
             snapshot = self._available(cinder.create_snapshot(volume_id=self._volume.id))
             self._available(cinder.create_volume(snapshot_id=snapshot.id, size=1))
         changes = (cinder.delete_volume, lambda volume: cinder.extend_volume(volume, 2))

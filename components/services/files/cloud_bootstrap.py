@@ -169,13 +169,15 @@ def main() -> None:
     wanted = json.loads(Path(sys.argv[1]).read_text())
     own, *passwords = sys.stdin.read().split()
     cloud = Cloud(wanted["keystone"], wanted["login"], own, sys.argv[2])
-    for name, password in zip(wanted["users"], passwords, strict=False):
+    for name, password in zip(wanted.get("users", []), passwords, strict=False):
         user(cloud, name, password)
-    grant(cloud, wanted["roles"], wanted.get("unassigned roles", []))
+    if "roles" in wanted:
+        grant(cloud, wanted["roles"], wanted.get("unassigned roles", []))
     if "guest" in wanted:
         guest(cloud, wanted["guest"])
-        for one in wanted["flavors"]:
-            flavor(cloud, one)
+    for one in wanted.get("flavors", []):
+        flavor(cloud, one)
+    if "network" in wanted:
         outer = external(cloud, wanted["network"], wanted["subnet"])
         pool = ensure(cloud, "network", "subnetpool", "is_default=true&ip_version=4", wanted["pool"])
         demo(cloud, wanted["demo"], passwords[-1], outer, pool["id"])

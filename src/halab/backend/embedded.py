@@ -18,8 +18,10 @@ from halab.backend.network.namespace import CloudNamespace
 from halab.backend.objects import Owner
 from halab.backend.teardown import Remains, Teardown
 from halab.components.model.topology import Node
+from halab.components.variant import Service
 from halab.errors import RefusedError
 from halab.host.packages.requirements import Need
+from halab.host.probe import virt_type
 
 #: How the hypervisor's lines about libvirt's objects begin.
 _OBJECT_LINES = ("domain", "network /", "pool", "volume")
@@ -72,6 +74,9 @@ class Embedded(Backend):
         if shares_uuids:
             self._hypervisor.leave_unconfined()
         self._hypervisor.start()
+        if self.kind is NodeKind.CONTAINERS:
+            computes = [node.domain for node in self.topology.running(Service.COMPUTE)]
+            self._hypervisor.give_kvm(computes if computes and virt_type(self.paths.state).kvm else ())
 
     def start(self) -> None:
         self.start_libvirt()

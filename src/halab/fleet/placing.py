@@ -109,7 +109,10 @@ class Placing:
             return
         old = compute.provider.inventories[resource]
         total = min(total, old.total) if only_less else total
-        inventories = {**compute.provider.inventories, resource: Inventory(total, old.reserved, old.ratio, total)}
+        # A container that is held to its memory has reserved the rest of its host's.
+        beyond = old.total - total if only_less else 0
+        reserved = old.reserved - beyond if old.reserved >= beyond else old.reserved
+        inventories = {**compute.provider.inventories, resource: Inventory(total, reserved, old.ratio, total)}
         self._computes[name] = replace(compute, provider=replace(compute.provider, inventories=inventories))
 
     def _free_memory(self, compute: Compute) -> int:

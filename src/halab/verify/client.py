@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
@@ -162,15 +163,26 @@ class User:
         await until(reached, f"the {kind} to be {wanted}", timeout)
 
     async def cleanup(self) -> list[str]:
-        """Delete everything that was created, newest first. Returns a line for each failure."""
-        left = []
+        """Delete everything that was created, newest first. Returns a line for each failure.
+
+        Servers and volumes do not wait for neutron's resources, none of which keeps them from going.
+        """
+        removals: list[tuple[Api, asyncio.Task[str]]] = []
         while self.undo:
             api, method, path, body = self.undo.pop()
-            try:
-                await self._remove(api, method, path, body)
-            except (Refused, OSError) as error:
-                left.append(f"{path} was not deleted: {error}")
-        return left
+            overtaken = openstack.NEUTRON if api in (openstack.NOVA, openstack.CINDER) else None
+            earlier = [task for other, task in removals if other is not overtaken]
+            removals.append((api, asyncio.create_task(self._remove_after(earlier, api, method, path, body))))
+        return [failure for failure in await asyncio.gather(*(task for _, task in removals)) if failure]
+
+    async def _remove_after(self, earlier: list[asyncio.Task[str]], api: Api, method: str, path: str, body: Any) -> str:
+        """Returns the line for a failure, or ""."""
+        await asyncio.gather(*earlier)
+        try:
+            await self._remove(api, method, path, body)
+        except (Refused, OSError) as error:
+            return f"{path} was not deleted: {error}"
+        return ""
 
     async def _remove(self, api: Api, method: str, path: str, body: Any) -> None:
         begun = False
@@ -180,7 +192,8 @@ class User:
             if begun:
                 # Nova would work through each further DELETE of a server before the server is gone.
                 seen = await self.request(api, "GET", path)
-                begun = seen.status == 200 and seen.json().get("server", {}).get("OS-EXT-STS:task_state") == "deleting"
+                server = seen.json().get("server", {}) if seen.status == 200 else {}
+                begun = server.get("OS-EXT-STS:task_state") == "deleting" or server.get("status") == "DELETED"
                 return seen.status == 404
             answer = await self.request(api, method, path, body)
             begun = api is openstack.NOVA and answer.status == 204

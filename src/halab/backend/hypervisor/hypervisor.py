@@ -10,7 +10,7 @@ import json
 import os
 import shutil
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -30,6 +30,7 @@ from halab.backend.hypervisor.namespaces import (
 )
 from halab.backend.hypervisor.paths import HypervisorError, Paths
 from halab.host import apparmor, freezer
+from halab.host.files import write
 from halab.host.probe import virt_type
 from halab.host.processes import Process, end, namespace_processes, stack_processes
 from halab.host.waiting import wait_for
@@ -101,6 +102,10 @@ class Hypervisor:
         """
         self.paths.etc.mkdir(parents=True, exist_ok=True)
         self.paths.unconfined.touch()
+
+    def give_kvm(self, domains: Iterable[str]) -> None:
+        """From their next start, these containers have the host's /dev/kvm, and no others have."""
+        write(self.paths.etc / "hooks/container/kvm", "".join(f"{domain}\n" for domain in domains).encode())
 
     def start_fence(self, config: FenceConfig) -> None:
         """Write fence_virtd's key and configuration, and start or restart it. Raises HypervisorError."""
@@ -212,7 +217,7 @@ class Hypervisor:
         """Return the holder, and start a new one if it has died."""
         holder = _first_with_role(self.processes(), "holder")
         if holder is None:
-            kvm = self._needs_kvm() if self.kvm is None else self.kvm
+            kvm = self._driver == "lxc" or (self._needs_kvm() if self.kvm is None else self.kvm)
             wait_for(lambda: self._start_holder(kvm, lock), 30.0, awaited="the stack's namespaces")
             wait_for(lambda: _first_with_role(self.processes(), "holder") is not None, 30.0, awaited="their holder")
             holder = self.holder()
@@ -222,7 +227,7 @@ class Hypervisor:
     def _needs_kvm(self) -> bool:
         if definitions := self.paths.domains():
             return any("<domain type='kvm'" in file.read_text() for file in definitions)
-        return self._driver == "qemu" and virt_type(self.paths.root.parent.parent).kvm
+        return virt_type(self.paths.root.parent.parent).kvm
 
     def _start_holder(self, kvm: bool, lock: int) -> bool:
         """Start a holder. It joins the network namespace of the stack's surviving processes, if there are any.

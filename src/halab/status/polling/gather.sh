@@ -129,8 +129,12 @@ for service in $SERVICES; do
         nova-compute)
             aside libvirt
             section virtualization
-            sed -n 's/^virt_type = /virt_type /p' /etc/nova/halab-virtualization.conf 2>/dev/null
-            sed 's/^/why /' /var/lib/halab/no-kvm 2>/dev/null
+            if grep -qs '^OS_LIBVIRT__VIRT_TYPE=qemu' /run/halab-nova-compute.env; then
+                printf '%s\n' 'virt_type qemu' 'why this host has no KVM that works'
+            else
+                sed -n 's/^virt_type = /virt_type /p' /etc/nova/halab-virtualization.conf 2>/dev/null
+                sed 's/^/why /' /var/lib/halab/no-kvm 2>/dev/null
+            fi
             if [ -c /dev/kvm ]; then echo "device /dev/kvm"; fi
             ;;
         nfs)

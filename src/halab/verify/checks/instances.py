@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import secrets as random
+from collections.abc import Awaitable, Sequence
 from typing import Any
 
 from halab import debug
@@ -30,11 +32,10 @@ async def boot(user: User, name: str, **values: Any) -> tuple[str, str]:
     subnet = (await user.create(_NEUTRON, "subnet", network_id=network, ip_version=4, cidr="10.0.0.0/24"))["id"]
     group = (await user.create(_NEUTRON, "security_group", name=name))["id"]
     port = (await user.create(_NEUTRON, "port", network_id=network, security_groups=[group]))["id"]
-    wanted = {
-        "imageRef": await user.id_of(_GLANCE, "image", cloud.GUEST),
-        "flavorRef": await user.id_of(_NOVA, "flavor", cloud.GUEST),
-        "networks": [{"port": port}],
-    }
+    image, flavor = await asyncio.gather(
+        user.id_of(_GLANCE, "image", cloud.GUEST), user.id_of(_NOVA, "flavor", cloud.GUEST)
+    )
+    wanted = {"imageRef": image, "flavorRef": flavor, "networks": [{"port": port}]}
     server = await user.create(_NOVA, "server", name=name, **wanted | values)
     outer = await user.id_of(_NEUTRON, "network", cloud.OUTER)
     router = (await user.create(_NEUTRON, "router", name=name, external_gateway_info={"network_id": outer}))["id"]
@@ -42,9 +43,9 @@ async def boot(user: User, name: str, **values: Any) -> tuple[str, str]:
     await user.request_json(_NEUTRON, "PUT", f"/routers/{router}/add_router_interface", interface)
     user.undo.append((_NEUTRON, "PUT", f"/routers/{router}/remove_router_interface", interface))
     floating = await user.create(_NEUTRON, "floatingip", floating_network_id=outer, port_id=port)
-    for protocol in ("icmp", "tcp"):
-        rule = {"security_group_id": group, "direction": "ingress", "ethertype": "IPv4", "protocol": protocol}
-        await user.request_json(_NEUTRON, "POST", "/security-group-rules", {"security_group_rule": rule})
+    rule = {"security_group_id": group, "direction": "ingress", "ethertype": "IPv4"}
+    rules = [{**rule, "protocol": protocol} for protocol in ("icmp", "tcp")]
+    await user.request_json(_NEUTRON, "POST", "/security-group-rules", {"security_group_rules": rules})
     return str(server["id"]), str(floating["floating_ip_address"])
 
 
@@ -64,15 +65,14 @@ async def answering(user: User, server: str, address: str) -> str:
     return await until(lambda: says(user.context, address, "/boot-id"), f"an HTTP answer from {address}", _BOOT)
 
 
-async def _reached(user: User, name: str, server: str, address: str) -> tuple[Finding, str]:
-    """Whether the server is up and answers through its floating IP; its boot id."""
+async def _reached(user: User, name: str, address: str, boot_id: str) -> Finding:
+    """Check that a server which answers loses no ping to its floating IP, and reads its metadata."""
     context, outside = user.context, provider.gateway(user.context.topology)
-    boot_id = await answering(user, server, address)
     ping = await context.run(outside.name, script(_PING, source=str(outside.nics[1].ip), address=address))
     known = await until(lambda: says(context, address, "/name"), "the instance to read its metadata", _TASK)
     evidence = f"{address}: boot id {boot_id}, named {known}; pinged: {ping.strip()}"
     check = "nova: an instance boots and answers through its floating IP"
-    return Finding(check, known == name and " 0% packet loss" in ping, evidence), boot_id
+    return Finding(check, known == name and " 0% packet loss" in ping, evidence)
 
 
 async def new_volume(user: User) -> str:
@@ -180,6 +180,15 @@ async def _counted(user: User, server: str) -> Finding:
     return Finding(check, True, f"{received:.0f} bytes received, {sent:.0f} sent")
 
 
+async def _side_by_side(checks: Sequence[Awaitable[Finding]], found: list[Finding]) -> None:
+    """Adds the findings in the order of their checks, also if one of these raises."""
+    results = await asyncio.gather(*checks, return_exceptions=True)
+    found += [result for result in results if isinstance(result, Finding)]
+    for result in results:
+        if isinstance(result, BaseException):
+            raise result
+
+
 async def instance(context: Context) -> list[Finding]:
     """An instance boots, answers through a floating IP and a load balancer, writes to a volume, and migrates."""
     if not context.topology.running(Service.COMPUTE):
@@ -188,12 +197,13 @@ async def instance(context: Context) -> list[Finding]:
     try:
         volume = await new_volume(user) if context.topology.running(Service.VOLUME) else None
         server, address = await boot(user, name)
-        reached, boot_id = await _reached(user, name, server, address)
-        found.append(reached)
+        boot_id = await answering(user, server, address)
+        checks = [_reached(user, name, address, boot_id)]
         if nova_novncproxy.PORT in gateway.ports(context.topology):
-            found.append(await _shown(user, server))
+            checks.append(_shown(user, server))
         if volume:
-            found.append(await _stored(user, server, volume, address, boot_id))
+            checks.append(_stored(user, server, volume, address, boot_id))
+        await _side_by_side(checks, found)
         if context.topology.running(Service.OCTAVIA):
             found.append(await balanced(user, server, boot_id))
         if context.topology.running(Service.CEILOMETER_COMPUTE):

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology
-from halab.components.services import cinder_volume, cloud, openstack, rbd
+from halab.components.services import cinder, cinder_volume, cloud, openstack, rbd
 from halab.components.variant import Service
 from halab.stack.connection.account import Login
 
@@ -93,7 +93,7 @@ def _of_volumes(topology: Topology) -> dict[str, dict[str, str]]:
         },
         "volume-feature-enabled": _flags(
             backup=topology.running(Service.BACKUP),
-            snapshot=ceph,
+            snapshot=cinder.has_snapshots(topology),
             manage_volume=ceph,
             manage_snapshot=ceph,
             extend_attached_volume=ceph,

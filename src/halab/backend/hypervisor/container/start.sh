@@ -64,6 +64,11 @@ chown "$owner:$owner" "$node/upper" "$log" ${shared:+"$shared"}
 # The source's name tells whose the container's processes are. Without index, a copy of upper/ is as good as the original.
 mount -t overlay "halab:$HALAB_ROOT:$name" -o "lowerdir=own:image,upperdir=$node/upper,workdir=$node/work,index=off" "$root"
 cd /
+# Whether KVM works is the host's affair at each start, so no definition has the device. libvirt_lxc reads this file.
+if [ -c /dev/kvm ] && grep -qsxF "$name" "$here/kvm"; then
+    device="<hostdev mode='capabilities' type='misc'><source><char>/dev/kvm</char></source></hostdev>"
+    sed -i "s|</devices>|$device&|" "/run/libvirt/lxc/$name.xml"
+fi
 umask "$mask"
 if [ -e /sys/fs/cgroup/cgroup.controllers ]; then "$PYTHON" -IS "$here/cgroup2.py" $$; fi
 # The priority counts only within the container's control group. -39 reaches the highest from any other.
