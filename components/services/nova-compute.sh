@@ -81,16 +81,17 @@ start() {
     say "nova-compute: running"
 }
 
-# Of the computes that there are, or else of the API: nova refuses a compute that is older than all others.
+# The oldest of the conductors' and computes': nova refuses a compute that is older than all others. It fails until a
+# conductor is there, whose absence would cost a compute that starts ten seconds.
 service_version() {
-    database nova NOVA_DB -e "SELECT IFNULL(MIN(IF(\`binary\` = 'nova-compute', version, NULL)), MAX(version))
-        FROM services WHERE deleted = 0" | grep -x '[0-9]*'
+    database nova NOVA_DB -e "SELECT MIN(version) FROM services WHERE deleted = 0 AND topic IN ('conductor', 'compute')
+        HAVING SUM(topic = 'conductor')" | grep -x '[0-9]\+'
 }
 
 # The row that a new compute would write for itself. Without it the compute has to start twice, as `events` says.
 register() {
     local compute version
-    retry_until 600 "nova to write down its version" service_version
+    retry_until 600 "a nova-conductor" service_version
     version=$(service_version)
     for compute in $COMPUTES; do
         echo "INSERT INTO services (created_at, uuid, host, \`binary\`, topic, version, report_count, disabled,

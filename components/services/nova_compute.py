@@ -205,7 +205,6 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         "INSTANCES": _mount(topology),
         "CEPH_KEYS": " ".join(f"{rbd.libvirt_secret(topology, one)}={one.secret}" for one in accounts),
     }
-    # It loads while the conductors do, not much earlier: after a hundred seconds it asks for them every three minutes.
     conductors = (
         {"nova.ready"}
         if topology.managed(Service.NOVA)

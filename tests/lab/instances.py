@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from halab import Cloud
 from halab.fault import Fault, Scenario, checkers, faults, workloads
 from halab.fault.catalog import core
+from halab.verify import volumes
+from halab.verify.command import context
 
 ONE_CONTROLLER = """
 config:
@@ -57,3 +61,19 @@ def assert_evacuated(cloud: Cloud, instance: workloads.Canary) -> None:
     assert {victim.name, server.compute_host} == {"compute-1", "compute-2"}
     boot_ids = {request.value for request in run.history["instance"].ok}
     assert len(boot_ids) == 2
+
+
+def assert_a_snapshot_keeps_a_volume_s_content(cloud: Cloud) -> None:
+    """And so does a clone. What this creates is left for a reset, which is quicker than their deletion."""
+    cinder, connection = cloud.openstack().block_storage, cloud.connection
+
+    def available(resource: Any) -> Any:
+        return cinder.wait_for_status(resource, "available", ["error"], 1, 900)
+
+    original = available(cinder.create_volume(size=1))
+    connection.wait(volumes.write(context(connection), original.id, 4096, "kept"))
+    clone = available(cinder.create_volume(size=1, source_volid=original.id))
+    snapshot = available(cinder.create_snapshot(volume_id=original.id))
+    restored = available(cinder.create_volume(size=1, snapshot_id=snapshot.id))
+    for copy in (clone, restored):
+        assert connection.wait(volumes.read(context(connection), copy.id, [4096], 4)) == ["kept"]

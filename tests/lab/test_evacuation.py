@@ -12,6 +12,7 @@ from halab import Cloud
 from halab.components.services import cinder_volume
 from halab.components.services.nfs import CINDER_ID
 from halab.fault import faults, workloads
+from halab.host.probe import virt_type
 from halab.host.waiting import wait_for
 from halab.verify.checks.instances import answering
 from halab.verify.client import User
@@ -20,7 +21,12 @@ from tests.lab.cli import LIMIT, cli
 from tests.lab.cloud import own_cloud, sh, undone
 from tests.lab.day_two import hosts, leak_an_allocation, services_that_list, undisturbed
 from tests.lab.incidents.health import follow, members, status
-from tests.lab.instances import ONE_CONTROLLER, assert_evacuated, assert_outlives
+from tests.lab.instances import (
+    ONE_CONTROLLER,
+    assert_a_snapshot_keeps_a_volume_s_content,
+    assert_evacuated,
+    assert_outlives,
+)
 from tests.lab.support.own_changes import UP, change
 from tests.lab.tenants_data import observe
 
@@ -47,9 +53,18 @@ def instance(cloud: Cloud, booted: list[tuple[object, workloads.Canary]]) -> wor
     return booted[0][1]
 
 
-def test_status_says_that_instances_are_emulated_and_why(cloud: Cloud) -> None:
+def test_only_computes_have_the_host_s_kvm_and_only_if_it_works(cloud: Cloud) -> None:
     cloud.wait_healthy(600)
-    assert "instances: emulated (containers have no /dev/kvm)" in cli(cloud).run("status")
+    works = virt_type(cli(cloud).workspace.state).kvm
+    having = [node.name for node in cloud.nodes if sh(cloud, node.name, "find /dev -name kvm")]
+    assert having == (["compute-1", "compute-2"] if works else [])
+    said = "on nested KVM" if works else "emulated (the host has no KVM that works)"
+    assert f"instances: {said}" in cli(cloud).run("status")
+
+
+def test_a_new_compute_has_started_once_and_gets_libvirt_s_events(cloud: Cloud) -> None:
+    log = sh(cloud, "compute-1", "journalctl --unit nova-compute --output cat")
+    assert (log.count("Starting compute node"), "does not support events" in log) == (1, False)
 
 
 def test_open_vswitch_goes_before_the_other_services_of_a_compute(cloud: Cloud) -> None:
@@ -94,7 +109,7 @@ def test_status_fails_if_cinder_cannot_write_to_its_export(cloud: Cloud) -> None
     export = cinder_volume.EXPORT
     damage, repair = (
         f"chown 0:0 {export}; chmod 755 {export}",
-        f"chown {CINDER_ID}:{CINDER_ID} {export}; chmod 770 {export}",
+        f"chown {CINDER_ID}:{CINDER_ID} {export}; chmod 2770 {export}",
     )
     with undone(cloud, "storage-1", damage, repair):
         report = status(cloud)
@@ -153,7 +168,7 @@ def test_a_reset_needs_a_baseline_of_this_stack_and_then_brings_a_deleted_instan
     expected, api = observe(cloud, has_booted=True), cloud.openstack()
     api.compute.delete_server(instance.server)
     api.network.create_network(name="later")
-    api.block_storage.create_volume(size=1)
+    assert_a_snapshot_keeps_a_volume_s_content(cloud)
     assert cli(cloud).reset()["restored"] == ""
     cloud.connection.wait(answering(User(context(cloud.connection)), instance.server, instance.address))
     assert observe(cloud, has_booted=True) == expected

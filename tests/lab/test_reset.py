@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import signal
 import subprocess
 from collections.abc import Iterable, Iterator
@@ -162,3 +163,18 @@ def test_a_cloud_that_cannot_be_reset_is_restored_from_a_snapshot_with_that_base
     assert done["restored"].startswith("both" if baseline == "saved" else "golden-")
     assert projects(compact) & {"marked", "later"} == ({"marked"} if baseline == "saved" else set())
     assert compact.status().healthy
+
+
+@pytest.mark.long("compact")
+def test_three_compact_clouds_run_side_by_side_and_a_reset_of_one_leaves_the_others(compact: Cloud, lab: Cli) -> None:
+    """They share a state folder, so admission counts each against the others."""
+    stacks, others = lab.folder / "p/stacks", [Cli(name, lab.folder) for name in ("second", "third")]
+    for other in others:
+        shutil.copy(stacks / "Pulumi.compact.yaml", stacks / f"Pulumi.{other.stack}.yaml")
+        other.run("up", "--no-golden")
+        other.openstack("server create stays --image tiny --flavor tiny --network private --wait")
+    compact.openstack().identity.create_project(name="later")
+    assert lab.reset()["restored"] == ""
+    for other in others:
+        assert other.openstack("server list -f value -c Name -c Status") == "stays ACTIVE"
+        other.run("status")

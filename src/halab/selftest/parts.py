@@ -80,7 +80,8 @@ PARTS = (
     Part("data-plane", "reported incidents, a busy cloud's health, a lost gateway", minutes=40, quiet=True),
     Part("reset", "twenty rounds of tenants and a reset on instances", minutes=45, quiet=True),
     Part("reset-others", "resets on Ceph, with every service, and on 2026.2", minutes=50, quiet=True),
-    Part("compact", "resets that are killed, refused or restored", minutes=12, quiet=True),
+    Part("compact", "resets that are killed, refused or restored; three clouds side by side", minutes=20, quiet=True),
+    Part("guests", "a Debian guest with cloud-init, under plain Pulumi", minutes=15, builds=(_PULUMI_CLI,), quiet=True),
     Part("services", "every service, other projects' clients", minutes=50, quiet=True),
     Part("ceph", "Ceph's faults and rebuilds", minutes=45, quiet=True),
     Part("ceph-tempest", "tempest's API and interoperability tests", minutes=50, quiet=True),
@@ -97,6 +98,7 @@ PARTS = (
         quiet=True,
     ),
     Part("stock-cloud", "whole clouds on the stock host", minutes=66, builds=(_STOCK_HOST,), quiet=True),
+    Part("stock-kvm", "a container's instance on the stock host's KVM", minutes=45, builds=(_STOCK_HOST,), quiet=True),
     Part(
         "stock-pulumi",
         "the manual's Pulumi commands on the stock host",

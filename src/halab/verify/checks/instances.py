@@ -62,12 +62,17 @@ async def says(context: Context, address: str, path: str) -> str:
 async def answering(user: User, server: str, address: str) -> str:
     """Wait until a new server answers, and return its boot id. Raises Refused."""
     await user.wait_for_status(_NOVA, "server", server, "ACTIVE", _BOOT)
-    return await until(lambda: says(user.context, address, "/boot-id"), f"an HTTP answer from {address}", _BOOT)
+    return await _boot_id(user.context, address)
 
 
-async def _reached(user: User, name: str, address: str, boot_id: str) -> Finding:
-    """Check that a server which answers loses no ping to its floating IP, and reads its metadata."""
+async def _boot_id(context: Context, address: str) -> str:
+    return await until(lambda: says(context, address, "/boot-id"), f"an HTTP answer from {address}", _BOOT)
+
+
+async def _reached(user: User, name: str, address: str) -> Finding:
+    """Check that an active server answers through its floating IP, and reads its metadata."""
     context, outside = user.context, provider.gateway(user.context.topology)
+    boot_id = await _boot_id(context, address)
     ping = await context.run(outside.name, script(_PING, source=str(outside.nics[1].ip), address=address))
     known = await until(lambda: says(context, address, "/name"), "the instance to read its metadata", _TASK)
     evidence = f"{address}: boot id {boot_id}, named {known}; pinged: {ping.strip()}"
@@ -88,9 +93,10 @@ async def attach_volume(user: User, server: str, made: str) -> None:
     await user.wait_for_status(_CINDER, "volume", made, "in-use", _TASK)
 
 
-async def _stored(user: User, server: str, made: str, address: str, boot_id: str) -> Finding:
+async def _stored(user: User, server: str, made: str, address: str) -> Finding:
     """Check that the instance's write to a volume reaches the storage, and that the volume detaches."""
     await attach_volume(user, server, made)
+    boot_id = await _boot_id(user.context, address)
 
     async def written() -> bool:
         return await says(user.context, address, "/cgi-bin/disk") == boot_id
@@ -197,13 +203,14 @@ async def instance(context: Context) -> list[Finding]:
     try:
         volume = await new_volume(user) if context.topology.running(Service.VOLUME) else None
         server, address = await boot(user, name)
-        boot_id = await answering(user, server, address)
-        checks = [_reached(user, name, address, boot_id)]
+        await user.wait_for_status(_NOVA, "server", server, "ACTIVE", _BOOT)
+        checks = [_reached(user, name, address)]
         if nova_novncproxy.PORT in gateway.ports(context.topology):
             checks.append(_shown(user, server))
         if volume:
-            checks.append(_stored(user, server, volume, address, boot_id))
+            checks.append(_stored(user, server, volume, address))
         await _side_by_side(checks, found)
+        boot_id = await _boot_id(context, address)
         if context.topology.running(Service.OCTAVIA):
             found.append(await balanced(user, server, boot_id))
         if context.topology.running(Service.CEILOMETER_COMPUTE):
