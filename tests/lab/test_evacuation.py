@@ -58,7 +58,7 @@ def test_only_computes_have_the_host_s_kvm_and_only_if_it_works(cloud: Cloud) ->
     works = virt_type(cli(cloud).workspace.state).kvm
     having = [node.name for node in cloud.nodes if sh(cloud, node.name, "find /dev -name kvm")]
     assert having == (["compute-1", "compute-2"] if works else [])
-    said = "on nested KVM" if works else "emulated (the host has no KVM that works)"
+    said = "on KVM" if works else "emulated (the host has no KVM that works)"
     assert f"instances: {said}" in cli(cloud).run("status")
 
 

@@ -60,7 +60,7 @@ def test_it_has_kvm_after_every_boot_and_nova_is_configured_for_it(compute: Gues
         compute.cut_power()
         compute.booted()
         assert compute.told("stat -c %G /dev/kvm /dev/vhost-net").split() == ["kvm", "kvm"]
-    assert status(compute) == ["instances: on nested KVM"]
+    assert status(compute) == ["instances: on KVM"]
     assert "<domain>kvm</domain>" in compute.told("systemctl start libvirtd; virsh domcapabilities --virttype kvm")
 
 

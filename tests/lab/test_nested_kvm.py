@@ -69,7 +69,7 @@ def nested() -> Iterator[Cloud]:
 
 
 def test_status_says_that_instances_run_on_nested_kvm(nested: Cloud) -> None:
-    assert "instances: on nested KVM" in cli(nested).run("status")
+    assert "instances: on KVM" in cli(nested).run("status")
 
 
 def test_nova_boots_an_instance_on_kvm_and_it_answers_through_its_floating_ip(nested: Cloud) -> None:

@@ -12,7 +12,6 @@ from halab.selftest.parts import PARTS
 from tests.manual.markdown import DOCS, table
 
 _IMPOSSIBLE = {
-    Service.NFS: "volume snapshots",
     Service.OCTAVIA: "amphorae",
     Service.TROVE: "databases, without your image",
 }

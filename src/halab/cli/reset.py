@@ -55,7 +55,10 @@ def reset(
 
     require_name(name)
     running(workspace)
-    question = f"delete all that tenants have done in {stack} since the baseline {name}?"
+    question = (
+        f"delete all that tenants have done in {stack} since the baseline {name}, "
+        "and if that takes a snapshot's restore, all else on its nodes since then?"
+    )
     if not (mark or forget or listing or yes or options.confirmed(f"reset {stack}", question)):
         raise RefusedError(f"reset {stack}: not confirmed; nothing was done")
     with options.cloud(workspace, as_json) as cloud:

@@ -9,7 +9,7 @@ from halab.components.variant import Service
 from halab.status.answers import NodeAnswer
 from halab.status.model import Reason, Trouble, Virtualization
 
-_WORDS = {"kvm": "on nested KVM", "qemu": "emulated"}
+_WORDS = {"kvm": "on KVM", "qemu": "emulated"}
 
 
 def virtualization(topology: Topology, answers: Mapping[str, NodeAnswer]) -> Iterator[Virtualization]:
