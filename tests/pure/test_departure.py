@@ -97,6 +97,12 @@ def test_a_container_has_only_its_own_memory_although_it_reports_the_host_s(topo
     assert "no room for its memory" in planned(topology, rows).obstacles[0]
 
 
+def test_a_container_that_has_reserved_the_rest_of_its_host_s_memory_still_has_its_own(topology: Topology) -> None:
+    reserved = 24000 - topology.node("compute-1").memory + 512
+    rows = one_refuge().add("inventory", 1, "MEMORY_MB", 24000, reserved, 1.0, 24000).server("a", "compute-3")
+    assert not planned(topology, rows).obstacles
+
+
 def crowded(servers: int) -> Rows:
     """One server on compute-3, and the others on its only refuge."""
     rows = one_refuge().server("a", "compute-3")

@@ -18,7 +18,15 @@ from halab.backend.kinds import NodeKind
 from halab.components.model.secrets import OVN_PEM, Secrets
 from halab.components.model.topology import Topology
 from halab.components.plan import plan
-from halab.components.services import cinder_volume, evacuator, messaging, nova_compute, nova_novncproxy, provider
+from halab.components.services import (
+    cinder_volume,
+    evacuator,
+    messaging,
+    nova_compute,
+    nova_novncproxy,
+    openstack,
+    provider,
+)
 from halab.components.variant import CONFIG_KEY, Service, StackError, parse
 from halab.errors import HalabError
 from halab.image import spec
@@ -187,3 +195,8 @@ def test_what_was_made_for_an_instance_goes_though_it_never_came(
     removed = [line for line in context.asked if line.startswith("DELETE /v2.0/")]
     assert removed
     assert len(removed) == len(set(removed)), "neutron was asked to remove what it had removed"
+
+
+@pytest.mark.parametrize(("stack", "waits"), [("instances", "1"), ("compact", "0")])
+def test_only_a_galera_with_several_members_waits_for_replication_before_a_read(stack: str, waits: str) -> None:
+    assert openstack.database(example(stack), "neutron")["mysql_wsrep_sync_wait"] == waits
