@@ -249,7 +249,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         configures = {on(ceilometer_compute.RECIPE, "configure", node.name)} if telemetry else set()
         # A compute that is too busy to greet its cluster within ten seconds is fenced.
         joined = {f"remote.joined@{one.members[0].name}" for one in topology.clusters if node in one.remotes}
-        accelerator = virtualization.step(node)
+        accelerator = virtualization.step(topology, node)
         agent_start = Step(
             name=on(RECIPE, "agent", node.name),
             node=node.name,

@@ -35,12 +35,13 @@ _FITTED = "/run/halab-nova-compute.env"
 DROP_IN = "/etc/systemd/system/nova-compute.service.d/halab-host.conf"
 
 
-def code_cache(node: Node) -> int:
+def code_cache(topology: Topology, node: Node) -> int:
     """MiB of translated code that each emulated instance keeps. QEMU would take a gigabyte.
 
-    The tiny guest fills any such cache, and is no slower with 16 MiB. Larger guests, on larger nodes, gain from more.
+    The tiny guest fills any such cache, and is no slower with 16 MiB. Debian boots several times slower with that
+    than with 64, and no faster with more. Larger nodes may be meant for such guests.
     """
-    return min(64, max(16, node.memory // 96))
+    return 64 if topology.stack.images else min(64, max(16, node.memory // 96))
 
 
 def fitting(topology: Topology, node: Node) -> tuple[File, ...]:
@@ -49,14 +50,14 @@ def fitting(topology: Topology, node: Node) -> tuple[File, ...]:
     Only real guests use the memory that they are given, so only a cloud with such is held to its computes' memory.
     """
     memory = f" {node.memory}" if topology.stack.images else ""
-    command = f"{_FIT_PATH} {CONFIG} {code_cache(node)} {_FITTED}{memory}"
+    command = f"{_FIT_PATH} {CONFIG} {code_cache(topology, node)} {_FITTED}{memory}"
     return (
         File(_FIT_PATH, _FIT.read_text(), mode=0o755),
         File(DROP_IN, f"[Service]\nExecStartPre=+{command}\nEnvironmentFile=-{_FITTED}\n"),
     )
 
 
-def step(node: Node) -> Step:
+def step(topology: Topology, node: Node) -> Step:
     """`virtualization.configure@N`."""
-    env = {"CONFIG": CONFIG, "CODE_CACHE": str(code_cache(node))}
+    env = {"CONFIG": CONFIG, "CODE_CACHE": str(code_cache(topology, node))}
     return configured(RECIPE, node.name, env, (File("/etc/systemd/system/halab-kvm.service", _UNIT),))

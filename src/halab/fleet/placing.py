@@ -61,6 +61,7 @@ class Placing:
     """A fleet in which servers are moved in thought, one after the other."""
 
     def __init__(self, fleet: Fleet, topology: Topology) -> None:
+        self._topology = topology
         self._nodes = {node.name: node for node in topology.nodes}
         self._daemons = RELEASES[topology.stack.build.release].compute_daemons
         self._computes = dict(fleet.computes)
@@ -139,7 +140,7 @@ class Placing:
         if node is None or inventory is None:
             return False
         servers = 1 + sum(other.host == name for other in self._servers.values())
-        overhead = servers * (_QEMU + virtualization.code_cache(node))
+        overhead = servers * (_QEMU + virtualization.code_cache(self._topology, node))
         promised = self._used[name][MEMORY] + server.needs.get(MEMORY, 0)
         return promised > (node.memory - self._daemons - overhead) * inventory.ratio
 
