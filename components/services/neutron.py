@@ -68,7 +68,7 @@ def plugin(topology: Topology) -> str:
                 "type_drivers": "geneve,flat",
                 "tenant_network_types": "geneve",
                 "mechanism_drivers": "ovn",
-                "extension_drivers": "port_security,qos,dns_domain_ports",
+                "extension_drivers": "port_security,qos,dns_domain_ports,port_trusted",
                 "overlay_ip_version": "4",
             },
             "ml2_type_flat": {"flat_networks": ovn.PHYSICAL_NETWORK},

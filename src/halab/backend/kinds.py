@@ -72,6 +72,10 @@ class NodeKind(StrEnum):
         """Picks a timeout, a rate or a limit. Emulated VMs are about ten times slower than the other kinds."""
         return emulated if self is NodeKind.EMULATED else usual
 
+    def patience(self, seconds: float) -> float:
+        """These seconds, or more for emulated VMs."""
+        return self.paced(seconds, emulated=10 * seconds)
+
     @property
     def timer_profile(self) -> Profile:
         """What `timers.profile: auto` means for a new cloud."""

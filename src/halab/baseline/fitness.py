@@ -57,7 +57,7 @@ async def require_whole_copies(connection: Connection, baseline: Baseline) -> No
 
 async def require_health(connection: Connection) -> bool:
     """Returns whether the cloud is healthy. Otherwise it has only troubles that a reset may end."""
-    wait = Wait("the starting services", connection.kind.paced(_START, emulated=10 * _START), _PAUSE)
+    wait = Wait("the starting services", connection.kind.patience(_START), _PAUSE)
     report = await waiting.look(connection)
     while any(cause.reason is Reason.STARTING for cause in report.causes) and await wait.again_async(report.troubles):
         report = await waiting.look(connection)

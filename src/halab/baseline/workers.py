@@ -63,7 +63,7 @@ async def upkeep_held(connection: Connection, places: Iterable[Place]) -> AsyncI
     tidied = [place for place in places if place.store.upkeep]
 
     async def run(action: str) -> None:
-        body, timeout = f"{_SCRIPT.read_text()}\n{action}\n", _patience(connection, _END)
+        body, timeout = f"{_SCRIPT.read_text()}\n{action}\n", connection.kind.patience(_END)
         await all_of(
             connection.remote.run(place.node, script(body, UNIT=place.store.upkeep), timeout=timeout)
             for place in tidied
@@ -80,12 +80,23 @@ async def drop_messages(connection: Connection, workers: Iterable[Worker]) -> No
     if hosts := " ".join(sorted({worker.queues for worker in workers if worker.queues})):
         broker = connection.topology.running(Service.RABBITMQ)[0].name
         text = script(f"{_SCRIPT.read_text()}\ndrop_messages\n", HOSTS=hosts)
-        await connection.remote.run(broker, text, timeout=_patience(connection, _END))
+        await connection.remote.run(broker, text, timeout=connection.kind.patience(_END))
 
 
 async def flush_caches(connection: Connection) -> None:
     """Raises HalabError."""
+    await all_of([_flush_memcached(connection), _forget_files(connection)])
 
+
+async def _forget_files(connection: Connection) -> None:
+    """The exports have changed behind their clients, which would miss a file that is back for up to a minute."""
+    topology, kind = connection.topology, connection.kind
+    if kind.has_own_kernel and topology.running(Service.NFS):
+        text = f"{_SCRIPT.read_text()}\nforget_files\n"
+        await all_of(connection.remote.run(node.name, text, timeout=kind.patience(_END)) for node in topology.nodes)
+
+
+async def _flush_memcached(connection: Connection) -> None:
     async def flush(address: str) -> None:
         reader, writer = await asyncio.open_connection(address, memcached.PORT)
         try:
@@ -97,7 +108,7 @@ async def flush_caches(connection: Connection) -> None:
 
     for node in connection.topology.running(Service.MEMCACHED):
         try:
-            await asyncio.wait_for(flush(str(node.ip)), _patience(connection, _END))
+            await asyncio.wait_for(flush(str(node.ip)), connection.kind.patience(_END))
         except OSError as error:
             raise HalabError(f"memcached on {node.name} was not flushed: {str(error) or 'no answer'}") from None
 
@@ -110,7 +121,7 @@ async def _run(connection: Connection, workers: Iterable[Worker], action: str, s
         is_watched = topology.managed(worker.service) or worker.service.facts.singleton
         for node in topology.running(worker.service):
             units[node.name]["WATCHED" if is_watched else "STOPPED"] += f"{worker.unit} "
-    body, timeout = f"{_SCRIPT.read_text()}\n{action}\n", _patience(connection, seconds)
+    body, timeout = f"{_SCRIPT.read_text()}\n{action}\n", connection.kind.patience(seconds)
     outputs = await all_of(connection.remote.run(node, script(body, **units[node]), timeout=timeout) for node in units)
     return {node: output.split() for node, output in zip(units, outputs, strict=True)}
 
@@ -129,7 +140,7 @@ async def _call_as(
     connection: Connection, account: messaging.Account, silent: list[calls.Callee], request: Mapping[str, object]
 ) -> None:
     topology = connection.topology
-    timeout = _patience(connection, _ANSWER)
+    timeout = connection.kind.patience(_ANSWER)
     password = connection.keys.secrets.value(account.secret)
     client = brokers.Client(rabbitmq.PORT, account.name, password, timeout / 4, account.host)
     broker = str(topology.running(Service.RABBITMQ)[0].ip)
@@ -144,7 +155,3 @@ async def _call_as(
         seen = f"{first.unit} on {node} {replies[first.unit, first.host].text}"
         if not await wait.again_async(seen):
             raise HalabError(f"waited {timeout:.0f} s for the workers to answer; saw: {seen}; see ./halab logs {node}")
-
-
-def _patience(connection: Connection, seconds: float) -> float:
-    return connection.kind.paced(seconds, emulated=10 * seconds)

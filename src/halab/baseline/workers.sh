@@ -46,6 +46,9 @@ hold() {
 
 release() { ! is_wanted "$UNIT" || systemctl kill --signal CONT "$UNIT"; }
 
+# Names and attributes; the contents of open files stay.
+forget_files() { ! grep -q ' nfs4 ' /proc/mounts || echo 2 >/proc/sys/vm/drop_caches; }
+
 drop_messages() {
     rabbitmqctl eval "[rabbit_amqqueue:purge(Queue) || Host <- string:lexemes(<<\"$HOSTS\">>, \" \"),
         Queue <- rabbit_amqqueue:list(Host)], ok." >/dev/null

@@ -31,12 +31,8 @@ class Control:
         self.connection = connection
         self.topology = connection.topology
         self.say = say
-        self._slower = connection.kind.paced(1, emulated=10)
+        self.patience = connection.kind.patience
         self._user: User | None = None
-
-    def patience(self, seconds: float) -> float:
-        """These seconds, or more for emulated nodes."""
-        return self._slower * seconds
 
     async def fleet(self) -> Fleet:
         if not (query := records.query(self.topology)):
