@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import configparser
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +13,8 @@ from lxml import etree
 
 from halab.backend.kinds import NodeKind
 from halab.components.model.secrets import Secrets
-from halab.components.model.topology import Topology
+from halab.components.model.topology import Topology, derive
+from halab.components.variant.own import Settings
 from halab.errors import RefusedError
 from halab.stack.connection.account import Login
 from halab.verify import command
@@ -66,9 +68,14 @@ def test_instances_are_made_of_what_the_cloud_has_and_are_logged_in_to() -> None
     assert dict(found["object-storage-feature-enabled"]) == {"discoverable_apis": "slo", "container_sync": "false"}
 
 
-@pytest.mark.parametrize(("stack", "snapshots"), [("instances", "false"), ("ceph", "true")])
-def test_snapshots_are_claimed_only_where_cinder_makes_them(stack: str, snapshots: str) -> None:
-    assert told(example(stack))["volume-feature-enabled"]["snapshot"] == snapshots
+@pytest.mark.parametrize(
+    ("stack", "is_strict", "snapshots"),
+    [("instances", True, "false"), ("instances", False, "true"), ("ceph", True, "true")],
+)
+def test_snapshots_are_claimed_only_where_cinder_makes_them(stack: str, is_strict: bool, snapshots: str) -> None:
+    settings = Settings().read({"cinder": {"nfs": {"nas_secure_file_operations": is_strict}}})
+    topology = derive(replace(example(stack).stack, settings=settings))
+    assert told(topology)["volume-feature-enabled"]["snapshot"] == snapshots
 
 
 @pytest.mark.parametrize(("enforced", "said"), [(True, "true"), (False, "false")])

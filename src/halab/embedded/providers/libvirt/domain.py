@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import errno
+import os
 from typing import Any, ClassVar
 
 from lxml import etree
@@ -24,6 +26,22 @@ _GRAPHICS = {
     "listenType": Field(str, default="none"),
     "listenAddress": Field(str, default="127.0.0.1"),
 }
+#: Bytes. With less than this, a file system counts as full.
+_FULL = 2**20
+
+
+def _full_disk(host: Host, call: Call, inputs: Props) -> str:
+    """What to add to an error, or "". A QEMU that cannot write its log leaves libvirt no reason to tell."""
+    with debug.ignoring(api().libvirtError, ProviderError):
+        for disk in inputs.get("disks") or ():
+            if (volume := host.volume(disk["volumeId"])) is None:
+                continue
+            pool = volume.storagePoolLookupByVolume()
+            host.refresh(pool, call)
+            *_, available = pool.info()
+            if available < _FULL:
+                return f"; storage pool {pool.name()}: {os.strerror(errno.ENOSPC)}"
+    return ""
 
 
 def _same_mac(old: str, new: str) -> bool:
@@ -104,8 +122,9 @@ class Domain:
             if inputs["running"]:
                 domain.create()
         except libvirt.libvirtError as error:
+            full_disk = _full_disk(host, call, inputs)
             remove(domain)
-            raise ProviderError(f"Domain {name} does not start: {said(error)}") from error
+            raise ProviderError(f"Domain {name} does not start: {said(error)}{full_disk}") from error
         return Created(domain.UUIDString(), stated(inputs) | live(host, domain, stated(inputs)))
 
     def read(self, host: Host, call: Call, id_: str, outputs: Props) -> Props | None:
