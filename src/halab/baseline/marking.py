@@ -79,7 +79,7 @@ async def _await_rest(connection: Connection, database: Database) -> None:
     topology = connection.topology
     if topology.running(Service.NOVA) and (unfit := await database.lines(_IN_MEMORY)):
         raise RefusedError(f"{unfit[0]}, and a baseline holds only servers that run or are off; snapshots hold any")
-    wait = Wait("the work under way to end", connection.kind.paced(_WORK, emulated=10 * _WORK), _PAUSE)
+    wait = Wait("the work under way to end", connection.kind.patience(_WORK), _PAUSE)
     while work := await workers.under_way(database, topology):
         seen = "; ".join(sorted({line for lines in work.values() for line in lines})[:3])
         if not await wait.again_async(seen):

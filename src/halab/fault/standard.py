@@ -121,7 +121,7 @@ def serves_users(cloud: Cloud) -> Verdict:
     """The health checks of a scenario spare its probes, and so leave out a user's logins and the catalog."""
     name = "status: a user's requests work on every member"
     try:
-        cloud.wait_healthy(cloud.connection.kind.paced(_CLEARED, emulated=10 * _CLEARED))
+        cloud.wait_healthy(cloud.connection.kind.patience(_CLEARED))
     except HalabError as error:
         return Verdict(False, " ".join(str(error).split()), name)
     return Verdict(True, "", name)
