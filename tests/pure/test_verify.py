@@ -18,6 +18,7 @@ from halab.components.cluster.fencing import targets
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology, derive
 from halab.components.variant import load
+from halab.components.variant.own import Settings
 from halab.errors import RefusedError
 from halab.screen.progress import Callback, Progress
 from halab.verify import Context, Finding, Report, checks, run
@@ -25,6 +26,7 @@ from halab.verify.checks.cluster import fencing
 from halab.verify.checks.guide import checklists
 from halab.verify.command import show
 from halab.verify.context import Check
+from tests.pure.support.scale import example
 
 ROOT = Path(__file__).parents[2]
 
@@ -78,6 +80,19 @@ def test_the_security_guide_is_asked_about_the_services_that_a_node_runs(topolog
     assert set(asked) == {node.name for node in topology.nodes}
     assert "USERS='glance keystone placement'" in asked["controller-2"]
     assert "USERS=''" in asked["storage-1"]
+
+
+@pytest.mark.parametrize(("snapshots", "passes"), [(True, True), (False, False)])
+def test_cinder_may_work_as_root_only_in_a_cloud_with_volume_snapshots(
+    tmp_path: Path, snapshots: bool, passes: bool
+) -> None:
+    async def answer(node: str, text: str, **more: object) -> str:
+        return "set /etc/cinder/cinder-volume.conf nfs nas_secure_file_operations false"
+
+    settings = Settings().read({"cinder": {"nfs": {"nfs_snapshot_support": snapshots}}})
+    topology = derive(replace(example("instances").stack, settings=settings))
+    (finding,) = asyncio.run(checklists(replace(context(topology, tmp_path), run=answer)))
+    assert finding.ok is passes
 
 
 def test_a_verification_without_findings_is_no_success() -> None:

@@ -18,16 +18,18 @@ from halab.verify.context import Context, script
 from halab.verify.report import Finding, all_of
 
 LOOK = Path(__file__).with_suffix(".sh").read_text()
-#: The allowed values of each setting. Where a setting is absent, its default satisfies the guide. The guide also wants
-#: nas_secure_file_operations, which rules out volume snapshots.
+#: The allowed values of each setting. Where a setting is absent, its default satisfies the guide.
 _ALLOWED = {
     "admin_token": "",
     "auth_strategy": "keystone",
     "insecure_debug": "false",
     "max_request_body_size": str(BODY_LIMIT),
+    "nas_secure_file_operations": "true",
     "nas_secure_file_permissions": "true",
     "provider": "fernet",
 }
+#: The guide's value rules out volume snapshots on NFS.
+_AS_ROOT = Setting(Service.CINDER, "nfs", "nas_secure_file_operations", "false")
 #: The only setting with a backend's own address. Traffic to backends has no TLS, not even HAProxy's.
 _BACKEND = "worker_self_reference_url"
 
@@ -66,7 +68,7 @@ def users(node: Node) -> list[str]:
 
 
 def _works_as_root(topology: Topology) -> bool:
-    return cinder.has_snapshots(topology) and not rbd.used(topology)
+    return bool(topology.running(Service.VOLUME)) and cinder.has_snapshots(topology) and not rbd.used(topology)
 
 
 async def checklists(context: Context) -> list[Finding]:
@@ -74,12 +76,13 @@ async def checklists(context: Context) -> list[Finding]:
     nodes = context.topology.nodes
     looks = (context.run(node.name, script(LOOK, ETC="/etc", USERS=" ".join(users(node)))) for node in nodes)
     lines = {node.name: text.splitlines() for node, text in zip(nodes, await asyncio.gather(*looks), strict=True)}
-    given = context.topology.stack.settings
+    works_as_root = _works_as_root(context.topology)
+    given = (*context.topology.stack.settings, *([_AS_ROOT] if works_as_root else []))
     problems = [
         f"{name}: {found}" for name, mine in lines.items() for line in mine if (found := objection(line, given))
     ]
     evidence = f"{sum(map(len, lines.values()))} owners, modes and settings on {sum(map(bool, lines.values()))} nodes"
-    if context.topology.running(Service.VOLUME) and _works_as_root(context.topology):
+    if works_as_root:
         evidence += "; but cinder-volume works on its files as root, for volume snapshots"
     return [all_of("services: configured as the OpenStack Security Guide recommends", problems, evidence)]
 

@@ -11,7 +11,7 @@ for user in $USERS; do
         { key = $0; sub(/ *=.*/, "", key); value = $0; sub(/^[^=]*= */, "", value) }
         key == "admin_token" { value = "there" }
         value ~ /^https?:/ ||
-        key ~ /^(admin_token|auth_strategy|insecure_debug|max_request_body_size|nas_secure_file_permissions)$/ ||
+        key ~ /^(admin_token|auth_strategy|insecure_debug|max_request_body_size|nas_secure_file_(operations|permissions))$/ ||
         section == "token" && key == "provider" { print "set", FILENAME, section, key, value }
     ' "$ETC/$user"/*.conf
 done

@@ -69,10 +69,10 @@ async def _boot_id(context: Context, address: str) -> str:
     return await until(lambda: says(context, address, "/boot-id"), f"an HTTP answer from {address}", _BOOT)
 
 
-async def _reached(user: User, name: str, address: str) -> Finding:
+async def _reached(user: User, name: str, address: str, booted: Awaitable[str]) -> Finding:
     """Check that an active server answers through its floating IP, and reads its metadata."""
     context, outside = user.context, provider.gateway(user.context.topology)
-    boot_id = await _boot_id(context, address)
+    boot_id = await booted
     ping = await context.run(outside.name, script(_PING, source=str(outside.nics[1].ip), address=address))
     known = await until(lambda: says(context, address, "/name"), "the instance to read its metadata", _TASK)
     evidence = f"{address}: boot id {boot_id}, named {known}; pinged: {ping.strip()}"
@@ -93,10 +93,10 @@ async def attach_volume(user: User, server: str, made: str) -> None:
     await user.wait_for_status(_CINDER, "volume", made, "in-use", _TASK)
 
 
-async def _stored(user: User, server: str, made: str, address: str) -> Finding:
+async def _stored(user: User, server: str, made: str, address: str, booted: Awaitable[str]) -> Finding:
     """Check that the instance's write to a volume reaches the storage, and that the volume detaches."""
     await attach_volume(user, server, made)
-    boot_id = await _boot_id(user.context, address)
+    boot_id = await booted
 
     async def written() -> bool:
         return await says(user.context, address, "/cgi-bin/disk") == boot_id
@@ -204,13 +204,14 @@ async def instance(context: Context) -> list[Finding]:
         volume = await new_volume(user) if context.topology.running(Service.VOLUME) else None
         server, address = await boot(user, name)
         await user.wait_for_status(_NOVA, "server", server, "ACTIVE", _BOOT)
-        checks = [_reached(user, name, address)]
+        booted = asyncio.create_task(_boot_id(context, address))
+        checks = [_reached(user, name, address, booted)]
         if nova_novncproxy.PORT in gateway.ports(context.topology):
             checks.append(_shown(user, server))
         if volume:
-            checks.append(_stored(user, server, volume, address))
+            checks.append(_stored(user, server, volume, address, booted))
         await _side_by_side(checks, found)
-        boot_id = await _boot_id(context, address)
+        boot_id = booted.result()
         if context.topology.running(Service.OCTAVIA):
             found.append(await balanced(user, server, boot_id))
         if context.topology.running(Service.CEILOMETER_COMPUTE):
