@@ -14,7 +14,7 @@ import pytest
 from halab.backend.hypervisor.paths import Paths
 from tests import snippets
 from tests.engine import egress_router
-from tests.stock.host import StockHost
+from tests.stock.host import PYTHON, StockHost
 from tests.stock.suspended import resumed
 from tests.stock.user import User
 
@@ -35,8 +35,7 @@ def host() -> Iterator[StockHost]:
 
 
 def observe(host: StockHost, *scenarios: str) -> dict[str, Seen]:
-    python = "PYTHONPATH=src $(echo /var/cache/halab/venv/*/bin/python)"
-    return dict(json.loads(host.run(f"{python} -m tests.stock.scenarios {' '.join(scenarios)}")))
+    return dict(json.loads(host.run(f"{PYTHON} -m tests.stock.scenarios {' '.join(scenarios)}")))
 
 
 @pytest.fixture(scope="module")

@@ -8,7 +8,7 @@ import os
 import pytest
 
 from halab.image import spec
-from tests.stock.host import booted, cached
+from tests.stock.host import PYTHON, booted, cached
 
 pytestmark = [
     pytest.mark.long("stock-kvm"),
@@ -16,7 +16,6 @@ pytestmark = [
     pytest.mark.skipif(os.geteuid() != 0, reason="namespaces are made as root"),
 ]
 IMAGES = ("controller-full", "compute-full", "storage", "gateway")
-PYTHON = "PYTHONPATH=src $(echo /var/cache/halab/venv/*/bin/python)"
 
 
 def test_its_instance_runs_on_the_host_s_kvm_and_no_other_node_has_the_device() -> None:

@@ -37,6 +37,8 @@ _KERNEL = "root=/dev/vda rw console=ttyS0 quiet mitigations=off norandmaps init_
 _BOOT_TIMEOUT = 900
 _NICENESS = 13
 TAP = "tap"
+#: The command that runs a module of the checkout on the host.
+PYTHON = "PYTHONPATH=src /var/cache/halab/venv/*/bin/python"
 
 
 def made_once(name: str, key: str, make: Callable[[Path], None]) -> Path:
