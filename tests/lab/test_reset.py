@@ -12,6 +12,7 @@ import pytest
 
 from halab import Cloud, HalabError, RefusedError
 from halab.baseline import tables
+from halab.components.services import virtualization
 from halab.host.waiting import wait_for
 from halab.project import ROOT
 from tests.lab.cli import LIMIT, Cli, cli
@@ -21,6 +22,7 @@ from tests.lab.tenants_data import Tenants, observe
 
 pytestmark = pytest.mark.timeout(4 * LIMIT)
 UP = ("up", "--no-fence-proof", "--overcommit")
+NO_KVM = "this host has no KVM that works"
 
 
 @contextmanager
@@ -104,6 +106,20 @@ def test_an_admin_s_harm_through_the_apis_is_put_back(compact: Cloud) -> None:
     assert not compact.status().healthy
     assert compact.reset().restored == ""
     assert compact.status().healthy
+
+
+@pytest.mark.long("compact")
+def test_a_compute_that_was_built_for_kvm_emulates_on_a_host_without(compact: Cloud, lab: Cli) -> None:
+    """As when a snapshot is restored on another host."""
+    config, restart = virtualization.CONFIG, "systemctl restart nova-compute"
+    built_for_kvm = f"cp -p {config} /root/kept; echo $'[libvirt]\\nvirt_type = kvm' >{config}; {restart}"
+    has_kvm = "kvm" in sh(compact, "compute-1", "ls /dev").split()
+    with undone(compact, "compute-1", built_for_kvm, f"cp -p /root/kept {config}; {restart}"):
+        (compute,) = compact.status().virtualization
+        assert (compute.virt_type, compute.why) == (("kvm", "") if has_kvm else ("qemu", NO_KVM))
+        compact.wait_healthy(120)
+        lab.openstack("server create moved --image tiny --flavor tiny --network private --wait")
+    compact.reset()
 
 
 @pytest.mark.long("compact")
