@@ -22,6 +22,8 @@ _OF_DATA = frozenset(
         *(Reason.QUEUE, Reason.NOT_CHECKED),
     }
 )
+#: Troubles that end by themselves. On a busy host a report comes late, and that is no reason for a restore.
+_PASSING = frozenset({Reason.STARTING, Reason.NOT_REPORTING})
 #: Seconds for a service that is starting, and between two looks at it.
 _START, _PAUSE = 120.0, 1.0
 _SHOWN = 3
@@ -59,7 +61,7 @@ async def require_health(connection: Connection) -> bool:
     """Returns whether the cloud is healthy. Otherwise it has only troubles that a reset may end."""
     wait = Wait("the starting services", connection.kind.patience(_START), _PAUSE)
     report = await waiting.look(connection)
-    while any(cause.reason is Reason.STARTING for cause in report.causes) and await wait.again_async(report.troubles):
+    while any(cause.reason in _PASSING for cause in report.causes) and await wait.again_async(report.troubles):
         report = await waiting.look(connection)
     if lasting := [cause.text for cause in report.causes if cause.reason not in _OF_DATA]:
         raise UnfitError(f"it is not healthy: {_line(lasting)}")
