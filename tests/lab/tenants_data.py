@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import json
 import random
 import secrets
@@ -79,6 +80,12 @@ def observe(cloud: Cloud, *, has_booted: bool = False) -> dict[str, object]:
         seen = dict(zip(looks, pool.map(lambda look: look(), looks.values()), strict=True))
     # In containers that is the host's free disk.
     return _without(seen, ("disk_available_least", *(_OF_A_BOOT if has_booted else ())))
+
+
+def differences(expected: dict[str, object], seen: dict[str, object]) -> list[str]:
+    """The lines of a diff between two observations."""
+    before, after = (json.dumps(one, indent=1, sort_keys=True).splitlines() for one in (expected, seen))
+    return list(difflib.unified_diff(before, after, "the baseline", "after the reset", n=8, lineterm=""))
 
 
 def _client(api: Any, kind: str) -> Any:

@@ -18,7 +18,7 @@ from halab.project import ROOT
 from tests.lab.cli import LIMIT, Cli, cli
 from tests.lab.cloud import described, sh, shipped, undone
 from tests.lab.support.own_changes import change
-from tests.lab.tenants_data import Tenants, observe
+from tests.lab.tenants_data import Tenants, differences, observe
 
 pytestmark = pytest.mark.timeout(4 * LIMIT)
 UP = ("up", "--no-fence-proof", "--overcommit")
@@ -43,13 +43,17 @@ def play(cloud: Cloud, baseline: str, seeds: Iterable[int]) -> None:
         cloud.mark(baseline)
         cloud.reset(baseline)
     expected = observe(cloud, has_booted=has_booted)
+    failed = []
     for seed in seeds:
         Tenants(cloud, seed).work()
         assert observe(cloud, has_booted=has_booted) != expected
         done = cloud.reset(baseline)
         print(f"[lab] round {seed}: {done.seconds:.1f} s; restarted: {done.restarted}")
-        assert done.restored == ""
-        assert observe(cloud, has_booted=has_booted) == expected
+        left = differences(expected, observe(cloud, has_booted=has_booted))
+        if done.restored or left:
+            print(f"[lab] round {seed} has failed: {done.why}", *left, sep="\n")
+            failed.append(seed)
+    assert failed == []
 
 
 @pytest.fixture(scope="module")
