@@ -255,6 +255,18 @@ def test_a_cloud_that_cannot_be_reset_is_not_touched(world: World, harm: dict[st
     assert (world.calls, world.unfinished) == ([], set())
 
 
+@pytest.mark.parametrize("reason", [Reason.STARTING, Reason.NOT_REPORTING])
+def test_a_service_that_is_only_late_is_waited_for(
+    world: World, monkeypatch: pytest.MonkeyPatch, reason: Reason
+) -> None:
+    late, well = (Report("compact", (), (), (), (), (), troubles) for troubles in ((Trouble("late", reason),), ()))
+    monkeypatch.setattr(fitness.waiting, "look", AsyncMock(side_effect=[late, late, well]))
+    monkeypatch.setattr(fitness, "_PAUSE", 0.0)
+    world.connection.kind.patience = lambda seconds: seconds
+    world.tables = {"nova.instances": "1 row"}
+    assert world.reset().changed == ("nova.instances",)
+
+
 def test_a_baseline_from_before_a_node_was_added_is_not_used(world: World) -> None:
     del world.baseline.shape["node compute-1"]
     with pytest.raises(UnfitError, match="its stack has changed since the baseline was marked: node compute-1 is new"):

@@ -79,10 +79,11 @@ def test_requests_to_slow_nodes_get_longer_but_not_because_a_program_hung(took: 
         ([None], None),
         ([Reason.UNIT_STOPPED], Reason.UNIT_STOPPED),
         ([Reason.TIMEOUT, None], None),
+        ([Reason.NOT_REPORTING, None], None),
         ([Reason.TIMEOUT, Reason.TIMEOUT], Reason.TIMEOUT),
     ],
 )
-def test_only_a_timeout_is_confirmed_by_a_second_poll(polls: list[Reason | None], reported: Reason | None) -> None:
+def test_only_a_doubt_is_confirmed_by_a_second_poll(polls: list[Reason | None], reported: Reason | None) -> None:
     left = list(polls)
 
     async def ask() -> tuple[dict[str, NodeAnswer], Report]:

@@ -15,7 +15,8 @@ Ask = Callable[[], Awaitable[tuple[Mapping[str, NodeAnswer], Report]]]
 #: Starting a node's services takes no longer than this many polls of the node.
 _POLLS = 150
 #: Beside a timeout, these come from answers of different moments, between which a user may have changed something.
-_DOUBTFUL = (Reason.TIMEOUT, Reason.OUT_OF_STEP, Reason.TUNNEL_DOWN)
+#: And neutron pings its agents when it is asked for them, so its first list may have a living one as dead.
+_DOUBTFUL = (Reason.TIMEOUT, Reason.OUT_OF_STEP, Reason.TUNNEL_DOWN, Reason.NOT_REPORTING)
 
 
 @dataclass(frozen=True, slots=True)
