@@ -15,7 +15,7 @@ from halab.backend.libvirt import opened
 from halab.components.model.topology import Node, Topology
 from halab.components.variant import LabHost
 from halab.debug import ignoring
-from halab.embedded.providers.libvirt.domain import switch_off
+from halab.embedded.providers.libvirt.domain import switch_off, switch_on
 from halab.embedded.providers.libvirt.domain_live import paused, set_paused
 from halab.embedded.providers.libvirt.host import api, find
 from halab.errors import HalabError
@@ -74,7 +74,7 @@ class Power:
         self._on_domain("powering off", node, switch_off)
 
     def on(self, node: str) -> None:
-        self._on_domain("powering on", node, lambda domain: domain.create())
+        self._on_domain("powering on", node, switch_on)
 
     def pause(self, node: str) -> None:
         self._on_domain("pausing", node, lambda domain: set_paused(domain, paused=True))

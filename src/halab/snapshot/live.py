@@ -19,7 +19,7 @@ from halab import children
 from halab.backend.hypervisor import INSIDE_POOL
 from halab.backend.hypervisor.links import links
 from halab.components.variant import Role
-from halab.embedded.providers.libvirt.domain import remove, switch_off
+from halab.embedded.providers.libvirt.domain import remove, switch_off, switch_on
 from halab.embedded.providers.libvirt.domain_live import paused, set_paused
 from halab.embedded.providers.libvirt.host import Host, api, define, find
 from halab.embedded.providers.libvirt.network import stop_bridgeless
@@ -119,7 +119,7 @@ class Live:
 
     def start(self, nodes: Iterable[str]) -> None:
         """Boot VMs that are off."""
-        self.each("starting", nodes, lambda _, domain: domain.create())
+        self.each("starting", nodes, lambda _, domain: switch_on(domain))
 
     def save_ram(self, folder: Path, nodes: Iterable[str]) -> None:
         """Each VM's RAM and devices into `ram.image`; the VMs are off then. They are to be paused."""

@@ -28,6 +28,7 @@ _GRAPHICS = {
 }
 #: Bytes. With less than this, a file system counts as full.
 _FULL = 2**20
+_STARTS = 3
 
 
 def _full_disk(host: Host, call: Call, inputs: Props) -> str:
@@ -120,7 +121,7 @@ class Domain:
         try:
             domain.setAutostart(int(inputs.get("autostart", False)))
             if inputs["running"]:
-                domain.create()
+                switch_on(domain)
         except libvirt.libvirtError as error:
             full_disk = _full_disk(host, call, inputs)
             remove(domain)
@@ -145,7 +146,7 @@ class Domain:
         if inputs.get("cloudinit") != old.get("cloudinit") and inputs.get("cloudinit"):
             change_seed(domain, _seed_path(host, inputs))
         if inputs["running"] and not domain.isActive():
-            domain.create()
+            switch_on(domain)
         return stated(inputs) | live(host, domain, stated(inputs))
 
     def delete(self, host: Host, call: Call, id_: str, outputs: Props) -> None:
@@ -168,6 +169,18 @@ def change_seed(domain: Any, path: str, attempts: int = 3) -> None:
         if attempts == 1 or "tray" not in str(error).lower():
             raise
         change_seed(domain, path, attempts - 1)
+
+
+def switch_on(domain: Any) -> None:
+    """Raises libvirtError.
+
+    Among many containers that start at once, libvirt now and then stops one within its start, and reports no error.
+    """
+    for _ in range(_STARTS):
+        domain.create()
+        if domain.isActive() or domain.OSType() != "exe":
+            return
+    raise api().libvirtError(f"the container ended at once after each of {_STARTS} starts; see libvirt's log of it")
 
 
 def switch_off(domain: Any) -> None:
