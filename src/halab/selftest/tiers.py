@@ -147,7 +147,8 @@ def _run(project: Path, name: str, options: Sequence[str]) -> int:
     """Returns pytest's exit code. After an interrupt, it waits until pytest has cleaned up."""
     programs = f"{Path(sys.executable).parent}{os.pathsep}{children.search()}"
     environment = children.environment(PATH=programs, **children.modules())
-    command = [sys.executable, "-m", "pytest", *options]
+    # Unbuffered, so that a log shows what an hour-long test prints while it runs.
+    command = [sys.executable, "-u", "-m", "pytest", *options]
     process = children.start(command, cwd=project, env=environment, start_new_session=True)
     try:
         return process.wait()
