@@ -57,6 +57,19 @@ class Store:
 
 
 @dataclass(frozen=True, slots=True)
+class Reaction:
+    """What a service does by itself when data has changed. A mark and a reset wait for its end on each node."""
+
+    service: Service
+    #: The name of a program in components/stores.
+    program: str
+
+    @property
+    def source(self) -> str:
+        return (_PROGRAMS / f"{self.program}.py").read_text()
+
+
+@dataclass(frozen=True, slots=True)
 class Worker:
     """A systemd unit that is ended for a reset and started again, if it has work or remembers what changes."""
 

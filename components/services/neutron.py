@@ -9,7 +9,7 @@ from halab.components.model.secrets import OVN_PEM
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
-from halab.components.recipes.resetting import Bookkeeping
+from halab.components.recipes.resetting import Bookkeeping, Reaction
 from halab.components.recipes.steps import Step
 from halab.components.services import lost_work, messaging, openstack, ovn
 from halab.components.services.openstack import NEUTRON
@@ -21,6 +21,7 @@ CONFIG, PLUGIN = "/etc/neutron/neutron.conf", "/etc/neutron/plugins/ml2/ml2_conf
 POLICY = "/etc/neutron/policy.d/halab.yaml"
 #: nova gives a port its device as a service; neutron has no rule for that, and its default knows admins only.
 _RULES = '"default": "rule:admin_or_owner or rule:service_api"\n'
+_STACKS = File("/usr/local/lib/halab/thread_stacks.py", (Path(__file__).parent / "files/thread_stacks.py").read_text())
 _API = replace(NEUTRON, workers=(*NEUTRON.workers, lost_work.RING))
 
 
@@ -88,12 +89,13 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     group = NEUTRON.user
     wait = openstack.wait(topology, NEUTRON, Service.NEUTRON)
     # Which of its processes is whose is told by when they were started.
-    uwsgi = openstack.uwsgi(NEUTRON, node, {"set-placeholder": "start-time=%t"})
+    uwsgi = openstack.uwsgi(NEUTRON, node, {"set-placeholder": "start-time=%t", "import": _STACKS.path})
     return (
         File(CONFIG, config(topology, node), "root", group, 0o640),
         File(PLUGIN, plugin(topology), "root", group, 0o640),
         File(POLICY, _RULES, "root", group, 0o640),
         openstack.program(NEUTRON),
+        _STACKS,
         File(openstack.uwsgi_path(NEUTRON), uwsgi, "root", group, 0o640),
         *wait.files,
         openstack.unit(_API, before=wait.command, environment=(messaging.process(NEUTRON.unit),)),
@@ -129,3 +131,4 @@ def resource(topology: Topology) -> Resource:
 PART = ServicePart(Service.NEUTRON, steps, resource, lambda topology: openstack.listener(topology, NEUTRON))
 
 RING = Bookkeeping(Service.NEUTRON, "neutron.ovn_hash_ring")
+EVENTS = Reaction(Service.NEUTRON, "neutron_events")

@@ -11,7 +11,7 @@ from halab.components.model.secrets import OVN_PEM
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import ServicePart
 from halab.components.recipes.recipe import File, Recipe
-from halab.components.recipes.resetting import Store
+from halab.components.recipes.resetting import Reaction, Store
 from halab.components.recipes.steps import Step, configured, contents, memberships, on
 from halab.components.services import provider
 from halab.components.variant import Service
@@ -250,3 +250,4 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 PART = ServicePart(Service.OVN, steps)
 
 NORTHBOUND = Store(Service.OVN, "OVN's northbound database", "northbound", is_shared=True)
+ELECTION = Reaction(Service.OVN, "gateways")

@@ -8,6 +8,11 @@ put_back(id, options, kept)  makes the state equal to `kept`
 damage(id, options, kept)    says what is wrong with the copy, or returns ""; optional
 forget(id, options)          deletes the copy; optional
 
-A state maps the name of each thing in the store to a value that JSON can hold. The programs are sent as text, and so
-import nothing of halab.
+A state maps the name of each thing in the store to a value that JSON can hold.
+
+The program of a `Reaction` has one function. `peers` are the addresses of the service's nodes.
+
+pending(peers)               says what the service is still doing on this node, or returns ""
+
+The programs are sent as text, and so import nothing of halab.
 """

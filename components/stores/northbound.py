@@ -30,10 +30,13 @@ def put_back(id: str, options: Options, kept: State) -> None:
     if not (operations := difference(_state(), kept)):
         return
     _transact(operations)
+    # A sync would keep each neutron busy for seconds.
+    if all(map(_is_only_a_note, operations)):
+        return
     # Routers would send to the former owner of an address that is given out again.
     forgetting = ["--all", "destroy", "MAC_Binding", "--", "--all", "destroy", "FDB"]
     subprocess.run(["ovn-sbctl", "--no-leader-only", f"--timeout={_TIMEOUT}", "--", *forgetting], check=True)
-    subprocess.run(["ovn-nbctl", "--no-leader-only", f"--timeout={_TIMEOUT}", "--wait=sb", "sync"], check=True)
+    subprocess.run(["ovn-nbctl", "--no-leader-only", f"--timeout={_TIMEOUT}", "--wait=hv", "sync"], check=True)
 
 
 def difference(found: State, kept: State) -> list[dict[str, Any]]:
@@ -49,6 +52,11 @@ def difference(found: State, kept: State) -> list[dict[str, Any]]:
         elif changed := {column: value for column, value in kept[name].items() if found[name][column] != value}:
             operations.append({"op": "update", "table": table, "where": where, "row": changed})
     return operations
+
+
+def _is_only_a_note(operation: dict[str, Any]) -> bool:
+    """Neutron notes its revision numbers in that column."""
+    return bool(operation["op"] == "update" and operation["row"].keys() == {"external_ids"})
 
 
 def _state() -> State:

@@ -48,7 +48,7 @@ def play(cloud: Cloud, baseline: str, seeds: Iterable[int]) -> None:
         Tenants(cloud, seed).work()
         assert observe(cloud, has_booted=has_booted) != expected
         done = cloud.reset(baseline)
-        print(f"[lab] round {seed}: {done.seconds:.1f} s; restarted: {done.restarted}")
+        print(f"[lab] round {seed}: {done.seconds:.1f} s; restarted: {done.restarted}; {done.parts}")
         left = differences(expected, observe(cloud, has_booted=has_booted))
         if done.restored or left:
             print(f"[lab] round {seed} has failed: {done.why}", *left, sep="\n")
@@ -72,6 +72,9 @@ def test_after_each_round_the_cloud_equals_its_baseline(instances: Cloud, baseli
 def test_after_all_rounds_the_cloud_is_verified(instances: Cloud) -> None:
     Tenants(instances, 21).work(finish=True)
     print(f"[lab] without work under way: {cli(instances).reset()}")
+    cli(instances).openstack("project create later")
+    cli(instances).openstack("server create later --image tiny --flavor tiny --network private --wait")
+    print(f"[lab] after a project and a server: {cli(instances).reset()}")
     cli(instances).run("verify")
     print(f"[lab] a restore: {instances.restore(overcommit=True).seconds:.0f} s")
 

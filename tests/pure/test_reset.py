@@ -16,13 +16,13 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from halab.baseline import fitness, model, places, resetting, rows, shelf, tables, workers
+from halab.baseline import fitness, model, places, reactions, resetting, rows, shelf, tables, workers
 from halab.baseline.model import Baseline, Copy, Layout, Table, UnfitError
 from halab.cli.app import run
 from halab.components.model.topology import Topology, derive
 from halab.components.recipes.resetting import Bookkeeping
 from halab.components.services import nova_compute
-from halab.components.stores import folder, northbound
+from halab.components.stores import folder, gateways, neutron_events, northbound
 from halab.components.variant import Service, load
 from halab.errors import HalabError, NewerError
 from halab.project import ROOT
@@ -136,6 +136,7 @@ class World:
 
     def __init__(self, topology: Topology, monkeypatch: pytest.MonkeyPatch) -> None:
         self.connection = Mock(topology=topology, **{"kind.paced": lambda usual, emulated: usual})
+        self.connection.kind.patience = lambda seconds: seconds
         self.power = {node.name: "running" for node in topology.nodes}
         self.connection.power.states = lambda: self.power
         self.baseline = Baseline(
@@ -147,16 +148,19 @@ class World:
         #: The table or store whose putting back does nothing.
         self.silent = ""
         self.busy: set[Any] = set()
+        #: What the services say at each look. After the last they write `late`.
+        self.reacting: list[str] = []
+        self.late: dict[str, str] = {}
         self.unfinished: set[str] = set()
         self.troubles: tuple[Trouble, ...] = ()
         self.layouts, self.damage, self.drift = {"nova.instances": LAYOUT}, "", Drift((), ())
         replaced = {
-            places: {"call": self._call},
+            places: {"call": self._call, "run": self._react},
             tables: {"changes": lambda *_, **__: dict(self.tables), "layouts": lambda *_, **__: self.layouts},
             workers: {name: self._acting(name) for name in ("end", "start", "refresh", "drop_messages")},
             fitness.waiting: {"look": self._look},
             fitness.drift: {"look": AsyncMock(side_effect=lambda _: self.drift)},
-            resetting: {"_REACTION": 0.0},
+            reactions: {"_PAUSE": 0.0},
             shelf: {
                 "unfinished": AsyncMock(side_effect=lambda _: frozenset(self.unfinished)),
                 "note_unfinished": AsyncMock(side_effect=lambda _, units: self.unfinished.update(["", *units])),
@@ -189,6 +193,12 @@ class World:
                 self.stores[place.name] = dict(copies[place.name].state)
         return {place.name: self.damage if action == "damage" else self.stores[place.name] for place in some}
 
+    async def _react(self, _: object, node: str, calls: Any) -> list[str]:
+        if self.reacting:
+            return [self.reacting.pop(0)]
+        self.tables, self.late = self.tables | self.late, {}
+        return [""]
+
     def _put_tables_back(self, *_: object, **__: object) -> None:
         self.calls.append("tables")
         self.tables = {name: change for name, change in self.tables.items() if name == self.silent}
@@ -213,6 +223,44 @@ def test_an_idle_compute_counts_anew_and_one_with_work_is_restarted_without_its_
     world.calls, world.tables, world.busy = [], {"nova.instances": "1 row"}, {nova_compute.MANAGER}
     world.reset()
     assert world.calls == ["end nova-compute", "drop_messages nova-compute", "tables", "start nova-compute"]
+
+
+def test_what_neutron_writes_long_after_the_data_is_back_is_put_back_too(world: World) -> None:
+    world.tables, world.late = {"neutron.routers": "1 row"}, {"neutron.ports": "1 row"}
+    world.reacting = ["an event", "", "the event that it has caused"]
+    world.reset()
+    assert (world.calls, world.tables, world.late) == (["tables", "tables"], {}, {})
+
+
+def test_services_that_never_come_to_rest_fail_the_reset(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(reactions, "_LIMIT", 0.0)
+    world.tables, world.reacting = {"neutron.routers": "1 row"}, ["an event"]
+    with pytest.raises(HalabError, match=r"to rest; saw: controller-1: an event; see \./halab logs controller-1"):
+        world.reset()
+    assert world.unfinished
+
+
+def test_a_thread_of_neutron_is_busy_unless_it_waits_for_the_next_event() -> None:
+    handling, receiving = "ovsdbapp.event.notify_loop", "ovsdbapp.backend.ovs_idl.connection.run"
+    idle = [["threading.run", handling, "queue.get", "threading.wait"], [receiving, "ovs.poller.block"], ["other.run"]]
+    assert neutron_events.busy(idle) == ""
+    assert neutron_events.busy([*idle, [handling, "monitor.run", "queue.get"]]).endswith("in monitor.run")
+    assert neutron_events.busy([*idle, [receiving, "ovs.db.idl.run"]]).endswith("in ovs.db.idl.run")
+    assert neutron_events.busy([[handling]])
+
+
+def test_only_bfd_between_gateway_chassis_is_waited_for() -> None:
+    def tunnel(address: str, bfd: dict[str, str], status: dict[str, str]) -> list[Any]:
+        return [["map", list(column.items())] for column in ({"remote_ip": address}, bfd, status)]
+
+    peers, enabled = ["10.0.0.1", "10.0.0.2"], {"enable": "true"}
+    decided = [
+        tunnel("10.0.0.1", enabled, {"state": "up"}),
+        tunnel("10.0.0.2", {}, {}),
+        tunnel("10.0.0.9", enabled, {}),
+    ]
+    assert gateways.undecided(decided, peers) == ""
+    assert "10.0.0.2 is not up" in gateways.undecided([tunnel("10.0.0.2", enabled, {"state": "init"})], peers)
 
 
 @pytest.mark.parametrize("silent", ["nova.instances", "volumes on storage-1", "instances on compute-1"])

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from halab.baseline import database as databases
-from halab.baseline import model, places, shelf, tables, workers
+from halab.baseline import model, places, reactions, shelf, tables, workers
 from halab.baseline.database import Database
 from halab.baseline.model import DEFAULT, Baseline, Copy
 from halab.baseline.places import Place
@@ -84,6 +84,7 @@ async def _await_rest(connection: Connection, database: Database) -> None:
         seen = "; ".join(sorted({line for lines in work.values() for line in lines})[:3])
         if not await wait.again_async(seen):
             raise RefusedError(f"waited {wait.timeout:.0f} s for the work under way to end; saw: {seen}")
+    await reactions.await_end(connection)
 
 
 async def _copy(connection: Connection, database: Database) -> Baseline:

@@ -17,6 +17,8 @@ from halab.stack.connection import Connection
 
 _T = TypeVar("_T")
 Action = Literal["keep", "look", "put_back", "damage", "forget", "freeze", "thaw"]
+#: A program's source, one of its functions, and the arguments.
+Call = tuple[str, str, list[object]]
 #: Seconds for a program, which may have many gigabytes to copy.
 _TIMEOUT = 3600.0
 _RUNNER = """
@@ -61,12 +63,17 @@ async def call(
 
     async def call_on(node: str, its_places: Sequence[Place]) -> dict[str, Any]:
         calls = [(place.store.source, action, _arguments(place, action, baseline_id, copies)) for place in its_places]
-        script = f"python3 -I - <<'END'{_RUNNER.format(calls=json.dumps(calls))}END\n"
-        answers = json.loads(await connection.remote.run(node, script, timeout=_TIMEOUT))
+        answers = await run(connection, node, calls)
         return {place.name: answer for place, answer in zip(its_places, answers, strict=True)}
 
     answers = await all_of(call_on(node, its_places) for node, its_places in by_node.items())
     return {name: answer for of_node in answers for name, answer in of_node.items()}
+
+
+async def run(connection: Connection, node: str, calls: Sequence[Call]) -> list[Any]:
+    """The answer to each call. Raises RemoteError."""
+    script = f"python3 -I - <<'END'{_RUNNER.format(calls=json.dumps(calls))}END\n"
+    return list(json.loads(await connection.remote.run(node, script, timeout=_TIMEOUT)))
 
 
 def _arguments(place: Place, action: Action, baseline_id: str, copies: Mapping[str, Copy]) -> list[object]:

@@ -11,7 +11,7 @@ from functools import partial
 
 from halab import debug
 from halab.baseline import database as databases
-from halab.baseline import fitness, model, places, shelf, tables, workers
+from halab.baseline import fitness, model, places, reactions, shelf, tables, workers
 from halab.baseline.database import ConflictError, Database
 from halab.baseline.model import Baseline, UnfitError
 from halab.baseline.places import all_of
@@ -22,8 +22,6 @@ from halab.status import waiting
 
 #: How often the data is put back. The services react to a reset, and may write something after it.
 _PASSES = 4
-#: The least seconds for those reactions before the comparison.
-_REACTION = 1.0
 _SHOWN = 5
 
 
@@ -104,12 +102,13 @@ class _Reset:
             with self._step("workers started"):
                 early = {worker for worker in self._ended if not self._writes_when_started(worker)}
                 outdated = self._outdated(differences) - self._ended
-                await all_of([self._start(early), workers.refresh(self._connection, outdated), self._let_react()])
+                await all_of([self._start(early), workers.refresh(self._connection, outdated)])
+            with self._step("reactions"):
+                await reactions.await_end(self._connection)
             with self._step("comparison"):
                 differences = await self._differences()
             if not differences:
-                with self._step("workers started"):
-                    await self._start(set(self._ended))
+                await self._start_writers()
                 return
             debug.log.debug("after a pass of the reset: %s", differences)
         await self._start(set(self._ended))
@@ -161,10 +160,14 @@ class _Reset:
         await workers.start(self._connection, due)
         self._ended -= due
 
-    async def _let_react(self) -> None:
-        """Neutron follows OVN, which follows the instances."""
-        if any(place.store.is_running for place in self._places):
-            await asyncio.sleep(_REACTION)
+    async def _start_writers(self) -> None:
+        """They boot the baseline's servers, whose ports then come up."""
+        if not self._ended:
+            return
+        with self._step("workers started"):
+            await self._start(set(self._ended))
+        with self._step("reactions"):
+            await reactions.await_end(self._connection)
 
     async def _differences(self) -> dict[str, str]:
         """By table and by place."""
