@@ -8,7 +8,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pulumi
 from pulumi_command import Provider, local
@@ -27,8 +27,6 @@ from halab.components.runtime import invocation, plugins
 from halab.components.services import egress
 from halab.components.turns import Turns, in_turns, own_steps
 from halab.components.variant import CONFIG_KEY, Fencing
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -185,7 +183,7 @@ class Lab(pulumi.ComponentResource):
         self.nodes = self._when_ready(self.outputs["nodes"])
         self.vips = self._when_ready(self.outputs["vips"])
 
-    def _when_ready(self, value: T) -> pulumi.Output[T]:
+    def _when_ready[T](self, value: T) -> pulumi.Output[T]:
         return self._ready.apply(lambda _: value)
 
     def _readiness(self, plan: StepGraph) -> pulumi.Output[Any]:

@@ -30,14 +30,14 @@ def adopt() -> None:
 
 
 class _LastResort:
-    def find_spec(self, name: str, path: object = None, target: object = None) -> "ModuleSpec | None":
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         return _spec(name) if name == _OLD else None
 
 
 class _Submodules:
     """Comes before Python's own finder, which would load each file a second time under the old name."""
 
-    def find_spec(self, name: str, path: object = None, target: object = None) -> "ModuleSpec | None":
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
         if not name.startswith(f"{_OLD}.") or sys.modules.get(_OLD) is not sys.modules.get(_NEW):
             return None
         from importlib.util import find_spec
@@ -45,12 +45,12 @@ class _Submodules:
         return _spec(name) if find_spec(f"halab.{name}") else None
 
 
-def _spec(name: str) -> "ModuleSpec":
+def _spec(name: str) -> ModuleSpec:
     from importlib.abc import Loader
     from importlib.machinery import ModuleSpec
 
     class AliasLoader(Loader):
-        def exec_module(self, module: "ModuleType") -> None:
+        def exec_module(self, module: ModuleType) -> None:
             if name == _OLD:
                 adopt()
             else:

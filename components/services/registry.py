@@ -5,14 +5,12 @@ from __future__ import annotations
 from functools import cache
 from importlib import import_module
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from halab.components.variant import Service
 
-_T = TypeVar("_T")
 
-
-def declared(kind: type[_T]) -> tuple[_T, ...]:
+def declared[T](kind: type[T]) -> tuple[T, ...]:
     """The modules' public constants of a class with a `service`, in the order of Service. Not while one is imported."""
     return tuple(value for value in _constants() if isinstance(value, kind))
 

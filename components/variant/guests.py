@@ -72,7 +72,7 @@ class Guests:
                 Guest(name, **{**given, "checksum": given["checksum"].rpartition(":")[2].lower()})
                 for name, given in sorted((value or {}).items())
             )
-        except (AttributeError, KeyError, TypeError):
+        except AttributeError, KeyError, TypeError:
             raise ValueError(value) from None
 
     def _faults(self, value: object) -> Iterator[Fault]:

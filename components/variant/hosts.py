@@ -126,7 +126,7 @@ class Hosts:
                 LabHost(name, **{**given, "bmc": Bmc(**given["bmc"]) if "bmc" in given else None})
                 for name, given in (value or {}).items()
             ]
-        except (AttributeError, TypeError):
+        except AttributeError, TypeError:
             raise ValueError(value) from None
         return tuple(sorted(found, key=lambda host: (host.remote, host.name)))
 

@@ -107,7 +107,7 @@ def load_deployed(name: str, file: Path) -> Stack | None:
     try:
         data = file.read_bytes()
         stack = recall(name, document.tree(data)["config"][CONFIG_KEY])
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         debug.handled()
         return None
     text = data.decode(errors="replace")

@@ -145,7 +145,7 @@ class Settings:
                 for option, item in options.items()
             ]
             return tuple(sorted(found, key=_position))
-        except (AttributeError, TypeError):
+        except AttributeError, TypeError:
             raise ValueError(value) from None
 
     def _faults(self, value: object) -> Iterator[_Fault]:

@@ -7,15 +7,13 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from enum import StrEnum
 from ipaddress import IPv4Network
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from halab.components.variant.problems import Odd, Path, nearest
 from halab.debug import ignoring
 
 #: RFC 1918.
 PRIVATE = tuple(IPv4Network(cidr) for cidr in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"))
-
-_T = TypeVar("_T")
 
 
 class Wrong(Exception):
@@ -261,7 +259,7 @@ class Cidr:
         return None if value == "auto" else IPv4Network(_of_kind(value, str))
 
 
-def _of_kind(value: object, kind: type[_T]) -> _T:
+def _of_kind[T](value: object, kind: type[T]) -> T:
     """Return the value if it has this type, and otherwise raise ValueError. A boolean does not count as a number."""
     if type(value) is not kind:
         raise ValueError(value)

@@ -19,7 +19,7 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from pathlib import Path
 from types import FrameType
-from typing import Any, TypeVar
+from typing import Any
 
 from halab import debug
 from halab.project import MODULES
@@ -33,7 +33,6 @@ _CALLERS = re.compile(
 )
 _SBIN = ("/usr/local/sbin", "/usr/sbin", "/sbin")
 _GRACE = 30
-_T = TypeVar("_T")
 
 _running: list[subprocess.Popen[str]] = []
 
@@ -165,9 +164,9 @@ def handling(handler: Callable[[int, FrameType | None], object], *numbers: signa
             signal.signal(number, previous)
 
 
-def in_thread(work: Callable[[], _T]) -> Future[_T]:
+def in_thread[T](work: Callable[[], T]) -> Future[T]:
     """Run `work` in a daemon thread. Unlike an executor's thread, it does not delay Python's exit."""
-    done: Future[_T] = Future()
+    done: Future[T] = Future()
     done.set_running_or_notify_cancel()  # a caller that stops waiting cannot cancel it
 
     def begin() -> None:

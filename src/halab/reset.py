@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Coroutine, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from halab import debug
 from halab.admission import admission
@@ -21,8 +21,6 @@ from halab.snapshot.store import Snapshot
 from halab.stack.connection import Connection, connected, running
 from halab.stack.record import Record
 from halab.stack.workspace import DESCRIPTION, Workspace
-
-_T = TypeVar("_T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,7 +89,7 @@ def baselines(workspace: Workspace) -> tuple[BaselineEntry, ...]:
     return tuple(_asked(workspace, marking.listing))
 
 
-def _asked(workspace: Workspace, work: Callable[[Connection], Coroutine[Any, Any, _T]]) -> _T:
+def _asked[T](workspace: Workspace, work: Callable[[Connection], Coroutine[Any, Any, T]]) -> T:
     try:
         return connected(workspace, work)
     except UnfitError as error:

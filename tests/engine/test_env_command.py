@@ -92,7 +92,7 @@ def test_where_mounts_are_forbidden_a_command_gets_the_admin_endpoints_and_a_not
 
 def test_a_user_without_root_gets_the_names_and_stays_that_user() -> None:
     use = "add('192.0.2.9 a.halab\\n', Path('/tmp')); os.system('getent -s files hosts a.halab; id -u')"
-    command = ["/usr/bin/python3", "-c", f"{Path(names.__file__).read_text()}\n{use}"]
+    command = [os.path.realpath(sys.executable), "-c", f"{Path(names.__file__).read_text()}\n{use}"]
     done = subprocess.run(command, user=4321, group=4321, cwd="/", capture_output=True, text=True, check=True)
     assert done.stdout.split() == ["192.0.2.9", "a.halab", "4321"]
 

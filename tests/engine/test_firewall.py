@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ctypes
 import os
 import socket
 import subprocess
@@ -30,11 +29,10 @@ NFT = "nft 'table inet mine {{ chain gate {{ type filter hook input priority 0; 
 def host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """This thread, and what it starts, is in a new network namespace."""
     monkeypatch.setenv("HALAB_STATE", str(tmp_path))
-    libc = ctypes.CDLL(None)
     with open("/proc/thread-self/ns/net") as before:
-        assert libc.unshare(0x40000000) == 0
+        os.unshare(os.CLONE_NEWNET)
         yield
-        assert libc.setns(before.fileno(), 0) == 0
+        os.setns(before)
 
 
 def sh(script: str) -> None:

@@ -169,6 +169,17 @@ def test_the_launcher_runs_from_any_folder_and_by_any_link(cache: Path, tmp_path
         assert "preview" in done.stdout
 
 
+def test_a_python_that_is_too_old_is_refused_before_anything_is_made(tmp_path: Path) -> None:
+    old = tmp_path / "python"
+    old.write_text(f'#!/bin/sh\nexec {sys.executable} -c "import sys; sys.version_info = (3, 14); $3"\n')
+    old.chmod(0o755)
+    done = halab(tmp_path, "--help", HALAB_PYTHON=str(old))
+    assert done.returncode == 2
+    (line,) = done.stderr.splitlines()
+    assert line.startswith(f"halab: HALAB_PYTHON: '{old}': a Python of 3.15 or newer is needed")
+    assert list(tmp_path.iterdir()) == [old]
+
+
 @pytest.mark.timeout(600)
 def test_an_environment_of_another_python_is_made_anew_and_its_failure_told_in_one_line(cache: Path) -> None:
     (stamp,) = cache.glob("venv/*/.ready")

@@ -17,6 +17,7 @@ from pathlib import Path
 import libvirt  # type: ignore[import-untyped]
 import pytest
 
+from halab import syscalls
 from halab.backend.hypervisor import (
     INSIDE_POOL,
     Fence,
@@ -74,7 +75,7 @@ def running(hypervisor: Hypervisor) -> bool:
 
 
 def kill(process: Process) -> None:
-    fd = os.pidfd_open(process.pid)
+    fd = syscalls.pidfd_open(process.pid)
     os.kill(process.pid, signal.SIGKILL)
     assert wait_for(lambda: not alive(process), 60), f"{process.role} survived SIGKILL"
     os.close(fd)
@@ -84,7 +85,7 @@ def alive(process: Process) -> bool:
     """Unlike `running`, this stays true while an exiting process still has its sockets."""
     try:
         fields = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
     return fields[0] != "Z" and int(fields[19]) == process.started
 

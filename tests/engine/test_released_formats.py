@@ -36,7 +36,7 @@ def includes(read: Any, written: Any) -> bool:
     if isinstance(written, dict):
         return all(key in read and includes(read[key], value) for key, value in written.items())
     if isinstance(written, list):
-        return len(read) == len(written) and all(map(includes, read, written))
+        return len(read) == len(written) and all(map(includes, read, written, strict=True))
     return read == written
 
 

@@ -1,4 +1,4 @@
-"""Debian 13 as a host, with nothing installed but apt: one story, in order."""
+"""Debian 13 as a host, with nothing installed but apt and Python: one story, in order."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from halab import children
 from halab.image import build, spec
 from halab.project import ROOT
 from halab.selftest.checkout import copy_checkout
+from tests import hosts_python
 from tests.lab.cli import LIMIT
 
 pytestmark = [
@@ -30,6 +31,7 @@ USER = "runuser -u dev --"
 def host() -> Iterator[Path]:
     with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as name:
         subprocess.run(["cp", "-a", build([spec.DEBIAN])[0] / "root", name], check=True)
+        hosts_python.install(Path(name, "root"))
         copy_checkout(ROOT, Path(name, "root/srv/halab"))
         yield Path(name, "root")
 

@@ -133,7 +133,7 @@ def test_the_egress_router_leads_out_and_leaves_nothing(host: StockHost) -> None
 @pytest.mark.parametrize("user", ["root", "nobody"])
 def test_the_names_of_env_resolve_for_its_command_alone(host: StockHost, user: str) -> None:
     use = 'add("192.0.2.9 a.halab" + os.linesep, Path("/srv")); os.system("getent hosts a.halab")'
-    said = host.run(f"{{ cat src/halab/host/names.py; echo '{use}'; }} | runuser -u {user} -- python3 -I -")
+    said = host.run(f"{{ cat src/halab/host/names.py; echo '{use}'; }} | runuser -u {user} -- python3.15 -I -")
     assert said.split() == ["192.0.2.9", "a.halab"]
     assert "a.halab" not in host.run("cat /etc/hosts")
 

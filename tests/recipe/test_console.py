@@ -102,7 +102,7 @@ def test_nobody_else_is(vnc: Path, folder: Path, other: str | None) -> None:
         context.load_cert_chain(folder / "other.pem")
     try:
         seen = greeted(vnc, context)
-    except (ssl.SSLError, ConnectionError):
+    except ssl.SSLError, ConnectionError:
         seen = b""
     assert seen == b""
 

@@ -15,7 +15,6 @@ import time
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 
@@ -26,7 +25,6 @@ from halab.components.variant import load
 #: It mostly waits, so it runs beside the files that compute.
 pytestmark = [pytest.mark.thorough, pytest.mark.early(4)]
 
-T = TypeVar("T")
 PROJECT = Path(__file__).resolve().parents[2]
 TOPOLOGY = derive(load(PROJECT, "endpoint"))
 NODES = tuple(TOPOLOGY.node(name) for name in TOPOLOGY.vips[0].nodes)
@@ -39,7 +37,7 @@ CUT = "table inet cut { chain input { type filter hook input priority 0; ip prot
 PLACE = 'mount -t tmpfs -o mode=755 tmpfs /usr/local/lib && mkdir -p "$(dirname "$1")" && install -m 755 "$2" "$1"'
 
 
-def until(seen: Callable[[], T], wanted: Callable[[T], bool], seconds: float = 60) -> T:
+def until[T](seen: Callable[[], T], wanted: Callable[[T], bool], seconds: float = 60) -> T:
     """What is seen once it is as wanted, or at the limit."""
     end = time.monotonic() + seconds
     while not wanted(found := seen()) and time.monotonic() < end:

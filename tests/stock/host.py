@@ -7,6 +7,7 @@ import hashlib
 import os
 import shutil
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -19,7 +20,7 @@ from halab.host.waiting import wait_for
 from halab.image import build, cache_root, spec
 from halab.project import ROOT
 from halab.selftest.checkout import copy_checkout
-from tests import qemu_monitor, snippets
+from tests import hosts_python, qemu_monitor, snippets
 
 HERE = Path(__file__).parent
 #: What decides the packages and the Python environment that the tree has.
@@ -59,11 +60,13 @@ def made_once(name: str, key: str, make: Callable[[Path], None]) -> Path:
 def tree() -> Path:
     """The host's file system."""
     key = hashlib.sha256(b"".join((ROOT / name).read_bytes() for name in _SOURCES) + spec.DEBIAN.key().encode())
+    key.update(f"{hosts_python.PREFIX} {sys.version}".encode())
     return made_once("stock-host", key.hexdigest(), _install)
 
 
 def _install(folder: Path) -> None:
     subprocess.run(["cp", "-a", build([spec.DEBIAN])[0] / "root", folder], check=True)
+    hosts_python.install(folder)
     copy_checkout(ROOT, folder / "srv/halab")
     done = children.ask([ROOT / "tests/lab/other_host.sh", folder, "tests/stock/install.sh"])
     assert done.returncode == 0, done.stdout[-4000:] + done.stderr[-4000:]

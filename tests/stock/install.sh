@@ -25,7 +25,7 @@ systemctl mask apt-daily{,-upgrade}.timer systemd-networkd-wait-online.service
 ./halab doctor --install --yes || command -v fence_virtd
 rm -rf ~/.pulumi /var/lib/halab /var/cache/halab/pip
 # Compiled now, not under emulation at the first import.
-(cd /var/cache/halab/venv/*/lib/*/site-packages && python3 -m compileall -q -j0 pulumi* asyncssh rich typer yaml lxml \
+(cd /var/cache/halab/venv/*/lib/*/site-packages && /usr/local/bin/python3.15 -m compileall -q pulumi* asyncssh rich typer yaml lxml \
     cryptography grpc google pycdlib pymysql amqp ./*.py dill semver opentelemetry httpcore httpx h11 anyio zstandard \
     packaging)
 

@@ -86,7 +86,7 @@ def _texts_in(value: object) -> Iterator[str]:
 def _is_python(text: str) -> bool:
     try:
         return isinstance(ast.literal_eval(text), tuple | list | dict | set | None)
-    except (ValueError, SyntaxError, TypeError, MemoryError, RecursionError):
+    except ValueError, SyntaxError, TypeError, MemoryError, RecursionError:
         debug.handled()
         return False
 

@@ -171,7 +171,7 @@ def _around(build: Path) -> float:
     try:
         parts = json.loads(build.read_text())["parts"]
         return sum(float(seconds) for name, seconds in parts.items() if name not in ("images", "build"))
-    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+    except OSError, ValueError, KeyError, TypeError, AttributeError:
         debug.handled()
         return 0.0
 

@@ -142,7 +142,7 @@ def _written_by_pulumi(path: Path) -> str | None:
     """The text of a file that has only what `pulumi stack init` writes; None for any other."""
     try:
         tree = document.tree(path.read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         debug.handled()
         return None
     return yaml.safe_dump(tree) if tree and tree.keys() <= _OF_STACK_INIT else None

@@ -20,7 +20,7 @@ def write(workspace: Workspace) -> None:
         try:
             noted = json.loads(file.read_bytes())
             known |= noted["tags"]
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             debug.handled()
             return  # the CLI says what is wrong with it
         if noted["version"] != _VERSION:

@@ -35,7 +35,7 @@ class Deployed:
         try:
             deployment = json.loads(reply.stdout)["deployment"] or {}
             return cls(deployment.get("resources") or ())
-        except (ValueError, KeyError, TypeError, AttributeError):
+        except ValueError, KeyError, TypeError, AttributeError:
             reason = (reply.stderr.strip() or "no output").splitlines()[-1]
             raise RefusedError(
                 f"{stack}: cannot tell what this update would rebuild, because `pulumi stack export` failed: {reason}"

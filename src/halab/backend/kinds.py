@@ -8,7 +8,6 @@ import re
 from dataclasses import replace
 from enum import StrEnum
 from pathlib import Path
-from typing import TypeVar
 
 from halab import children
 from halab.backend.hypervisor import container
@@ -22,7 +21,6 @@ from halab.host.capacity import existing
 from halab.host.probe import Probe, virt_type
 from halab.image import cache
 
-_T = TypeVar("_T")
 _QEMU = "qemu-system-x86_64"
 
 
@@ -68,7 +66,7 @@ class NodeKind(StrEnum):
         """Whether a boot needs so much processor time that only a few nodes may boot at once."""
         return self is NodeKind.EMULATED
 
-    def paced(self, usual: _T, *, emulated: _T) -> _T:
+    def paced[T](self, usual: T, *, emulated: T) -> T:
         """Picks a timeout, a rate or a limit. Emulated VMs are about ten times slower than the other kinds."""
         return emulated if self is NodeKind.EMULATED else usual
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from lxml import etree
 
@@ -20,7 +20,6 @@ from halab.embedded.providers.libvirt.domain_live import paused, set_paused
 from halab.embedded.providers.libvirt.host import api, find
 from halab.errors import HalabError
 
-_T = TypeVar("_T")
 _TIMEOUT = 30.0
 #: virsh's words for the values of virDomainState.
 _STATES = ("no state", "running", "idle", "paused", "in shutdown", "shut off", "crashed", "pmsuspended")
@@ -135,17 +134,17 @@ class Power:
         """The state of each node, as `PowerState.state` has it."""
         return {node: vm.state for node, vm in self.vms().items()}
 
-    def _on_domain(self, verb: str, node: str, work: Callable[[Any], _T]) -> _T:
+    def _on_domain[T](self, verb: str, node: str, work: Callable[[Any], T]) -> T:
         host = self._topology.host_of(node)
         uri = host.uri if host else self._uri
         domain = self._topology.node(node).domain
         return _call(uri, f"{verb} {node}", lambda connection: work(connection.lookupByName(domain)))
 
 
-def _call(uri: str, action: str, work: Callable[[Any], _T]) -> _T:
+def _call[T](uri: str, action: str, work: Callable[[Any], T]) -> T:
     """Give `work` a connection. It runs in a thread that can be abandoned, because libvirt's calls have no timeout."""
 
-    def call() -> _T:
+    def call() -> T:
         with opened(uri, action) as host:
             return work(host.connection())
 

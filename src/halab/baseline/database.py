@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 import pymysql
 from pymysql.converters import encoders
@@ -18,7 +18,6 @@ from halab.components.variant import Service
 from halab.errors import HalabError, RefusedError
 from halab.stack.connection import Connection
 
-_T = TypeVar("_T")
 #: Seconds for a login, and for a statement.
 _LOGIN, _STATEMENT = 10.0, 300.0
 #: The rows that are written are whole and consistent, but come in no order that foreign keys would allow.
@@ -45,7 +44,7 @@ class Database:
         """The values of a query for one column."""
         return [line for (line,) in await self.rows(query)]
 
-    async def in_transaction(self, work: Callable[[Cursor], _T]) -> _T:
+    async def in_transaction[T](self, work: Callable[[Cursor], T]) -> T:
         """The function runs in a thread, and reads one state of the whole database."""
         async with self._turn:
             try:
@@ -54,7 +53,7 @@ class Database:
                 kind = ConflictError if error.args and error.args[0] in _DEADLOCKS else HalabError
                 raise kind(f"the database on {self.node}: {error.args[-1] if error.args else error}") from None
 
-    def _transact(self, work: Callable[[Cursor], _T]) -> _T:
+    def _transact[T](self, work: Callable[[Cursor], T]) -> T:
         with self._session.cursor() as cursor:
             cursor.execute("START TRANSACTION WITH CONSISTENT SNAPSHOT")
             try:

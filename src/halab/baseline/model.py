@@ -108,7 +108,7 @@ def decode(name: str, content: bytes) -> Baseline:
         tables = {table: _decode_table(*fields) for table, fields in document["tables"].items()}
         copies = {place: Copy(state, tuple(spared)) for place, (state, spared) in document["copies"].items()}
         return Baseline(document["id"], document["shape"], tables, copies)
-    except (zlib.error, ValueError, KeyError, TypeError):
+    except zlib.error, ValueError, KeyError, TypeError:
         raise UnfitError(f"the baseline {name} is damaged") from None
 
 

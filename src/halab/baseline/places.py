@@ -7,7 +7,7 @@ import json
 from collections import defaultdict
 from collections.abc import Awaitable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from halab.baseline.model import Copy
 from halab.components.model.topology import Topology
@@ -15,7 +15,6 @@ from halab.components.recipes.resetting import Store
 from halab.components.services.registry import declared
 from halab.stack.connection import Connection
 
-_T = TypeVar("_T")
 Action = Literal["keep", "look", "put_back", "damage", "forget", "freeze", "thaw"]
 #: A program's source, one of its functions, and the arguments.
 Call = tuple[str, str, list[object]]
@@ -83,7 +82,7 @@ def _arguments(place: Place, action: Action, baseline_id: str, copies: Mapping[s
     return [baseline_id, options, *([copy.state] if action in ("look", "put_back", "damage") else [])]
 
 
-async def all_of(jobs: Iterable[Awaitable[_T]]) -> list[_T]:
+async def all_of[T](jobs: Iterable[Awaitable[T]]) -> list[T]:
     """Their results. The first error is raised only when all have ended, so that nothing goes on unattended."""
     results = []
     for result in await asyncio.gather(*jobs, return_exceptions=True):

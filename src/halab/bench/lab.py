@@ -168,6 +168,6 @@ def described(path: Path) -> dict[str, Any]:
         document = tree(path.read_bytes())
     try:
         found = dict(document["config"][CONFIG_KEY])
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         raise RefusedError(f"{path}: not a stack file with {CONFIG_KEY}") from None
     return {key: value for key, value in found.items() if key not in ("networks", "cloud")}

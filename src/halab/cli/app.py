@@ -113,7 +113,7 @@ def run(arguments: list[str]) -> int:
     except typer.TyperException as error:
         _report_usage_error(error)
         return REFUSED
-    except (typer.Abort, KeyboardInterrupt):
+    except typer.Abort, KeyboardInterrupt:
         debug.handled()
         _say("interrupted: run the command again to continue, or ./halab down")
         return FAILED

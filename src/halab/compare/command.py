@@ -190,7 +190,7 @@ def _whole_up(workspace: Workspace) -> Mapping[str, Any] | None:
             written = datetime.fromtimestamp(path.stat().st_mtime, UTC)
             if whole(found, steps):
                 return {"began": f"{written:%Y-%m-%d}", **found}
-        except (OSError, ValueError, KeyError, TypeError):
+        except OSError, ValueError, KeyError, TypeError:
             debug.handled()
             continue
     return None

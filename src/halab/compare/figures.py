@@ -127,7 +127,7 @@ def read_baseline(text: str) -> Figures:
     """As `read`, but the output of `compare --json` is taken too."""
     try:
         document = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         debug.handled()
         return read(text)
     if isinstance(document, dict) and "left_out" in document:

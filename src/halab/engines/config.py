@@ -53,6 +53,6 @@ def _is_sealed(value: object) -> bool:
 def _tree(file: Path) -> dict[str, Any]:
     try:
         return document.tree(file.read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         debug.handled()
         return {}

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import accumulate, groupby, pairwise
-from typing import Concatenate, ParamSpec
+from typing import Concatenate
 
 from halab.fault.explain.crashes import crashes
 from halab.fault.history import History, Kind, Operation, Track, UnavailableError
@@ -19,7 +19,6 @@ from halab.fault.measure.freshness import stale_reads
 from halab.fault.measure.outage import ProbeSummary, summary
 from halab.fault.verdict import Checker, Verdict
 
-_P = ParamSpec("_P")
 #: Seconds for which two nodes may answer for a VIP: VRRP hands over by raising the address before the old owner has
 #: heard of it.
 _HANDOVER = 0.5
@@ -27,10 +26,10 @@ _HANDOVER = 0.5
 _BLIND = 10.0
 
 
-def _factory(check: Callable[Concatenate[History, _P], Verdict]) -> Callable[_P, Checker]:
+def _factory[**P](check: Callable[Concatenate[History, P], Verdict]) -> Callable[P, Checker]:
     """Turn `check(history, *arguments)` into `check(*arguments)(history)`."""
 
-    def bind(*arguments: _P.args, **options: _P.kwargs) -> Checker:
+    def bind(*arguments: P.args, **options: P.kwargs) -> Checker:
         def checker(history: History) -> Verdict:
             return check(history, *arguments, **options)
 

@@ -59,9 +59,7 @@ def applicable(workspace: Workspace, name: str, node: str = "") -> Entry:
     return entry
 
 
-def run(
-    cloud: Cloud, entries: Sequence[Entry], options: Options, say: Callable[[str], None]
-) -> Generator[Result, None, None]:
+def run(cloud: Cloud, entries: Sequence[Entry], options: Options, say: Callable[[str], None]) -> Generator[Result]:
     """Yields each result when it is stored, and ends after the first that is not ok."""
     options = replace(options, seed=secrets.randbelow(2**31)) if options.seed is None else options
     with ExitStack() as held:

@@ -206,7 +206,7 @@ def read(file: Path) -> Result | None:
         if found.get("version") != VERSION:
             return None
         return Result(**{key: found[key] for key in Result.__dataclass_fields__ if key in found})
-    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+    except OSError, ValueError, KeyError, TypeError, AttributeError:
         debug.handled()
         return None
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from halab.fault.history import History, Kind, UnavailableError
 
-State: TypeAlias = Literal["pass", "fail", "unknown"]
+State = Literal["pass", "fail", "unknown"]
 NOT_REACHED = "not reached"
 
 
@@ -28,7 +28,7 @@ class Verdict:
         return f"{self.state}: {self.name}" + (f": {self.evidence}" if self.evidence else "")
 
 
-Checker: TypeAlias = Callable[[History], Verdict]
+Checker = Callable[[History], Verdict]
 
 
 @dataclass(frozen=True, slots=True, repr=False)

@@ -1,7 +1,6 @@
 """BRIDGE HOST NODE GROUP PORT LOAD...: a node and a host in two new network namespaces, the host with the rules that
 the command LOAD reads from standard input. Prints what does not reach the host: "fencing", "answers"."""
 
-import ctypes
 import os
 import select
 import socket
@@ -9,7 +8,6 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterable
 
-_CLONE_NEWNET = 0x40000000
 #: Seconds for each try. A link that was just set up may lose the first packets, above all on a busy host.
 _TIMEOUTS = (0.1, 0.3, 0.6)
 #: The same for the proof that the link works without rules.
@@ -17,17 +15,14 @@ _PROOF = (0.1, 0.3, 0.6, 1.0, 2.0, 4.0, 8.0)
 
 
 def _new_network() -> None:
-    if ctypes.CDLL(None).unshare(_CLONE_NEWNET):
+    try:
+        os.unshare(os.CLONE_NEWNET)
+    except OSError:
         sys.exit("no network namespace")
 
 
 def _ip(*commands: str) -> None:
     subprocess.run(["ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
-
-
-def _enter(namespace: int) -> None:
-    if ctypes.CDLL(None).setns(namespace, _CLONE_NEWNET):
-        sys.exit("cannot enter the network namespace")
 
 
 def main(bridge: str, host: str, node: str, group: str, port: str, *load: str) -> None:
@@ -44,7 +39,7 @@ def main(bridge: str, host: str, node: str, group: str, port: str, *load: str) -
     subprocess.run(["nsenter", f"--net=/proc/{os.getpid()}/fd/{hosts}", *move], check=True)
     _ip(f"address add {node} dev node", "link set node up", f"route add {group} dev node")
     fencer, sshd = socket.socket(type=socket.SOCK_DGRAM), socket.create_server((node.partition("/")[0], 22))
-    _enter(hosts)
+    os.setns(hosts, os.CLONE_NEWNET)
 
     def fences(timeout: float) -> bool:
         fencer.sendto(b"?", (group, int(port)))

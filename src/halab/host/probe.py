@@ -121,7 +121,7 @@ def virt_type(state: Path, candidates: Sequence[Path] | None = None) -> Probe:
         known = json.loads(kept.read_text())
         if known["identity"] == identity:
             return Probe(**known["answer"])
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         debug.handled()
     answer = probe(qemu, found)
     with debug.ignoring(OSError):  # a full disk is for doctor to tell

@@ -18,7 +18,7 @@ from dataclasses import dataclass, replace
 from itertools import pairwise
 from pathlib import Path
 
-from halab import debug
+from halab import debug, syscalls
 
 _OCTAL = re.compile(r"\\([0-7]{3})")
 _DELETED = "//deleted"
@@ -212,11 +212,11 @@ def end(find: Callable[[], list[Process]], grace: float, limit: float = 60.0) ->
                     continue
                 with debug.ignoring(ProcessLookupError):
                     if now < kill_at:
-                        signal.pidfd_send_signal(fd, signal.SIGTERM)
+                        syscalls.pidfd_send_signal(fd, signal.SIGTERM)
                         # a stopped process sees no SIGTERM until it is continued
-                        signal.pidfd_send_signal(fd, signal.SIGCONT)
+                        syscalls.pidfd_send_signal(fd, signal.SIGCONT)
                     else:
-                        signal.pidfd_send_signal(fd, signal.SIGKILL)
+                        syscalls.pidfd_send_signal(fd, signal.SIGKILL)
                 waiting.register(fd, select.POLLIN)
                 count += 1
             while count and (left := until - time.monotonic()) > 0:
@@ -227,7 +227,7 @@ def end(find: Callable[[], list[Process]], grace: float, limit: float = 60.0) ->
 
 def _verified(process: Process, stack: ExitStack) -> int | None:
     with debug.ignoring(OSError):
-        fd = os.pidfd_open(process.pid)
+        fd = syscalls.pidfd_open(process.pid)
         stack.callback(os.close, fd)
         if running(process):
             return fd

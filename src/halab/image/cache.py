@@ -59,7 +59,7 @@ def read_manifest(directory: Path) -> Manifest | None:
         document = json.loads((directory / "manifest.json").read_text())
         files = {name: Recorded(**document["files"][name]) for name in FILES}
         return Manifest(document["name"], document["key"], files, document["packages"])
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         debug.handled()
         return None
 
@@ -122,7 +122,7 @@ def seconds(root: Path | None = None) -> dict[str, float]:
     try:
         found = json.loads(((root or cache_root()) / _SECONDS).read_text())
         return {str(part): float(took) for part, took in found.items()}
-    except (OSError, ValueError, AttributeError, TypeError):
+    except OSError, ValueError, AttributeError, TypeError:
         debug.handled()
         return {}
 

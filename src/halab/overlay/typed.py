@@ -21,7 +21,7 @@ def restored(topology: Topology, description: object, file: Path) -> tuple[Topol
         return topology, description
     try:
         typed = document.tree(file.read_bytes())["config"][CONFIG_KEY]["settings"]
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         debug.handled()
         return topology, description
     if _meaning(typed) != _meaning(description["settings"]):

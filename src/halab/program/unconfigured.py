@@ -42,7 +42,7 @@ def is_blank(file: Path) -> bool:
     """Whether a stack file has neither a cloud's description nor anything that may have been meant as one."""
     try:
         tree = _read(file)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         debug.handled()
         return False
     settings = tree.get("config") or {}

@@ -101,7 +101,7 @@ def _release_unneeded(item: pytest.Item) -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, None, None]:
+def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None]:
     item.stash[_NEXT] = nextitem
     try:
         if _LEASE not in item.stash:

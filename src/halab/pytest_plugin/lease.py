@@ -71,7 +71,7 @@ class Lease:
                 self._down()
             self.record = replace(self.record, kept=False, dirty=True)
             write_json(self._file, asdict(self.record))
-            options = asked.options | {"name": self.record.name, "keep": self.keep}
+            options: dict[str, Any] = {**asked.options, "name": self.record.name, "keep": self.keep}
             self.cloud = Cloud.up(asked.stack, progress=lambda line: print(line.text), **options)
             if asked.reset:
                 self.cloud.reset()

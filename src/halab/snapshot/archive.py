@@ -95,7 +95,7 @@ class Archive:
         try:
             key = pyrage.passphrase.decrypt(base64.b64decode(line.removesuffix(b"\n"), validate=True), passphrase)
             return cls(path, start, pyrage.x25519.Identity.from_str(key.decode().strip()))
-        except (pyrage.DecryptError, pyrage.IdentityError, ValueError, OSError):
+        except pyrage.DecryptError, pyrage.IdentityError, ValueError, OSError:
             raise RefusedError(f"{path}: wrong passphrase, or a damaged header; nothing was written") from None
 
     def verify(self) -> None:
@@ -111,7 +111,7 @@ class Archive:
             try:
                 with tarfile.open(fileobj=zstandard.ZstdDecompressor().stream_reader(pipe), mode="r:") as tar:
                     yield tar
-            except (tarfile.TarError, zstandard.ZstdError):
+            except tarfile.TarError, zstandard.ZstdError:
                 raise self._damaged() from None
 
     def _decrypt(self, to: str | int) -> None:

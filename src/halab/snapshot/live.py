@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from lxml import etree
 
@@ -27,7 +27,6 @@ from halab.errors import HalabError, again
 from halab.host.waiting import wait_for
 from halab.snapshot.storage import ram
 
-T = TypeVar("T")
 #: What libvirt calls a file that it has qemu write RAM into.
 _OUTGOING = "libvirt-outgoing-migrate"
 _JOB_TIMEOUT = 120.0
@@ -94,7 +93,7 @@ class Live:
 
     # All VMs at once.
 
-    def each(self, what: str, nodes: Iterable[str], do: Callable[[str, Any], T]) -> dict[str, T]:
+    def each[T](self, what: str, nodes: Iterable[str], do: Callable[[str, Any], T]) -> dict[str, T]:
         """`do(node, domain)` for all nodes at once; every one is waited for. Raises HalabError naming who failed."""
         domains, wanted = self.domains(), list(nodes)
         if not wanted:

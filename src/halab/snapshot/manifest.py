@@ -10,7 +10,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
-from types import MappingProxyType
 from typing import Any, BinaryIO
 
 from halab.backend.kinds import NodeKind
@@ -140,7 +139,7 @@ def parse(content: str | bytes, path: Path) -> Manifest:
         if document["sha256"] != _digest(body):
             raise DamagedError(f"{path}: its checksum does not match")
         return _manifest(body)
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         raise DamagedError(f"{path}: not a snapshot's manifest") from None
 
 
@@ -177,7 +176,7 @@ def digest(file: BinaryIO) -> str:
     return found.hexdigest()
 
 
-def measure(folder: Path, names: Iterable[str], known: Mapping[Inode, File] = MappingProxyType({})) -> dict[str, File]:
+def measure(folder: Path, names: Iterable[str], known: Mapping[Inode, File] = frozendict()) -> dict[str, File]:
     """Size and checksum of files, read by as many threads as there are processors. Raises OSError.
 
     `known`: what files are that another snapshot has too; they are not read again, and should one have changed since

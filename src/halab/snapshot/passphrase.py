@@ -21,7 +21,7 @@ def obtain(file: Path | None, *, confirm: bool) -> str:
         try:
             with file.open(encoding="utf-8") as lines:
                 given = lines.readline(4096).rstrip("\n")
-        except (OSError, ValueError):
+        except OSError, ValueError:
             debug.handled()
             given = ""
         if not given:

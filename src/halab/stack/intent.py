@@ -52,7 +52,7 @@ def read(paths: Paths) -> Intent | None:
             stored = json.loads(file(paths).read_text())
             phase = Phase(stored["phase"])
             return Intent(stored["op"], stored["folder"], phase, stored["layers"], stored.get("made", ""))
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         raise HalabError(
             f"{file(paths)}: cannot be read; it records an unfinished save or restore: "
             f"./halab down --stack {paths.stack} still works"

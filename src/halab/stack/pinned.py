@@ -97,7 +97,7 @@ def recorded(paths: Paths) -> Images:
     try:
         entries = json.loads((paths.root / IMAGES).read_text())["images"]
         return {name: _from_json(entry) for name, entry in entries.items()}
-    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+    except OSError, ValueError, KeyError, TypeError, AttributeError:
         debug.handled()
         return {}
 

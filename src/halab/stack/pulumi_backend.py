@@ -85,7 +85,7 @@ def _is_manageable(file: Path, _modified: int) -> bool:
         secrets_provider = (deployment.get("secrets_providers") or {}).get("type", "passphrase")
         resources = deployment.get("resources") or []
         return secrets_provider == "passphrase" and all(_belongs_to(file.stem, resource) for resource in resources)
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         debug.handled()
         return False  # A damaged state is for Pulumi to report.
 

@@ -206,7 +206,7 @@ class History:
         try:
             stored = json.loads(path.read_text())
             return cls(dict(stored["seconds"]), float(stored["together"]))
-        except (OSError, ValueError, KeyError, TypeError):
+        except OSError, ValueError, KeyError, TypeError:
             debug.handled()
             return cls()
 

@@ -15,7 +15,7 @@ def read(file: Path) -> dict[str, object]:
     """The values by their dotted keys, such as {"timers.token": 3000}. Empty if the file describes no stack."""
     try:
         return dict(_flat(document.tree(file.read_bytes())["config"][CONFIG_KEY]))
-    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+    except OSError, ValueError, KeyError, TypeError, AttributeError:
         debug.handled()
         return {}
 

@@ -44,7 +44,7 @@ async def clear(topology: Topology, cluster: Cluster, remote: Remote, choose: Ch
                 continue
             if records := choose(topology, cluster, state):
                 await remote.execute(member.name, _cleanup(records, timeout), timeout=2 * timeout)
-        except (RemoteError, ValueError):
+        except RemoteError, ValueError:
             debug.handled()
             continue
         return len(records)

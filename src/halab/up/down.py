@@ -172,7 +172,7 @@ class _Down:
         try:
             prepare()
             self._run_engine()
-        except (LockedError, InterruptedDownError):
+        except LockedError, InterruptedDownError:
             raise
         except (HalabError, OSError) as error:
             self._reporter.warn(f"{error}; continuing without the state")

@@ -16,7 +16,7 @@ import asyncio
 import shlex
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from halab.components.cluster import fencing
 from halab.components.model.topology import Cluster, Node, Topology
@@ -25,7 +25,6 @@ from halab.errors import HalabError
 from halab.host.waiting import Wait
 from halab.status.assessment import crm
 
-_T = TypeVar("_T")
 #: Runs a bash script on a node and returns its stdout. Raises OSError or HalabError if the node or the script fails.
 Run = Callable[[str, str], Awaitable[str]]
 
@@ -288,7 +287,7 @@ class _Prover:
             milestones.rejoined.set()
         return f"{boot.starting_units} units still starting" if boot.starting_units else ""
 
-    async def _patiently(self, ask: Callable[[str], Awaitable[_T]], node: str) -> _T:
+    async def _patiently[T](self, ask: Callable[[str], Awaitable[T]], node: str) -> T:
         """Repeat a request until the node answers it. A busy node may miss one."""
         wait = Wait(f"an answer of {node}", min(_PATIENCE, self._timeout), _PAUSE)
         while True:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from typing import Any
 
 from halab.components.model.topology import Node
 from halab.components.services import openstack
@@ -17,7 +17,6 @@ from halab.verify.context import Context, Response
 
 #: Seconds for a deletion, and at least between two polls.
 _TASK, _PAUSE = 600.0, 0.75
-_T = TypeVar("_T")
 _VERSIONS = {
     openstack.NOVA: "/v2.1",
     openstack.NEUTRON: "/v2.0",
@@ -216,7 +215,7 @@ async def admin(context: Context) -> tuple[User, str]:
     return user, await user.id_of(openstack.KEYSTONE, "project", context.account.project)
 
 
-async def until(poll: Callable[[], Awaitable[_T]], what: str, timeout: float) -> _T:
+async def until[T](poll: Callable[[], Awaitable[T]], what: str, timeout: float) -> T:
     """The first true result of `poll`. Raises Refused after `timeout` seconds.
 
     The pause is as long as the last poll took, or an emulated API would do nothing but answer polls.

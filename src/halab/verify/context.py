@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import wraps
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from halab import children
 from halab.backend.kinds import NodeKind
@@ -26,8 +26,6 @@ from halab.verify.report import Finding, reason
 
 #: run(node name, bash script) -> stdout; raises with the end of stderr where the script fails.
 Run = Callable[[str, str], Awaitable[str]]
-
-_T = TypeVar("_T")
 
 
 @dataclass
@@ -98,7 +96,7 @@ class Context:
             raise OSError(f"{method} {host}:{port}{path.partition('?')[0]}: {why}") from error
 
 
-async def aside(work: Callable[[], _T]) -> _T:
+async def aside[T](work: Callable[[], T]) -> T:
     """Like asyncio.to_thread, but after Ctrl-C neither the event loop nor Python waits for the thread."""
     return await asyncio.wrap_future(children.in_thread(work))
 

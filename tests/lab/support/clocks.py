@@ -38,5 +38,5 @@ if __name__ == "__main__":
     worst = [_error(address) for address in sys.argv[2:]]
     while time.monotonic() < end:
         time.sleep(0.2)
-        worst = list(map(max, worst, map(_error, sys.argv[2:])))
+        worst = list(map(max, worst, map(_error, sys.argv[2:]), strict=True))
     print(json.dumps(worst))

@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import time
 from dataclasses import replace
-from typing import TypeVar
 
 from halab import children
 from tests.engine.cli import home
 from tests.lab.cli import LIMIT, Cli
 
 UP = "up --yes --parallel 64"
-_AnyCli = TypeVar("_AnyCli", bound=Cli)
 
 
-def with_pulumi(cloud: _AnyCli) -> _AnyCli:
+def with_pulumi[AnyCli: Cli](cloud: AnyCli) -> AnyCli:
     """The same cloud, with a Pulumi CLI and a backend in its folder."""
     (cloud.folder / "s/pulumi").mkdir()
     variables = {

@@ -5,12 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
-from typing import TypeAlias
 
 from halab.admission.native.source import TEMPLATE, Line
 
 #: None: the option stands alone. An empty list removes halab's line.
-Value: TypeAlias = bool | int | float | str | list[str] | None
+type Value = bool | int | float | str | list[str] | None
 #: In place of a service: a key of `timers`.
 TIMERS = "timers"
 

@@ -8,14 +8,13 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from dataclasses import replace
-from typing import TypeAlias
 
 from halab.admission.native.option import Option, Value, Why
 from halab.components.own.node import lines
 from halab.components.variant.keys import SECTIONS
 from halab.components.variant.values import Whole
 
-Kind: TypeAlias = Callable[[str], Value]
+type Kind = Callable[[str], Value]
 LARGEST = 2**31 - 1
 
 

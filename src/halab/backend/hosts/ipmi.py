@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 
-from halab import children
+from halab import children, syscalls
 from halab.components.model.bmc import password as read_password
 from halab.components.variant import Bmc
 from halab.errors import HalabError
@@ -20,7 +19,7 @@ def power(bmc: Bmc, action: str) -> str:
     except ValueError as error:
         raise HalabError(f"{bmc.password_file}: {error}") from None
     login = ["-I", "lanplus", "-H", bmc.address, "-p", str(bmc.port), "-U", bmc.user]
-    with open(os.memfd_create("password"), "w") as file:
+    with open(syscalls.memfd_create("password"), "w") as file:
         print(password, file=file, flush=True)
         words = ["ipmitool", *login, "-f", f"/proc/self/fd/{file.fileno()}", "chassis", "power", action]
         try:

@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from concurrent.futures import Future
 from functools import cache
-from typing import Any, TypeVar
+from typing import Any
 
 from halab import children, debug
 from halab.embedded.providers.libvirt.host import Host, api
 from halab.provider import ProviderError
 
-_T = TypeVar("_T")
 #: Seconds for an answer, the login included.
 _TIMEOUT = 20.0
 
@@ -21,7 +20,7 @@ class Link:
         self._host = Host(uri)
         self._retry: Future[Any] | None = None
 
-    def read(self, request: Callable[[Any], _T]) -> _T | None:
+    def read[T](self, request: Callable[[Any], T]) -> T | None:
         """Call `request` with the libvirt connection, and return its result. Returns None if the host does not answer.
 
         After such a failure, calls return None at once until a retry in the background has succeeded.
@@ -35,14 +34,14 @@ class Link:
         attempt = children.in_thread(lambda: self._ask(request))
         try:
             answer = attempt.result(_TIMEOUT)
-        except (TimeoutError, ProviderError, api().libvirtError):
+        except TimeoutError, ProviderError, api().libvirtError:
             debug.handled()
             self._retry = attempt
             return None
         self._retry = None
         return answer
 
-    def _ask(self, request: Callable[[Any], _T]) -> _T:
+    def _ask[T](self, request: Callable[[Any], T]) -> T:
         """Tries twice, because only a failed request reveals that an idle connection has ended."""
         try:
             return request(self._host.connection())

@@ -7,15 +7,12 @@ import subprocess
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import TypeVar
 
 from halab import children
 from halab.components.variant.hosts import is_remote
 from halab.embedded.providers.libvirt.ssh import SSH, login
 from halab.errors import HalabError
 
-_T = TypeVar("_T")
-_R = TypeVar("_R")
 _SCRIPT = Path(__file__).with_name("host.sh")
 _AS_ROOT = 'if [ "$(id -u)" = 0 ]; then exec {program}; else exec sudo -n {program}; fi'
 _TIMEOUT = 120.0
@@ -68,7 +65,7 @@ def as_root(uri: str, script: str) -> str:
     return command(uri, _AS_ROOT.format(program="bash -s"), f"PATH=$PATH:/usr/sbin:/sbin\n{script}")
 
 
-def each(work: Callable[[_T], _R], items: Iterable[_T]) -> list[_R]:
+def each[T, R](work: Callable[[T], R], items: Iterable[T]) -> list[R]:
     """Call `work` on all items at once, in threads, so that the timeouts of absent hosts do not add up."""
     given = list(items)
     with ThreadPoolExecutor(len(given) or 1) as pool:

@@ -371,7 +371,7 @@ class Hypervisor:
     def _read_record(self) -> dict[str, object]:
         try:
             record = json.loads((self.paths.root / _RECORD).read_text())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             debug.handled()
             return {}
         return record if isinstance(record, dict) else {}

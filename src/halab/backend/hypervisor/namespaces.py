@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ctypes
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -13,7 +12,6 @@ from halab.backend.hypervisor.paths import HypervisorError, Paths
 from halab.host.processes import Process
 
 SETUP = Path(__file__).with_name("namespace.sh")
-_CLONE_NEWNET = 0x40000000
 #: Where the host's network namespace is mounted in a stack's mount namespace.
 _OUTSIDE = "run/host-network"
 
@@ -126,5 +124,7 @@ def visiting(namespace: int) -> Iterator[None]:
 
 
 def _setns(namespace: int) -> None:
-    if ctypes.CDLL(None, use_errno=True).setns(namespace, _CLONE_NEWNET) != 0:
-        raise HypervisorError(f"cannot enter the stack's network namespace: {os.strerror(ctypes.get_errno())}")
+    try:
+        os.setns(namespace, os.CLONE_NEWNET)
+    except OSError as error:
+        raise HypervisorError(f"cannot enter the stack's network namespace: {error.strerror}") from None

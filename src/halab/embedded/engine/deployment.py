@@ -74,7 +74,7 @@ class Deployment(Operations):
                 decision = self.planner.decide(goal, old)
             self._announce(decision)
             return self.carry_out(goal, decision)
-        except (StateError, CancelledError):
+        except StateError, CancelledError:
             raise
         except (EngineError, ProviderError) as error:
             return self._failed(goal, old, str(error))

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 from halab.embedded.engine import state, values
 from halab.embedded.engine.errors import CancelledError, EngineError, StepError
@@ -32,8 +32,6 @@ from halab.embedded.engine.state import Resource
 from halab.embedded.engine.storage.checkpoint import Pending
 from halab.embedded.engine.storage.journal import Entry, Journal
 from halab.provider import Call, ProviderError, Recovers
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +91,7 @@ class Run:
             outputs=outputs,
         )
 
-    def operate(
+    def operate[T](
         self,
         op: Op,
         kind: Pending | None,
@@ -113,7 +111,7 @@ class Run:
                 raise CancelledError(f"{op} of {resource.urn} was not started: the run was cancelled")
             self._operate(op, kind, resource, act, settle, timeout)
 
-    def _operate(
+    def _operate[T](
         self,
         op: Op,
         kind: Pending | None,

@@ -8,14 +8,13 @@ from __future__ import annotations
 import random
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology
 from halab.fault.injection import Fault
 from halab.fault.targets import Targets
 
-Goals: TypeAlias = Mapping[str, float]
+type Goals = Mapping[str, float]
 #: Seconds that most timed faults last.
 BRIEF = 45.0
 

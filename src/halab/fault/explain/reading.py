@@ -87,7 +87,7 @@ def _entries(answer: Answer) -> Iterator[_Entry]:
             program, message = _text(fields.get("SYSLOG_IDENTIFIER")), _text(fields["MESSAGE"])
             delay = _forwarding_delay(message, realtime / 1e6)
             yield _Entry(fields["_BOOT_ID"], realtime / 1e6 - delay, monotonic / 1e6 - delay, program, message)
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             debug.handled()
             continue  # A power cut leaves torn entries.
 

@@ -54,7 +54,7 @@ def _trial(stored: dict[str, Any]) -> Trial:
     attempt = stored["attempt"]
     steps = (Step(**step | {"harm": Harm(step["harm"]), "role": Role(step["role"])}) for step in attempt["schedule"])
     only = None if attempt["only"] is None else tuple(attempt["only"])
-    typed = {
+    typed: dict[str, Any] = {
         "attempt": Attempt(tuple(steps), attempt["restored"], only),
         "outcome": Outcome(stored["outcome"]),
         "moments": tuple((kind, overlaps) for kind, overlaps in stored["moments"]),

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum, auto
-from typing import TypeAlias
 
 from halab.components.variant import Service
 from halab.fault.catalog import half_dead
@@ -189,7 +188,7 @@ _NODE_FAULTS = {
     Harm.LARGE_FRAMES: Call("DropLargeFrames"),
     Harm.TUNNEL_CUT: Call("CutTunnels"),
 }
-Schedule: TypeAlias = tuple[Step, ...]
+type Schedule = tuple[Step, ...]
 
 
 def described(schedule: Schedule) -> str:

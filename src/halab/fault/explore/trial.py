@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum, auto
-from typing import TypeAlias
 
 from halab.fault import standard
 from halab.fault.explain.phases import phases, totals
@@ -53,7 +52,7 @@ class Trial:
 
 
 #: Runs a trial, or recalls it from an earlier exploration. Raises TimeUpError.
-Try: TypeAlias = Callable[[Attempt], Trial]
+type Try = Callable[[Attempt], Trial]
 
 
 class TimeUpError(Exception):

@@ -10,7 +10,7 @@ import math
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import cycle
-from typing import Any, TypeAlias
+from typing import Any
 
 from halab.fault.explain.patterns import TOPICS, Topic
 from halab.fault.explain.phases import SATURATED, Phase
@@ -18,7 +18,7 @@ from halab.fault.history import History, Kind, NodeEvent, Operation, Track
 from halab.fault.measure import pressure
 from halab.fault.measure.harm import Interval, harm_of, merged, stalled
 
-Figure: TypeAlias = dict[str, Any]
+type Figure = dict[str, Any]
 
 _SERVED, _STALLED, _FAILED, _FAULT, _UNEXPLAINED = "#2563eb", "#d97706", "#dc2626", "#64748b", "#cbd5e1"
 _STARVED = "#94a3b8"

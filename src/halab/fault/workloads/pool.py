@@ -5,23 +5,21 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Generic, TypeVar
 
 from halab.debug import ignoring
 from halab.fault.runner import FailedError, reason
 
-_T = TypeVar("_T")
 _IDLE = 2
 
 
-class Pool(Generic[_T]):
+class Pool[T]:
     """`drop` closes a connection without waiting for its peer. After an error, the idle connections go too."""
 
-    def __init__(self, connect: Callable[[], _T], drop: Callable[[_T], object]) -> None:
-        self._connect, self._drop, self._idle, self._lock = connect, drop, list[_T](), threading.Lock()
+    def __init__(self, connect: Callable[[], T], drop: Callable[[T], object]) -> None:
+        self._connect, self._drop, self._idle, self._lock = connect, drop, list[T](), threading.Lock()
 
     @contextmanager
-    def lend(self) -> Iterator[_T]:
+    def lend(self) -> Iterator[T]:
         """Raises FailedError if no connection can be made."""
         with self._lock:
             idle = self._idle.pop() if self._idle else None

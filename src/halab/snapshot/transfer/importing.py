@@ -17,7 +17,7 @@ from typing import Any
 import yaml
 from lxml import etree
 
-from halab import children
+from halab import children, syscalls
 from halab.admission import admission, doctor, edit
 from halab.backend import selection
 from halab.backend.hypervisor.paths import EMBEDDED
@@ -158,7 +158,7 @@ def _text(tar: tarfile.TarFile, name: str) -> str:
 
 def _stack(name: str, description: str) -> Stack:
     """The stack of a deployed stack file, read from memory."""
-    with open(os.memfd_create(DESCRIPTION), "wb", buffering=0) as file:
+    with open(syscalls.memfd_create(DESCRIPTION), "wb", buffering=0) as file:
         file.write(description.encode())
         if stack := load_deployed(name, Path(f"/proc/self/fd/{file.fileno()}")):
             return stack

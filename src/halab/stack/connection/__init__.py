@@ -10,7 +10,7 @@ from concurrent.futures import CancelledError
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from halab import debug
 from halab.backend.hypervisor import Paths
@@ -22,7 +22,6 @@ from halab.stack.keys import Keys
 from halab.stack.record import STOPPED
 from halab.stack.workspace import Workspace
 
-_T = TypeVar("_T")
 #: Seconds that an interrupted coroutine has to clean up.
 _GRACE = 30.0
 
@@ -50,7 +49,7 @@ def refuse_stopped(paths: Paths) -> None:
         raise RefusedError(f"{paths.stack}: stopped, with its data; ./halab up --stack {paths.stack} starts it")
 
 
-def connected(workspace: Workspace, work: Callable[[Connection], Coroutine[Any, Any, _T]]) -> _T:
+def connected[T](workspace: Workspace, work: Callable[[Connection], Coroutine[Any, Any, T]]) -> T:
     """Run a coroutine on a new connection. Raises RefusedError for a stack that is not up."""
     with Connection(workspace) as connection:
         return connection.wait(work(connection))
@@ -106,14 +105,14 @@ class Connection(AbstractContextManager["Connection"]):
         self._require_open()
         return self._namespace.entered()
 
-    def wait(self, coroutine: Coroutine[Any, Any, _T]) -> _T:
+    def wait[T](self, coroutine: Coroutine[Any, Any, T]) -> T:
         """Run a coroutine on the connection's event loop, which owns `remote`. Ctrl-C cancels it."""
         self._require_open()
         if threading.current_thread() is self._thread:
             raise HalabError(f"{self.workspace.stack}: a progress callback cannot use the cloud")
         ended = threading.Event()
 
-        async def run() -> _T:
+        async def run() -> T:
             try:
                 return await coroutine
             finally:

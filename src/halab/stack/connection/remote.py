@@ -10,7 +10,7 @@ from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import asyncssh
 from asyncssh import SSHClientConnection
@@ -22,7 +22,6 @@ from halab.errors import HalabError
 from halab.stack.keys import Keys
 from halab.transport.ssh_pool import Link, Pool
 
-T = TypeVar("T")
 #: Seconds for a login: an emulated guest that boots or recovers takes half a minute over the handshake.
 LOGIN_TIMEOUT = 60.0
 _BLOCK = 1 << 16
@@ -116,7 +115,7 @@ class Remote(AbstractAsyncContextManager["Remote"]):
         task.add_done_callback(self._tunnels.discard)
         return callers_end
 
-    async def _within(self, node: str, request: Awaitable[T], timeout: float | None) -> T:
+    async def _within[T](self, node: str, request: Awaitable[T], timeout: float | None) -> T:
         """The request's result. After any failure the node's connection is suspect, and is not used again."""
         try:
             return await asyncio.wait_for(request, timeout)
@@ -140,7 +139,7 @@ class Remote(AbstractAsyncContextManager["Remote"]):
             raise asyncssh.ConnectionLost("the connection was lost before the script ended")
         return Outcome(process.exit_status, str(stdout or ""), str(stderr or ""))
 
-    async def _open(self, node: str, open_channel: Callable[[SSHClientConnection], Awaitable[T]]) -> tuple[Link, T]:
+    async def _open[T](self, node: str, open_channel: Callable[[SSHClientConnection], Awaitable[T]]) -> tuple[Link, T]:
         """A new channel and its link, which the caller releases.
 
         A reused connection may be from before a reboot of the node, so after a failure a new one is tried.

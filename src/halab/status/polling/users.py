@@ -97,7 +97,7 @@ class User:
     async def _exchange_tokens(self) -> None:
         issuers = [backend for backend in self.backends if backend.name in self._issued]
         validators = issuers[1:] + issuers[:1]
-        answers = await asyncio.gather(*map(self._offer, issuers, validators))
+        answers = await asyncio.gather(*map(self._offer, issuers, validators, strict=True))
         for issuer, validator, reply in zip(issuers, validators, answers, strict=True):
             if reply.reason is Reason.KEYS_DIFFER and await self._others_refuse_too(issuer, validator, issuers):
                 self.replies[issuer.name] = Reply("issues tokens that the other backends refuse", Reason.KEYS_DIFFER)

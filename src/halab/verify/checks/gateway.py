@@ -23,7 +23,7 @@ async def _open(address: IPv4Address, port: int, gate: asyncio.Semaphore, limit:
     async with gate:
         try:
             _, writer = await asyncio.wait_for(asyncio.open_connection(str(address), port), limit)
-        except (TimeoutError, OSError):
+        except TimeoutError, OSError:
             debug.handled()
             return False
         writer.close()

@@ -175,7 +175,7 @@ async def _answer(content: bytes, request: asyncio.StreamReader, response: async
         response.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n" % len(content))
         response.write(b"" if head.startswith(b"HEAD") else content)
         await response.drain()
-    except (OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
+    except OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError:
         debug.handled()  # the client has gone
     finally:
         response.close()

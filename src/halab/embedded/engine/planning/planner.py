@@ -138,7 +138,7 @@ class Planner:
             if before is not None:
                 kept = {k: v for k, v in before.inputs.items() if k.startswith("__")} | kept
             restored: Props = values.restore(checked, inputs)
-            return restored | kept
+            return {**restored, **kept}
         old = None if before is None else values.for_provider(before.inputs)
         checked = self._providers.get(goal.provider).check(goal.type, goal.name, old, plain)
         restored = values.restore(checked, inputs)

@@ -9,7 +9,7 @@ import subprocess
 import time
 from collections.abc import Mapping
 
-from halab import children
+from halab import children, syscalls
 from halab.debug import ignoring
 from halab.embedded.providers.command.output import Capture
 from halab.provider import Call, ProviderError
@@ -27,7 +27,7 @@ def run(
     A background child that keeps the output open is not waited for longer than DRAIN seconds.
     """
     try:
-        with open(os.memfd_create("stdin"), "w+b") as given:  # on no disk: it may hold secrets
+        with open(syscalls.memfd_create("stdin"), "w+b") as given:  # on no disk: it may hold secrets
             given.write(stdin.encode())
             given.seek(0)
             process = children.start(

@@ -121,7 +121,7 @@ async def start(
                     channel, _session = await starting
                 await end(connection, channel, session)
         raise
-    except (asyncssh.Error, OSError):
+    except asyncssh.Error, OSError:
         if reused and not opened.is_set():
             return None
         raise

@@ -11,7 +11,7 @@ import logging
 import threading
 from collections.abc import Coroutine, Mapping
 from concurrent.futures import wait
-from typing import Any, TypeVar
+from typing import Any
 
 import asyncssh
 
@@ -26,8 +26,6 @@ from halab.transport.ssh_pool import Link, Pool
 IDLE = 60.0
 CLOSING = 60.0
 POLL = 0.25
-
-T = TypeVar("T")
 
 
 class Ssh:
@@ -71,7 +69,7 @@ class Ssh:
         thread.join(CLOSING)
         loop.close()
 
-    def _wait(self, attempt: Attempt, coroutine: Coroutine[Any, Any, T]) -> T:
+    def _wait[T](self, attempt: Attempt, coroutine: Coroutine[Any, Any, T]) -> T:
         loop = self.start()
         future = asyncio.run_coroutine_threadsafe(_bounded(attempt, coroutine), loop)
         while not wait([future], timeout=POLL).done:
@@ -122,7 +120,7 @@ async def _finish(
     except asyncio.CancelledError:
         await end(link.connection, channel, session)
         raise
-    except (asyncssh.Error, OSError):
+    except asyncssh.Error, OSError:
         debug.handled()
         await session.finished()  # It ended without reading its input.
     finally:
@@ -132,7 +130,7 @@ async def _finish(
     return session.status
 
 
-async def _bounded(attempt: Attempt, coroutine: Coroutine[Any, Any, T]) -> T:
+async def _bounded[T](attempt: Attempt, coroutine: Coroutine[Any, Any, T]) -> T:
     attempt.task = asyncio.current_task()
     limit = asyncio.timeout(attempt.call.timeout)
     try:

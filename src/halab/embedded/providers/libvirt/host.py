@@ -8,7 +8,7 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from halab import debug
 from halab.embedded.providers.libvirt import ssh
@@ -16,7 +16,6 @@ from halab.provider import Call, ProviderError
 
 REFRESH_LIMIT = 120.0
 
-T = TypeVar("T")
 _CHILD = re.compile(
     r"(?:internal error: )?Child process \((?:\w+=\S* )*(\S+).*\) unexpected exit status (\d+)", re.DOTALL
 )
@@ -101,7 +100,7 @@ class Host:
                 raise ProviderError(f"cancelled while waiting for the running jobs of storage pool {name}")
 
 
-def find(lookup: Callable[[], T], absent: str) -> T | None:
+def find[T](lookup: Callable[[], T], absent: str) -> T | None:
     """What the lookup gives, or None when libvirt answers with the error code named `absent`."""
     libvirt = api()
     try:

@@ -49,7 +49,7 @@ class Pool:
                         f"Pool {name}: its folder {target_path(inputs)} at {host.uri} holds {', '.join(strangers[:5])} "
                         "already, which is not this stack's: move it away"
                     )
-            except (libvirt.libvirtError, ProviderError):
+            except libvirt.libvirtError, ProviderError:
                 if pool.isActive():
                     pool.destroy()
                 pool.undefine()

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
-from halab import debug
+from halab import debug, syscalls
 from halab.embedded.providers.libvirt.host import Host, api
 from halab.provider import Call, ProviderError
 
@@ -115,7 +115,7 @@ def _copy_range(source: int, target: int, start: int, end: int, watch: Watch) ->
         watch.check()
         if by_range:
             try:
-                copied = os.copy_file_range(source, target, min(CHUNK, end - start), start, start)
+                copied = syscalls.copy_file_range(source, target, min(CHUNK, end - start), start)
                 watch.copied(copied, start)
                 start += copied
                 continue

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Callable
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from lxml import etree
 
@@ -18,8 +18,6 @@ from halab.provider import Call, Created, Props, ProviderError
 
 _QCOW2 = b"QFI\xfb"
 _FOLDER = "dir"
-
-T = TypeVar("T")
 
 
 class Volume:
@@ -141,7 +139,7 @@ def delete_volume(host: Host, call: Call, key: str, pool_name: str) -> None:
                 raise
 
 
-def present(look: Callable[[], T]) -> T | None:
+def present[T](look: Callable[[], T]) -> T | None:
     """What a look into a volume gives, None when its file is gone: the daemon lists it until it is asked for more."""
     return find(look, "VIR_ERR_NO_STORAGE_VOL")
 
