@@ -69,7 +69,7 @@ def _class_line(path: str, cls: type, objects: dict[str, Any]) -> str:
 
 def _own_docstring(cls: type) -> str:
     """A dataclass without a docstring gets its signature as one, which is left out here."""
-    text = inspect.cleandoc(vars(cls).get("__doc__") or "")
+    text = inspect.cleandoc(cls.__doc__ or "")
     return "" if text.startswith(f"{cls.__name__}(") else text
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 from dataclasses import replace
 from ipaddress import IPv4Network
 from pathlib import Path
@@ -31,6 +32,13 @@ def test_every_node_boots_and_gets_its_secrets_before_anything_else(topology: To
             assert f"machine.secrets@{step.node}" in graph.ancestors(step.name), step.name
     roots = {step.name for step in graph.steps if not step.after}
     assert roots == {f"machine.ready@{node.name}" for node in topology.nodes}
+
+
+def test_the_programs_that_go_to_nodes_have_no_syntax_that_debian_s_python_lacks(topology: Topology) -> None:
+    programs = {file for step in plan(topology).steps for file in step.files if file.path.endswith(".py")}
+    assert programs
+    for program in programs:
+        ast.parse(program.content, program.path, feature_version=(3, 13))
 
 
 def test_stages_meet_only_at_gates_and_at_what_is_configured(topology: Topology) -> None:

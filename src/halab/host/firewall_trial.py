@@ -17,8 +17,8 @@ _PROOF = (0.1, 0.3, 0.6, 1.0, 2.0, 4.0, 8.0)
 def _new_network() -> None:
     try:
         os.unshare(os.CLONE_NEWNET)
-    except OSError:
-        sys.exit("no network namespace")
+    except OSError as error:
+        sys.exit(f"no network namespace: {error.strerror}")
 
 
 def _ip(*commands: str) -> None:

@@ -137,12 +137,10 @@ class Planner:
             kept = {k: v for k, v in inputs.items() if k not in config_of(inputs)}
             if before is not None:
                 kept = {k: v for k, v in before.inputs.items() if k.startswith("__")} | kept
-            restored: Props = values.restore(checked, inputs)
-            return {**restored, **kept}
+            return dict(values.restore(checked, inputs)) | kept
         old = None if before is None else values.for_provider(before.inputs)
         checked = self._providers.get(goal.provider).check(goal.type, goal.name, old, plain)
-        restored = values.restore(checked, inputs)
-        return restored
+        return dict(values.restore(checked, inputs))
 
     def _cause(self, goal: Goal, before: Resource, new: Resource) -> dict[str, Change]:
         """Why a resource is replaced whatever its properties are; {} when these decide."""
