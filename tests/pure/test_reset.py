@@ -131,6 +131,18 @@ def test_only_the_rows_of_ovn_that_differ_are_written_and_each_keeps_its_uuid() 
     ]
 
 
+@pytest.mark.parametrize(("column", "commands"), [("external_ids", []), ("match", ["ovn-sbctl", "ovn-nbctl"])])
+def test_ovn_s_nodes_are_awaited_unless_only_neutron_s_notes_were_put_back(
+    column: str, commands: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ran: list[str] = []
+    monkeypatch.setattr(northbound, "_state", lambda: {"ACL a": {column: "changed"}})
+    monkeypatch.setattr(northbound, "_transact", lambda operations: [])
+    monkeypatch.setattr(northbound.subprocess, "run", lambda command, check: ran.append(command[0]))
+    northbound.put_back("id", {}, {"ACL a": {column: "kept"}})
+    assert ran == commands
+
+
 class World:
     """A `compact` whose tables and stores are dictionaries. `calls` has what was done to it."""
 

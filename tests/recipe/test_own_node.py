@@ -76,6 +76,9 @@ def test_a_setting_outlasts_a_regenerated_file_and_its_removal_leaves_that_file(
 def test_the_changes_that_a_release_has_placed_can_be_taken_back(node: Node, commit: str) -> None:
     node.root.mkdir()
     subprocess.run(["tar", "-xf", released.HERE / commit / "own-changes.tar.xz"], cwd=node.root, check=True)
+    # A node keeps its Python, but the sample was made under another than this test's.
+    (library,) = node.root.glob("usr/local/lib/python3.*")
+    library.rename(library.with_name(f"python3.{sys.version_info.minor}"))
     changed_files = [node.root / "etc/keystone/keystone.conf", node.root / "etc/glance/old"]
     (import_path,) = node.root.rglob("*.pth")
     assert [file.read_text() for file in changed_files] == ["[DEFAULT]\ndebug = true\n", "mine"]

@@ -22,7 +22,7 @@ def prepare() -> None:
     codecs.register_error("plain", _plain)
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
-            stream.reconfigure(errors="plain")
+            stream.reconfigure(encoding=_terminal_encoding(), errors="plain")
     with ignoring(locale.Error):
         locale.setlocale(locale.LC_CTYPE, "C.UTF-8")
     # Providers fork children; gRPC's fork handlers would only print about it.
@@ -43,3 +43,11 @@ def _thread_died(death: threading.ExceptHookArgs) -> None:
         print(f"halab: {EXHAUSTED}", file=sys.stderr, flush=True)
         os._exit(FAILED)
     threading.__excepthook__(death)
+
+
+def _terminal_encoding() -> str | None:
+    """The locale's, which Python itself disregards. None keeps Python's choice, also for the C locale's ASCII."""
+    encoding = locale.getencoding()
+    if os.environ.get("PYTHONIOENCODING") or codecs.lookup(encoding).name == "ascii":
+        return None
+    return encoding
