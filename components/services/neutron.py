@@ -35,7 +35,7 @@ def config(topology: Topology, node: Node) -> str:
                 "host": node.name,
                 # With more than the one process that it has, neutron reads its hash ring anew for each event. Otherwise
                 # it would leave events to a lost member for a minute after that has left the ring.
-                "api_workers": "2" if len(topology.running(Service.NEUTRON)) > 1 else "1",
+                "api_workers": "2",
                 "core_plugin": "ml2",
                 # With its default, neutron ignores the DNS names of ports.
                 "dns_domain": f"tenants.{topology.domain}.",
