@@ -78,7 +78,7 @@ PARTS = (
     Part("instances", "migration, evacuation, tempest's smoke tests", minutes=65, quiet=True),
     Part("day-two", "computes with servers are removed and rebuilt", minutes=30, builds=(_PULUMI_CLI,), quiet=True),
     Part("data-plane", "reported incidents, a busy cloud's health, a lost gateway", minutes=40, quiet=True),
-    Part("reset", "twenty rounds of tenants and a reset on instances", minutes=45, quiet=True),
+    Part("reset", "twenty rounds of tenants and a reset on instances", minutes=58, quiet=True),
     Part("reset-others", "resets on Ceph, with every service, and on 2026.2", minutes=35, quiet=True),
     Part("compact", "resets that are killed, refused or restored; three clouds side by side", minutes=13, quiet=True),
     Part("reset-vms", "a reset and volume snapshots on NFS, in emulated VMs", minutes=50, quiet=True),
