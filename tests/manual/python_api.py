@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from enum import Enum
 from typing import Any
 
+from halab.fault import checkers
 from tests.manual import markdown
 from tests.released import python_api
 
@@ -120,8 +121,17 @@ def _field_comment(cls: type, field: str) -> str:
     return docstring[1] if docstring else ""
 
 
-def _call(name: str, function: Any) -> str:
+def _signature(function: Any) -> inspect.Signature:
+    """A factory of checkers takes the arguments of its check, apart from the history."""
     signature = inspect.signature(function)
+    if function.__qualname__ != checkers.max_lost.__qualname__:
+        return signature
+    _, *parameters = inspect.signature(inspect.getclosurevars(function).nonlocals["check"]).parameters.values()
+    return signature.replace(parameters=parameters)
+
+
+def _call(name: str, function: Any) -> str:
+    signature = _signature(function)
     parameters = [
         parameter.replace(annotation=_annotation(parameter.annotation), default=_default(parameter.default))
         for parameter in signature.parameters.values()

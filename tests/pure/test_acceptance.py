@@ -18,6 +18,7 @@ from halab.embedded.engine.events import Summary
 from halab.screen.progress import Reporter
 from halab.snapshot import golden
 from halab.snapshot.store import Snapshot
+from halab.stack.parts import Parts
 from halab.stack.timing import RunTimes
 from halab.stack.workspace import Workspace
 from halab.status import Health, Reason, ServiceLine, failures, waiting
@@ -26,7 +27,7 @@ from halab.up import acceptance
 from halab.up.acceptance import Acceptance
 from halab.up.fence_proof import targets
 from halab.up.options import UpOptions
-from halab.up.report import Accepted, Built, Parts
+from halab.up.report import Accepted, Built
 from halab.verify import Finding, Report
 from halab.verify import command as verify
 from tests.backends import backend_of

@@ -29,9 +29,10 @@ from halab.fault.catalog import FAULTS, find
 from halab.fault.result import Result
 from halab.host.files import write_json
 from halab.stack import hypervisors
+from halab.stack.parts import Parts
 from halab.stack.timing import CpuTime, RunTimes, StepTime
 from halab.stack.workspace import Workspace
-from halab.up.report import Parts, note_times
+from halab.up.report import note_times
 from tests.pure.support.comparison import HOST, ROOT, probe, run
 from tests.pure.support.scale import example
 

@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
-from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 
@@ -18,6 +15,7 @@ from halab.baseline.places import all_of
 from halab.components.recipes.resetting import Worker
 from halab.errors import HalabError
 from halab.stack.connection import Connection
+from halab.stack.parts import Parts
 from halab.status import waiting
 
 #: How often the data is put back. The services react to a reset, and may write something after it.
@@ -53,11 +51,11 @@ class _Reset:
         #: The workers that are ended and not started yet, and all that were ended.
         self._ended: set[Worker] = set()
         self._restarted: set[Worker] = set()
-        self._seconds: dict[str, float] = {}
+        self._parts = Parts()
 
     async def run(self) -> Done:
         unfinished = await shelf.unfinished(self._database)
-        with self._step("checks"):
+        with self._parts.timed("checks"):
             was_healthy, differences = await self._check(is_unfinished=bool(unfinished))
         changed = tuple(differences)
         # What an unfinished reset had put back no longer differs, so it cannot tell who remembers it.
@@ -70,10 +68,10 @@ class _Reset:
             async with workers.upkeep_held(self._connection, self._places):
                 await self._converge(differences, left_ended)
         if not was_healthy or any(worker.is_api for worker in self._restarted):
-            with self._step("health"):
+            with self._parts.timed("health"):
                 await self._await_health()
         await shelf.note_finished(self._database)
-        return Done(changed, tuple(sorted(worker.unit for worker in self._restarted)), self._seconds)
+        return Done(changed, tuple(sorted(worker.unit for worker in self._restarted)), self._parts.seconds)
 
     async def _check(self, *, is_unfinished: bool) -> tuple[bool, dict[str, str]]:
         """Whether the cloud is healthy, and its differences. An unfinished reset may have left workers stopped."""
@@ -94,18 +92,18 @@ class _Reset:
 
     async def _converge(self, differences: dict[str, str], left_ended: set[Worker]) -> None:
         for _ in range(_PASSES):
-            with self._step("workers ended"):
+            with self._parts.timed("workers ended"):
                 await self._end_workers(differences, left_ended)
             left_ended = set()
-            with self._step("data put back"):
+            with self._parts.timed("data put back"):
                 await self._put_back()
-            with self._step("workers started"):
+            with self._parts.timed("workers started"):
                 early = {worker for worker in self._ended if not self._writes_when_started(worker)}
                 outdated = self._outdated(differences) - self._ended
                 await all_of([self._start(early), workers.refresh(self._connection, outdated)])
-            with self._step("reactions"):
+            with self._parts.timed("reactions"):
                 await reactions.await_end(self._connection)
-            with self._step("comparison"):
+            with self._parts.timed("comparison"):
                 differences = await self._differences()
             if not differences:
                 await self._start_writers()
@@ -164,9 +162,9 @@ class _Reset:
         """They boot the baseline's servers, whose ports then come up."""
         if not self._ended:
             return
-        with self._step("workers started"):
+        with self._parts.timed("workers started"):
             await self._start(set(self._ended))
-        with self._step("reactions"):
+        with self._parts.timed("reactions"):
             await reactions.await_end(self._connection)
 
     async def _differences(self) -> dict[str, str]:
@@ -186,9 +184,3 @@ class _Reset:
         if not report.healthy:
             await shelf.note_finished(self._database)
             raise HalabError(f"its data is the baseline's, but it is not healthy: {'; '.join(report.troubles[:3])}")
-
-    @contextmanager
-    def _step(self, name: str) -> Iterator[None]:
-        began = time.monotonic()
-        yield
-        self._seconds[name] = self._seconds.get(name, 0.0) + time.monotonic() - began

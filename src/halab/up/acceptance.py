@@ -14,12 +14,13 @@ from halab.screen.progress import Reporter
 from halab.snapshot import golden, store
 from halab.snapshot.store import Snapshot
 from halab.stack.connection import Connection, connected
+from halab.stack.parts import Parts
 from halab.stack.record import Record
 from halab.stack.workspace import Workspace
 from halab.status import failures, waiting
 from halab.up import fence_proof
 from halab.up.options import UpOptions
-from halab.up.report import Accepted, Built, Parts
+from halab.up.report import Accepted, Built
 from halab.verify import command as verify
 
 #: Fenced nodes that may boot at once, for each of the host's cores.

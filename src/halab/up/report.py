@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import shutil
-import time
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -23,6 +21,7 @@ from halab.screen import text
 from halab.screen.progress import Reporter
 from halab.snapshot.store import Snapshot
 from halab.stack import provenance
+from halab.stack.parts import Parts
 from halab.stack.timing import RunTimes, whole
 from halab.stack.workspace import Workspace
 from halab.status import Report
@@ -43,26 +42,6 @@ class Built:
     summary: Summary
     times: RunTimes | None
     log: Path | None
-
-
-class Parts:
-    """The phases of an up, with the seconds of each."""
-
-    def __init__(self) -> None:
-        self.seconds: dict[str, float] = {}
-        self._began = time.monotonic()
-
-    @property
-    def total(self) -> float:
-        return time.monotonic() - self._began
-
-    @contextmanager
-    def timed(self, name: str) -> Iterator[None]:
-        began = time.monotonic()
-        try:
-            yield
-        finally:
-            self.seconds[name] = self.seconds.get(name, 0.0) + time.monotonic() - began
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,6 +19,7 @@ from halab.snapshot import golden
 from halab.snapshot.store import Snapshot
 from halab.stack import hypervisors, image
 from halab.stack.connection import Connection, undo
+from halab.stack.parts import Parts
 from halab.stack.record import STOPPED, Record, now, outputs_in
 from halab.stack.workspace import DERIVED, Workspace
 from halab.status import resume, upgrading, waiting
@@ -28,7 +29,7 @@ from halab.up.acceptance import Acceptance
 from halab.up.building import Build
 from halab.up.options import UpOptions
 from halab.up.preflight import Setting
-from halab.up.report import GOLDEN_PART, Accepted, Built, Parts, UpResult, note_times, tell
+from halab.up.report import GOLDEN_PART, Accepted, Built, UpResult, note_times, tell
 
 
 def run(
