@@ -155,6 +155,18 @@ secret_file() {
     fi
 }
 
+# A unit that was not started because one that it requires has failed has the result "success".
+_why_not_started() { # UNIT
+    local unit result
+    for unit in "$1" $(systemctl show -P Requires "$1"); do
+        result=$(systemctl show -P Result "$unit")
+        [ "${result:-success}" = success ] && continue
+        printf '%s did not start: %s; see journalctl -u %s' "$unit" "$result" "$unit"
+        return
+    done
+    printf '%s did not start; see journalctl -u %s' "$1" "$1"
+}
+
 # converge_unit UNIT FILE...: the unit is enabled, active, and was (re)started after the last change of any FILE.
 converge_unit() {
     local unit=$1 stamp sum
@@ -166,7 +178,7 @@ converge_unit() {
     mkdir -p "$HALAB_DIR/applied"
     systemctl is-enabled --quiet "$unit" 2>/dev/null || systemctl --no-reload enable --quiet "$unit"
     if [ ! -e "$stamp" ] || [ "$(<"$stamp")" != "$sum" ] || ! systemctl is-active --quiet "$unit"; then
-        systemctl restart "$unit" || fail "$unit did not start: $(systemctl show -p Result --value "$unit"); see journalctl -u $unit"
+        systemctl restart "$unit" || fail "$(_why_not_started "$unit")"
         printf '%s' "$sum" >"$stamp"
     fi
 }

@@ -36,7 +36,10 @@ is-enabled) [ -e "$state/$unit.enabled" ] ;;
 enable) touch "$state/$unit.enabled" ;;
 is-active) [ -e "$state/$unit.active" ] && echo active ;;
 restart) [ ! -e "$state/$unit.broken" ] && touch "$state/$unit.active" ;;
-show) echo exit-code ;;
+show)
+    if [ "$1" = Requires ]; then cat "$state/$2.requires" 2>/dev/null || :
+    elif [ -e "$state/$2.requires" ]; then echo success
+    else echo exit-code; fi ;;
 esac
 """
 
@@ -430,3 +433,10 @@ def test_a_relative_path_is_no_file_of_a_node() -> None:
 
 def test_the_library_is_ascii_because_one_wider_character_doubles_the_memory_of_every_script() -> None:
     assert (Path(__file__).parents[2] / "components/recipes/lib.sh").read_bytes().isascii()
+
+
+def test_a_failed_start_names_the_required_unit_that_caused_it(node: Node) -> None:
+    (node.root / "state" / "app.service.broken").touch()
+    (node.root / "state" / "app.service.requires").write_text("store.service\n")
+    done = node.run("act() { converge_unit app.service; }")
+    assert "store.service did not start: exit-code; see journalctl -u store.service" in done.stderr

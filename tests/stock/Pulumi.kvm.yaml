@@ -1,4 +1,4 @@
-# The smallest cloud that boots an instance, in containers.
+# The example `compact`, in containers.
 config:
   halab:stack:
     variant: keepalived
@@ -7,7 +7,9 @@ config:
       controller:
         count: 1
         memory: 3584
-        services: [galera, rabbitmq, memcached, haproxy, keepalived, keystone, glance, placement, nova, neutron, ovn]
+        services:
+          [galera, rabbitmq, memcached, haproxy, keepalived, keystone, glance, placement, nova, neutron, ovn, cinder,
+           cinder-volume]
       compute: {count: 1, memory: 1536, services: [nova-compute]}
       storage: {count: 1, services: [nfs]}
       gateway: {count: 1, services: [gateway]}

@@ -1,4 +1,4 @@
-"""Runs on the stock host: `python -m tests.stock.instance STACK` boots a server, and prints what it saw as JSON."""
+"""Runs on the stock host: `python -m tests.stock.instance STACK` boots two servers, and prints what it saw as JSON."""
 
 from __future__ import annotations
 
@@ -8,6 +8,8 @@ from typing import Any
 
 from halab import Cloud
 from halab.host.waiting import wait_for
+from halab.verify.checks.instances import instance
+from halab.verify.command import context
 
 #: Seconds. The host is emulated.
 _PATIENCE = 1500
@@ -27,6 +29,10 @@ def observe(cloud: Cloud) -> dict[str, Any]:
         "booted": wait_for(lambda: "is up after" in on_compute(console), _PATIENCE, 10),
         "accelerator": on_compute(f"virsh qemu-monitor-command --hmp {server.id} info kvm"),
         "devices": {node.name: node.run("ls /dev", timeout=_PATIENCE).stdout.split() for node in cloud.nodes},
+        "checks": [
+            [finding.check, finding.ok, finding.evidence]
+            for finding in cloud.connection.wait(instance(context(cloud.connection, slow=True)))
+        ],
     }
 
 

@@ -19,6 +19,10 @@ mount --bind /run/boot-id /proc/sys/kernel/random/boot_id
 mkdir /run/sysfs
 mount -t sysfs -o ro,nosuid,nodev,noexec sysfs /run/sysfs
 
+# Open vSwitch's start script insists on loading the kernel's datapath, which a container neither can load nor uses.
+mkdir /run/modprobe.d
+echo 'install openvswitch /bin/true' >/run/modprobe.d/container.conf
+
 units=/run/systemd/system
 extend() { # UNIT TEXT
     mkdir -p "$units/$1.d"
