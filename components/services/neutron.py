@@ -50,6 +50,8 @@ def config(topology: Topology, node: Node) -> str:
             "database": openstack.database(topology, NEUTRON.user, threads=True),
             "keystone_authtoken": openstack.authtoken(topology, NEUTRON, node),
             "nova": {**openstack.credentials(topology, NEUTRON), "endpoint_type": "internal"},
+            # Neutron looks for a segment's resource provider whenever a subnet is deleted.
+            "placement": {**openstack.credentials(topology, NEUTRON), "endpoint_type": "internal"},
             "oslo_concurrency": {"lock_path": "/var/lib/neutron/tmp"},
             "oslo_messaging_notifications": messaging.notifications(topology),
             "oslo_messaging_rabbit": messaging.options(topology),
