@@ -141,12 +141,12 @@ def external(cloud: Cloud, wanted: dict[str, Any], subnet: dict[str, Any]) -> st
     return str(made["id"])
 
 
-def demo(cloud: Cloud, wanted: dict[str, str], password: str, outer: str, pool: str) -> None:
-    """A project with a member, and a private network that a router connects to the external network."""
+def demo(cloud: Cloud, wanted: dict[str, str], password: str, pool: str) -> Any:
+    """A project with a member, and a private network with a router. Returns the router, if the project is halab's."""
     query, named = f"name={wanted['name']}&domain_id=default", {"name": wanted["name"], "description": _OURS}
     project = ensure(cloud, "identity", "project", query, {**named, "domain_id": "default"})
     if project.get("description") != _OURS:
-        return
+        return None
     member = ensure(cloud, "identity", "user", query, {**named, "domain_id": "default", "password": password})
     if member.get("description") == _OURS:
         role = ensure(cloud, "identity", "role", "name=member", {"name": "member"})
@@ -159,10 +159,11 @@ def demo(cloud: Cloud, wanted: dict[str, str], password: str, outer: str, pool: 
 
     network = owned("network", wanted["network"])["id"]
     subnet = owned("subnet", wanted["network"], network_id=network, ip_version=4, subnetpool_id=pool)["id"]
-    router = owned("router", wanted["router"], external_gateway_info={"network_id": outer})["id"]
+    router = owned("router", wanted["router"])
     url = f"{cloud.urls['network']}/v2.0"
     if not cloud.ask("GET", f"{url}/ports?network_id={network}&device_owner=network:router_interface")[0]["ports"]:
-        cloud.ask("PUT", f"{url}/routers/{router}/add_router_interface", {"subnet_id": subnet})
+        cloud.ask("PUT", f"{url}/routers/{router['id']}/add_router_interface", {"subnet_id": subnet})
+    return router
 
 
 def main() -> None:
@@ -178,9 +179,13 @@ def main() -> None:
     for one in wanted.get("flavors", []):
         flavor(cloud, one)
     if "network" in wanted:
-        outer = external(cloud, wanted["network"], wanted["subnet"])
         pool = ensure(cloud, "network", "subnetpool", "is_default=true&ip_version=4", wanted["pool"])
-        demo(cloud, wanted["demo"], passwords[-1], outer, pool["id"])
+        # Neutron takes five seconds over the event of a router's interface, so that comes first.
+        router = demo(cloud, wanted["demo"], passwords[-1], pool["id"])
+        outer = external(cloud, wanted["network"], wanted["subnet"])
+        if router and not router["external_gateway_info"]:
+            gateway = {"router": {"external_gateway_info": {"network_id": outer}}}
+            cloud.ask("PUT", f"{cloud.urls['network']}/v2.0/routers/{router['id']}", gateway)
 
 
 main()

@@ -106,6 +106,7 @@ async def _stored(user: User, server: str, made: str, address: str, booted: Awai
     (found,) = await volumes.read(user.context, made, [0], len(boot_id))
     await user.request_json(_NOVA, "DELETE", f"/servers/{server}/os-volume_attachments/{made}")
     await user.wait_for_status(_CINDER, "volume", made, "available", _TASK)
+    await user.request_json(_CINDER, "DELETE", f"/volumes/{made}")
     evidence = f"volume {made}: attached, written, read on {storage}, detached"
     problems = [] if found == boot_id else [f"volume {made}: the instance wrote {boot_id}, but {storage} has {found!r}"]
     return all_of("cinder: an instance writes to its volume", problems, evidence)
