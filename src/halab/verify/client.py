@@ -15,8 +15,10 @@ from halab.components.variant import Service
 from halab.host.waiting import Wait
 from halab.verify.context import Context, Response
 
-#: Seconds for a deletion, and at least between two polls.
-_TASK, _PAUSE = 600.0, 0.75
+#: Seconds for a deletion.
+_TASK = 600.0
+#: Seconds between two polls. A poll that takes less than `_CHEAP` is repeated four times as often.
+_PAUSE, _CHEAP = 0.75, 0.05
 _VERSIONS = {
     openstack.NOVA: "/v2.1",
     openstack.NEUTRON: "/v2.0",
@@ -218,12 +220,13 @@ async def admin(context: Context) -> tuple[User, str]:
 async def until[T](poll: Callable[[], Awaitable[T]], what: str, timeout: float) -> T:
     """The first true result of `poll`. Raises Refused after `timeout` seconds.
 
-    The pause is as long as the last poll took, or an emulated API would do nothing but answer polls.
+    The pause is at least as long as the last poll took, or an emulated API would do nothing but answer polls.
     """
     wait = Wait(what, timeout)
     asked_at = wait.elapsed
     while not (answer := await poll()):
-        if not await wait.again_async(pause=max(_PAUSE, wait.elapsed - asked_at)):
+        took = wait.elapsed - asked_at
+        if not await wait.again_async(pause=_PAUSE / 4 if took < _CHEAP else max(_PAUSE, took)):
             raise Refused(f"waited {timeout:.0f} s for {what}")
         asked_at = wait.elapsed
     return answer
