@@ -65,6 +65,15 @@ def test_the_command_line_finds_both_clouds(example: Example) -> None:
     example.halab("status", "--stack", "dev-west")
 
 
+def test_the_baseline_of_a_new_cloud_is_older_than_the_resources_that_use_the_cloud(example: Example) -> None:
+    reset = ("reset", "--stack", "dev-east")
+    example.halab(*reset, "--mark", "deployed")
+    example.halab(*reset, "--yes")
+    assert "demo" not in projects(example, "dev-east")
+    example.halab(*reset, "--yes", "deployed")
+    assert projects(example, "dev-east")["demo"] == example.json("stack output")["project_id"].strip()
+
+
 def test_a_stack_reference_reads_the_outputs(example: Example) -> None:
     reader = example.folder / "reader"
     reader.mkdir()
