@@ -240,7 +240,7 @@ def test_the_cloud_s_first_step_makes_what_is_missing_and_leaves_a_foreign_demo_
     made: list[Any] = []
 
     class Cloud(Api):
-        """All that a cloud begins with is there, but no user."""
+        """All that a cloud begins with is there, but no user, and no gateway of the router."""
 
         def answer(self, method: str, path: str, body: Any, headers: Any) -> tuple[int, Any]:
             if path.endswith("/auth/tokens"):
@@ -254,6 +254,7 @@ def test_the_cloud_s_first_step_makes_what_is_missing_and_leaves_a_foreign_demo_
                 return 201, {"role": {"id": "new"}}
             kind = path.partition("?")[0].rpartition("/")[2]
             there = {"id": kind, "name": "tiny", "status": "active", "is_default": True, "description": demo}
+            there["external_gateway_info"] = None
             missing = (kind == "users" and not made) or path.endswith("=measurer")
             return 200, {kind: [] if missing else [there]}
 
@@ -282,5 +283,9 @@ def test_the_cloud_s_first_step_makes_what_is_missing_and_leaves_a_foreign_demo_
         ("/v3/projects/projects/users/users/roles/roles", None),
         ("/v3/roles", {"role": {"name": "measurer"}}),
         ("/v3/projects/projects/users/users/roles/new", None),
-        *[("/v3/projects/projects/users/users/roles/roles", None)] * (demo == "Created by halab"),
+        *[
+            ("/v3/projects/projects/users/users/roles/roles", None),
+            ("/v2.0/routers/routers", {"router": {"external_gateway_info": {"network_id": "networks"}}}),
+        ]
+        * (demo == "Created by halab"),
     ]
