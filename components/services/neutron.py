@@ -28,6 +28,7 @@ _API = replace(NEUTRON, workers=(*NEUTRON.workers, lost_work.RING))
 def config(topology: Topology, node: Node) -> str:
     """neutron.conf. There are no agents that it speaks with through RabbitMQ: it only announces there what it did."""
     events = topology.timing.port_events
+    login = {**openstack.credentials(topology, NEUTRON), "endpoint_type": "internal"}
     return openstack.ini(
         {
             "DEFAULT": {
@@ -49,9 +50,9 @@ def config(topology: Topology, node: Node) -> str:
             },
             "database": openstack.database(topology, NEUTRON.user, threads=True),
             "keystone_authtoken": openstack.authtoken(topology, NEUTRON, node),
-            "nova": {**openstack.credentials(topology, NEUTRON), "endpoint_type": "internal"},
+            "nova": login,
             # Neutron looks for a segment's resource provider whenever a subnet is deleted.
-            "placement": {**openstack.credentials(topology, NEUTRON), "endpoint_type": "internal"},
+            "placement": login,
             "oslo_concurrency": {"lock_path": "/var/lib/neutron/tmp"},
             "oslo_messaging_notifications": messaging.notifications(topology),
             "oslo_messaging_rabbit": messaging.options(topology),

@@ -121,7 +121,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     api, wait = _api(topology), openstack.wait(topology, NOVA, Service.NOVA)
     consoles = (openstack.worker(NOVA, Service.CONSOLE, kind="exec"),) if Service.CONSOLE in api.workers else ()
     # A compute's start mostly waits for the workers' answers. Begun early, it falls into the starts of the other APIs.
-    is_alone = len(topology.running(Service.NOVA)) == 1 and not wait.command
+    starts_early = len(topology.running(Service.NOVA)) == 1 and not topology.managed(Service.NOVA)
     return (
         File(CONFIG, config(topology, node), "root", group, 0o640),
         openstack.program(NOVA),
@@ -132,7 +132,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
         openstack.worker(
             NOVA, METADATA.unit, f"/usr/bin/uwsgi_python3 --ini {_METADATA_UWSGI}", environment=(_THREADS,)
         ),
-        *(openstack.worker(NOVA, name, early=is_alone) for name in _REPORTING),
+        *(openstack.worker(NOVA, name, early=starts_early) for name in _REPORTING),
         *consoles,
         *lost_work.servers(topology, CONFIG),
     )
