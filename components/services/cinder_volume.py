@@ -85,6 +85,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             File(CONFIG, config(topology, node), "root", CINDER.user, 0o640),
             *exports,
             *wait.files,
+            openstack.sudoers(CINDER),
             openstack.worker(CINDER, "cinder-volume", command, independent=True, before=wait.command),
         )
         for node in nodes

@@ -172,6 +172,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
             stopped=_stopped(topology, node),
         ),
         *wait.files,
+        openstack.sudoers(NOVA),
         *virtualization.fitting(topology, node),
         nova_novncproxy.qemu(topology),
         *((nfs.mount(topology, EXPORT, INSTANCES),) if _mount(topology) else ()),

@@ -67,6 +67,12 @@ def test_a_new_compute_has_started_once_and_gets_libvirt_s_events(cloud: Cloud) 
     assert (log.count("Starting compute node"), "does not support events" in log) == (1, False)
 
 
+@pytest.mark.parametrize(("node", "user"), [("controller-1", "cinder"), ("compute-1", "nova")])
+def test_sudo_tells_rootwrap_not_to_load_eventlet_s_resolver(cloud: Cloud, node: str, user: str) -> None:
+    sh(cloud, node, "visudo --check --strict")
+    assert "env_keep+=EVENTLET_NO_GREENDNS" in sh(cloud, node, f"sudo --list --other-user {user}")
+
+
 def test_open_vswitch_goes_before_the_other_services_of_a_compute(cloud: Cloud) -> None:
     listing = sh(cloud, "compute-1", "ps --no-headers -o comm,nice -C ovs-vswitchd,sshd")
     niceness = dict(line.split() for line in listing.splitlines())
