@@ -81,7 +81,7 @@ PARTS = (
     Part("reset", "twenty rounds of tenants and a reset on instances", minutes=58, quiet=True),
     Part("reset-others", "resets on Ceph, with every service, and on 2026.2", minutes=35, quiet=True),
     Part("compact", "resets that are killed, refused or restored; three clouds side by side", minutes=13, quiet=True),
-    Part("reset-vms", "a reset and volume snapshots on NFS, in emulated VMs", minutes=50, quiet=True),
+    Part("reset-vms", "a reset and volume snapshots on NFS, in emulated VMs", minutes=20, quiet=True),
     Part("guests", "a Debian guest with cloud-init, under plain Pulumi", minutes=10, builds=(_PULUMI_CLI,), quiet=True),
     Part("services", "every service, other projects' clients", minutes=50, quiet=True),
     Part("ceph", "Ceph's faults and rebuilds", minutes=45, quiet=True),
