@@ -145,9 +145,9 @@ def test_pulumi_tells_what_a_stack_is_and_whose(run: Run, checkout: Path, state:
 
 @pytest.fixture(scope="module")
 def packs_python() -> Path:
-    """The environment that `pulumi install` makes for the policy pack, made once a machine."""
+    """The environment that `pulumi install` makes for the policy pack, made once for each Python."""
     wanted = ROOT / "policy" / "requirements.txt"
-    folder = cache_root() / "policy" / hashlib.sha256(wanted.read_bytes()).hexdigest()[:16]
+    folder = cache_root() / "policy" / hashlib.sha256(wanted.read_bytes() + sys.version.encode()).hexdigest()[:16]
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

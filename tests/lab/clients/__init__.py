@@ -14,7 +14,8 @@ HERE = Path(__file__).parent
 
 def programs() -> Path:
     """The folder with `ansible` and with `images`, the program of main.go."""
-    key = digest(*((HERE / name).read_text() for name in ("main.go", "go.mod", "requirements.txt"))).hex()[:16]
+    sources = [(HERE / name).read_text() for name in ("main.go", "go.mod", "requirements.txt")]
+    key = digest(sys.version, *sources).hex()[:16]
     folder = cache_root() / "clients" / key / "bin"
     if not (folder / "images").exists():
         subprocess.run([sys.executable, "-m", "venv", folder.parent], check=True)
