@@ -25,7 +25,11 @@ from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped, survives_the_vip_owner_s_loss
 from tests.lab.support.plain_pulumi import UP, pulumi
 
-pytestmark = [*build.needed(), pytest.mark.timeout(LIMIT)]
+pytestmark = [
+    *build.needed(),
+    pytest.mark.early(6),  # Later, it would be queued behind test_collapsed.py, and then run alone.
+    pytest.mark.timeout(LIMIT),
+]
 DATA = "mysql -N -e 'SHOW DATABASES LIKE \"kept\"'; cat /var/lib/glance/images/kept"
 
 
