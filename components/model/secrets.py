@@ -17,10 +17,10 @@ from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from ipaddress import IPv4Address
 
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec, ed25519
-from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+lazy from cryptography import x509
+lazy from cryptography.hazmat.primitives import hashes, serialization
+lazy from cryptography.hazmat.primitives.asymmetric import ec, ed25519
+lazy from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 #: The key with which heat encrypts its users' credentials. It needs 32 characters, which is 24 bytes in base64.
 HEAT_KEY = "HEAT_KEY"

@@ -140,6 +140,17 @@ def test_help_does_not_load_what_only_a_running_command_needs() -> None:
     assert done.stdout.splitlines()[-1] == "[]"
 
 
+def test_ssh_is_loaded_with_the_first_remote_and_not_within_the_timeout_of_its_first_request() -> None:
+    environment = {**os.environ, "PYTHONPATH": f"{ROOT}:{ROOT / 'src'}"}
+    loaded = "print([m for m in ('asyncssh', 'cryptography', 'pycdlib') if m in sys.modules])"
+    script = (
+        f"import sys, halab.status.command; from halab.stack.connection.remote import Remote; {loaded}; "
+        f"Remote({{}}, 'key', 'known_hosts'); {loaded}"
+    )
+    done = subprocess.run([sys.executable, "-c", script], env=environment, capture_output=True, text=True, check=True)
+    assert done.stdout.splitlines() == ["[]", "['asyncssh', 'cryptography']"]
+
+
 def test_the_fence_daemon_s_json_is_refused_without_showing_it(
     state: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

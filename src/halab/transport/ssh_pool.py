@@ -10,7 +10,7 @@ import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Hashable
 
-from asyncssh import SSHClientConnection
+lazy from asyncssh import SSHClientConnection
 
 from halab import debug
 

@@ -12,8 +12,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import asyncssh
-from asyncssh import SSHClientConnection
+lazy import asyncssh
+lazy from asyncssh import SSHClientConnection
 
 from halab import debug
 from halab.components.model.topology import Topology
@@ -53,6 +53,8 @@ class Remote(AbstractAsyncContextManager["Remote"]):
         self._addresses = dict(addresses)
         self._key = key
         self._known_hosts = known_hosts
+        # This loads asyncssh, which would otherwise use up some of the first request's timeout.
+        self._connect = asyncssh.connect
         self._pool = Pool()
         self._tunnels: set[asyncio.Task[None]] = set()
 
@@ -161,7 +163,7 @@ class Remote(AbstractAsyncContextManager["Remote"]):
         return await self._pool.acquire(node, partial(self._dial, self._addresses[node]))
 
     async def _dial(self, address: str) -> SSHClientConnection:
-        return await asyncssh.connect(
+        return await self._connect(
             address,
             username="root",
             client_keys=[str(self._key)],

@@ -7,8 +7,8 @@ import uuid
 from io import BytesIO
 from typing import Any, ClassVar
 
-import pycdlib
-from pycdlib.pycdlibexception import PyCdlibException
+lazy import pycdlib
+lazy from pycdlib.pycdlibexception import PyCdlibException
 
 from halab import debug
 from halab.embedded.providers.libvirt.host import Host, api, find
