@@ -59,7 +59,7 @@ ALL = Level(
     "test --all",
     "all that CI runs: two architectures, an evacuation, the Pulumi CLI, a stock host; a skipped test fails the run",
     "not long",
-    (25, 50),
+    (29, 50),
     builds=_BUILDS,
     compiles=_EVERYTHING,
     complete=True,
