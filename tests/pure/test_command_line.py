@@ -130,25 +130,27 @@ def test_bad_input_takes_less_than_two_seconds_of_cpu(tmp_path: Path) -> None:
     assert after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime < 2
 
 
-def test_help_does_not_load_what_only_a_running_command_needs() -> None:
+def printed_by_a_new_python(script: str) -> list[str]:
     environment = {**os.environ, "PYTHONPATH": f"{ROOT}:{ROOT / 'src'}"}
+    done = subprocess.run([sys.executable, "-c", script], env=environment, capture_output=True, text=True, check=True)
+    return done.stdout.splitlines()
+
+
+def test_help_does_not_load_what_only_a_running_command_needs() -> None:
     script = (
         "import sys; from halab.cli.app import run; run(['up', '--help']); "
         "print([m for m in ('pulumi', 'grpc', 'asyncssh', 'libvirt', 'cryptography') if m in sys.modules])"
     )
-    done = subprocess.run([sys.executable, "-c", script], env=environment, capture_output=True, text=True, check=True)
-    assert done.stdout.splitlines()[-1] == "[]"
+    assert printed_by_a_new_python(script)[-1] == "[]"
 
 
 def test_ssh_is_loaded_with_the_first_remote_and_not_within_the_timeout_of_its_first_request() -> None:
-    environment = {**os.environ, "PYTHONPATH": f"{ROOT}:{ROOT / 'src'}"}
     loaded = "print([m for m in ('asyncssh', 'cryptography', 'pycdlib') if m in sys.modules])"
     script = (
         f"import sys, halab.status.command; from halab.stack.connection.remote import Remote; {loaded}; "
         f"Remote({{}}, 'key', 'known_hosts'); {loaded}"
     )
-    done = subprocess.run([sys.executable, "-c", script], env=environment, capture_output=True, text=True, check=True)
-    assert done.stdout.splitlines() == ["[]", "['asyncssh', 'cryptography']"]
+    assert printed_by_a_new_python(script) == ["[]", "['asyncssh', 'cryptography']"]
 
 
 def test_the_fence_daemon_s_json_is_refused_without_showing_it(
