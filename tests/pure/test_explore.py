@@ -31,11 +31,18 @@ from halab.fault.explore.space import Agenda
 from halab.fault.explore.trial import Attempt, Outcome, TimeUpError, Trial, judged
 from halab.fault.history import Event, History, Kind, Logs, NodeEvent, Operation, Track
 from halab.fault.measure import pressure
-from halab.fault.verdict import Report, Verdict
+from halab.fault.verdict import Concern, Report, Verdict
 from halab.status.limits import limits
 from tests.pure.support.stacks import PROJECT, STACKS
 
-LOST, SLOW = "galera: no member lacks an acknowledged write", "login" + standard.SERVED
+LOST, SLOW = "galera: no member lacks an acknowledged write", "login: its clients are served"
+LOST_UPDATE = "galera: no member has lost an update"
+CONCERNS = {
+    LOST: Concern.DATABASE,
+    LOST_UPDATE: Concern.DATABASE,
+    SLOW: Concern.LOST_SERVICE,
+    standard.ONE_OWNER: Concern.VIP_OWNERS,
+}
 KILL_ALL = Step("database", Harm.KILL, Role.ALL)
 KILL_WRITER = Step("database", Harm.KILL, Role.WRITER)
 FLUSH = "settings.galera.mariadbd.innodb_flush_log_at_trx_commit"
@@ -64,7 +71,9 @@ class Imagined:
         failed = self.weakness(attempt.schedule, every if attempt.only is None else set(attempt.only))
         moments = (("galera-joiner", False),) if attempt.schedule[-1].part == "database" else ()
         outcome = Outcome.FAIL if failed else Outcome.PASS
-        self.trials.append(Trial(attempt, outcome, dict.fromkeys(failed, "evidence"), moments=moments, seconds=60))
+        evidence = dict.fromkeys(failed, "evidence")
+        concerns = {check: CONCERNS[check] for check in failed}
+        self.trials.append(Trial(attempt, outcome, evidence, moments=moments, seconds=60, concerns=concerns))
         return self.trials[-1]
 
 
@@ -219,7 +228,7 @@ def test_a_failure_that_does_not_recur_is_listed_and_is_no_finding() -> None:
 
 
 def test_a_failure_recurs_also_if_another_check_of_the_same_service_shows_it() -> None:
-    checks = cycle([LOST, *["galera: no member has lost an update"] * 3])
+    checks = cycle([LOST, *[LOST_UPDATE] * 3])
     search = explored(Imagined(topology_with({}), lambda steps, _: [next(checks)] if steps == (KILL_ALL,) else []))
     assert telling.rate(search.findings[0]) == "It failed in 3 of 3 replays on a restored cloud."
 
@@ -296,7 +305,13 @@ def test_a_stored_exploration_of_version_1_is_read() -> None:
     assert all(described(trial.attempt.schedule) for trial in trials)
 
 
-@pytest.mark.parametrize(("text", "error"), [('{"version": 2}\n', NewerError), ("", RefusedError), ("[", RefusedError)])
+def test_the_failed_checks_of_version_1_get_the_concerns_that_they_have_today() -> None:
+    trials = journal.read(Path(__file__).with_name("fixtures") / "exploration-1.trials")
+    concerns = {check: trial.concern(check) for trial in trials for check in trial.failed}
+    assert concerns == dict.fromkeys((LOST, LOST_UPDATE, "galera: no read is stale"), Concern.DATABASE)
+
+
+@pytest.mark.parametrize(("text", "error"), [('{"version": 3}\n', NewerError), ("", RefusedError), ("[", RefusedError)])
 def test_a_newer_or_damaged_journal_is_refused(tmp_path: Path, text: str, error: type[Exception]) -> None:
     (tmp_path / "trials").write_text(text)
     with pytest.raises(error):
@@ -351,9 +366,10 @@ def history_of(*kinds: Kind, saturated: bool = False) -> History:
     [
         (history_of(), Verdict(True, "", LOST), Outcome.PASS),
         (history_of(), Verdict(None, "", LOST), Outcome.UNKNOWN),
-        (history_of(), Verdict(False, "", SLOW), Outcome.FAIL),
+        (history_of(), Verdict(False, "", SLOW, Concern.LOST_SERVICE), Outcome.FAIL),
         (history_of(Kind.MISSED), Verdict(True, "", LOST), Outcome.NOT_REACHED),
-        (history_of(saturated=True), Verdict(False, "", SLOW), Outcome.UNKNOWN),
+        (history_of(saturated=True), Verdict(False, "", "any name", Concern.LOST_SERVICE), Outcome.UNKNOWN),
+        (history_of(saturated=True), Verdict(False, "", SLOW), Outcome.FAIL),
         (history_of(saturated=True), Verdict(False, "", LOST), Outcome.FAIL),
     ],
 )

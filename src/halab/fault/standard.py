@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 
 from halab.api.cloud import Cloud
 from halab.api.node import Node
@@ -13,8 +14,9 @@ from halab.fault import checkers, result, workloads
 from halab.fault.history import Kind
 from halab.fault.runner import Workload
 from halab.fault.scenario import Scenario
-from halab.fault.verdict import Checker, Report, Verdict
+from halab.fault.verdict import Checker, Concern, Report, Verdict
 from halab.status import failures
+from halab.verify.report import Topic
 
 __all__ = ["clients", "operate", "report"]
 
@@ -26,8 +28,7 @@ MESSAGES = "rabbitmq: every message sent once is delivered once"
 ONE_OWNER = "no VIP has two owners"
 NO_CRASH = "no daemon crashes"
 RECOVERS = "the cloud recovers"
-#: Ends the name of the check of a probe's lost service.
-SERVED = ": its clients are served"
+_CONCERN_OF_TOPIC = {Topic.DATABASE: Concern.DATABASE, Topic.MESSAGING: Concern.MESSAGING}
 
 
 def clients(cloud: Cloud, victims: Iterable[Node] = (), canary: workloads.Canary | None = None) -> dict[str, Workload]:
@@ -60,29 +61,39 @@ def checks(
     load: Mapping[str, object], victims: Sequence[str] = (), *, may_fence: bool = True, may_stop: bool = False
 ) -> list[Checker]:
     """For the history of `clients`. With `may_stop`, the cloud may end daemons on any node, as without a majority."""
-    by_name = {
-        RECOVERS: checkers.recovered,
-        ONE_OWNER: checkers.single_vip_owner,
-        "galera: no member lacks an acknowledged write": checkers.no_lost_writes("database"),
-        "galera: no member has lost an update": checkers.no_lost_updates("counter"),
-        "galera: no read is stale": checkers.no_stale_reads("reads", "counter"),
-        MESSAGES: checkers.delivered_once("message"),
-        # A watched command names no victims, and may end any daemon on any node.
-        NO_CRASH: checkers.no_crashes(*victims, fatal_only=may_stop or not victims),
-    }
+    # A watched command names no victims, and may end any daemon on any node.
+    no_crashes = checkers.no_crashes(*victims, fatal_only=may_stop or not victims)
+    chosen = [
+        _check(RECOVERS, checkers.recovered),
+        _check(ONE_OWNER, checkers.single_vip_owner, Concern.VIP_OWNERS),
+        _check("galera: no member lacks an acknowledged write", checkers.no_lost_writes("database"), Concern.DATABASE),
+        _check("galera: no member has lost an update", checkers.no_lost_updates("counter"), Concern.DATABASE),
+        _check("galera: no read is stale", checkers.no_stale_reads("reads", "counter"), Concern.DATABASE),
+        _check(MESSAGES, checkers.delivered_once("message"), Concern.MESSAGING),
+        _check(NO_CRASH, no_crashes, Concern.CRASHES),
+    ]
     if not may_fence:
-        by_name["no node is fenced"] = checkers.nobody_fenced
+        chosen.append(_check("no node is fenced", checkers.nobody_fenced))
     elif victims:
-        by_name["no healthy node is fenced"] = checkers.only_fenced(*victims)
+        chosen.append(_check("no healthy node is fenced", checkers.only_fenced(*victims)))
     if "project" in load:
-        by_name["keystone: a change is read back"] = checkers.no_stale_resources("project")
+        chosen.append(_check("keystone: a change is read back", checkers.no_stale_resources("project")))
     if "instance" in load:
         survived = checkers.instance_survived("instance", "hosts")
-        by_name["nova: the instance answers, and rebooted only if its compute was lost"] = survived
-        by_name["nova: no two computes ran the instance at once"] = checkers.single_instance_host("hosts")
+        ran_once = checkers.single_instance_host("hosts")
+        chosen += [
+            _check(
+                "nova: the instance answers, and rebooted only if its compute was lost", survived, Concern.INSTANCES
+            ),
+            _check("nova: no two computes ran the instance at once", ran_once, Concern.INSTANCES),
+        ]
     if "disk" in load:
-        by_name["ceph: no block that the instance synced is lost"] = checkers.no_lost_blocks("disk")
-    return [checkers.named(name, checker) for name, checker in by_name.items()]
+        chosen.append(_check("ceph: no block that the instance synced is lost", checkers.no_lost_blocks("disk")))
+    return chosen
+
+
+def _check(name: str, checker: Checker, concern: Concern = Concern.OTHER) -> Checker:
+    return checkers.named(name, lambda history: replace(checker(history), concern=concern))
 
 
 def report(run: Scenario, *, outage: float | None = None, majority: bool = True) -> Report:
@@ -95,7 +106,9 @@ def report(run: Scenario, *, outage: float | None = None, majority: bool = True)
     chosen = checks(history.tracks, sorted(run.victims), may_stop=not majority)
     if outage is not None:
         probes = [name for name, track in history.tracks.items() if track.probe]
-        chosen += [checkers.named(probe + SERVED, checkers.max_lost(probe, seconds=outage)) for probe in probes]
+        for probe in probes:
+            within_limit = checkers.max_lost(probe, seconds=outage)
+            chosen.append(_check(f"{probe}: its clients are served", within_limit, Concern.LOST_SERVICE))
     verdicts = run.check(*chosen).verdicts
     if history.of(Kind.RECOVERED):
         verdicts += (*verified(run.cloud), serves_users(run.cloud))
@@ -134,7 +147,10 @@ def verified(cloud: Cloud) -> list[Verdict]:
             findings = quiet.verify(only=("database", "messaging")).findings
     except HalabError as error:
         return [Verdict(None, str(error), "galera and rabbitmq are verified")]
-    return [Verdict(finding.ok, finding.evidence, finding.check) for finding in findings]
+    return [
+        Verdict(finding.ok, finding.evidence, finding.check, _CONCERN_OF_TOPIC.get(finding.topic, Concern.OTHER))
+        for finding in findings
+    ]
 
 
 def clear_failures(cloud: Cloud) -> None:

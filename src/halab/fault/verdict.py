@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
+from enum import StrEnum
 from typing import Literal
 
 from halab.fault.history import History, Kind, UnavailableError
@@ -12,13 +13,30 @@ State = Literal["pass", "fail", "unknown"]
 NOT_REACHED = "not reached"
 
 
+class Concern(StrEnum):
+    """What a verdict is about. Code that acts on a verdict goes by this, so that a check's name can be reworded."""
+
+    OTHER = "other"
+    #: The seconds for which a probe's clients were not served.
+    LOST_SERVICE = "lost service"
+    DATABASE = "galera"
+    MESSAGING = "rabbitmq"
+    INSTANCES = "nova"
+    VIP_OWNERS = "VIP owners"
+    CRASHES = "crashes"
+
+
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """`ok` is None if the history does not decide the matter. `name` defaults to the checker's."""
+    """`ok` is None if the history does not decide the matter. `name` defaults to the checker's.
+
+    `concern` is for halab's own use, and a checker need not set it.
+    """
 
     ok: bool | None
     evidence: object = ""
     name: str = ""
+    concern: Concern = Concern.OTHER
 
     @property
     def state(self) -> State:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
 from halab.verify.context import Check, Context
-from halab.verify.report import Finding, Report, reason
+from halab.verify.report import Finding, Report, Topic, reason
 
 __all__ = ["Context", "Finding", "Report", "run"]
 
@@ -29,8 +29,8 @@ class _Run:
     answers: dict[Check, tuple[Finding, ...]] = field(default_factory=dict)
     errors: dict[Check, str] = field(default_factory=dict)
 
-    def failed(self, check: str) -> bool:
-        return any(one.check == check and not one.ok for found in self.answers.values() for one in found)
+    def failed(self, topic: Topic) -> bool:
+        return any(one.topic is topic and not one.ok for found in self.answers.values() for one in found)
 
     def record(self, check: Check, findings: Sequence[Finding]) -> None:
         self.answers[check] = tuple(findings)
@@ -81,16 +81,16 @@ async def run(
 
     The report keeps the order of the checks. Never raises for a broken cloud.
     """
-    from halab.verify.checks import CHECKS, CREATING, LONGEST, health
+    from halab.verify.checks import CHECKS, CREATING, LONGEST
 
     asked, logins = tuple(checks if checks is not None else CHECKS), context.logins
     state = _Run(context, on_finding)
 
     def cause_known() -> bool:
-        return bool(logins.rejection) or state.failed(health.HEALTHY)
+        return bool(logins.rejection) or state.failed(Topic.HEALTH)
 
     await state.together([check for check in asked if check not in CREATING], len(asked), cause_known)
-    if not logins.rejection and not state.failed(health.SERVES):
+    if not logins.rejection and not state.failed(Topic.AVAILABILITY):
         creating = sorted((check for check in asked if check in CREATING), key=lambda check: check is not LONGEST)
         at_once = context.kind.paced(max(2, len(os.sched_getaffinity(0))), emulated=1)
         await state.together(creating, at_once, lambda: bool(logins.rejection))

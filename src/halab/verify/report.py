@@ -12,12 +12,25 @@ from lxml import etree
 from halab.screen.text import counted
 
 
+class Topic(StrEnum):
+    """What a finding is about. Code that acts on a finding goes by this, so that a check's name can be reworded."""
+
+    #: Nothing acts on such a finding. Most checks have this topic.
+    OTHER = auto()
+    #: Whether clients can use every service. If they cannot, the checks that create resources are not started.
+    AVAILABILITY = auto()
+    #: Whether every node, member and backend is healthy. If one is not, slow checks are neither awaited nor repeated.
+    HEALTH = auto()
+    DATABASE = auto()
+    MESSAGING = auto()
+
+
 @dataclass(frozen=True, slots=True)
 class Finding:
     """The result of the check named `check`, with what it observed (`evidence`).
 
     `by_design` cites the source of a known limitation, which is reported but does not fail. `advice` is the command to
-    run after a failure, with a short reason.
+    run after a failure, with a short reason. `topic` is for halab's own use, and a check need not set it.
     """
 
     check: str
@@ -26,6 +39,7 @@ class Finding:
     seconds: float = 0.0
     by_design: str = ""
     advice: str = ""
+    topic: Topic = Topic.OTHER
 
 
 class Status(StrEnum):
@@ -118,10 +132,11 @@ def _printable(text: str) -> str:
     return "".join(char for char in text if char in "\t\n" or ord(char) >= 32)
 
 
-def all_of(check: str, problems: Iterable[str], evidence: str, advice: str = "") -> Finding:
+def all_of(check: str, problems: Iterable[str], evidence: str, advice: str = "", topic: Topic = Topic.OTHER) -> Finding:
     """A finding that passes with the evidence if there are no problems, and otherwise fails with the problems."""
-    found = tuple(problems)
-    return Finding(check, False, "; ".join(found), advice=advice) if found else Finding(check, True, evidence)
+    if found := tuple(problems):
+        return Finding(check, False, "; ".join(found), advice=advice, topic=topic)
+    return Finding(check, True, evidence, topic=topic)
 
 
 def cleaned_up(check: str, left: Iterable[str]) -> Finding:

@@ -8,11 +8,11 @@ from enum import IntEnum, auto
 
 from halab.fault.explore.changes import Change
 from halab.fault.explore.schedule import NODE, Role, Schedule
-from halab.fault.explore.trial import Attempt, Outcome, Trial, Try, is_outage
+from halab.fault.explore.trial import Attempt, Outcome, Trial, Try
+from halab.fault.verdict import Concern
 
 #: The replays on a restored cloud. As many tries miss a fault that shows half of the time once in eight.
 REPLAYS = 3
-_OUTAGE = "lost service"
 
 
 class Stage(IntEnum):
@@ -48,7 +48,7 @@ class Finding:
     @property
     def symptoms(self) -> set[str]:
         """Lost service counts only if nothing worse has happened."""
-        return _symptoms(self.shown) - {_OUTAGE} or {_OUTAGE}
+        return _symptoms(self.shown) - {Concern.LOST_SERVICE} or {Concern.LOST_SERVICE}
 
     @property
     def needs_changes(self) -> bool:
@@ -72,13 +72,13 @@ class Finding:
         harmed = {step.part for step in trial.attempt.schedule}
         own = {step.part for step in self.schedule}
         is_related = bool(harmed & own) or bool({NODE, "corosync"} & (harmed | own))
-        worse = _symptoms(trial) - {_OUTAGE} - self.symptoms
+        worse = _symptoms(trial) - {Concern.LOST_SERVICE} - self.symptoms
         return is_related and not worse and self.recurs(trial)
 
 
 def _symptoms(trial: Trial) -> set[str]:
     """One weakness shows now in this check of a service and now in that, and costs now this probe and now that."""
-    return {_OUTAGE if is_outage(check) else check.partition(":")[0] for check in trial.failed}
+    return {trial.concerns.get(check, check) for check in trial.failed}
 
 
 def examine(failed: Trial, changes: Sequence[Change], run: Try) -> Iterator[Finding]:

@@ -8,15 +8,26 @@ from __future__ import annotations
 import json
 from collections import defaultdict, deque
 from dataclasses import asdict
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
 from halab.errors import NewerError, RefusedError
 from halab.fault.explore.schedule import Harm, Role, Step
 from halab.fault.explore.trial import Attempt, Outcome, Trial
+from halab.fault.verdict import Concern
 from halab.host.files import write_text
 
-VERSION = 1
+VERSION = 2
+#: Version 1 stored only the names of failed checks. These patterns give the concerns of the names that it had.
+_CONCERNS_IN_VERSION_1 = {
+    "*: its clients are served": Concern.LOST_SERVICE,
+    "galera: *": Concern.DATABASE,
+    "rabbitmq: *": Concern.MESSAGING,
+    "nova: *": Concern.INSTANCES,
+    "no VIP has two owners": Concern.VIP_OWNERS,
+    "no daemon crashes": Concern.CRASHES,
+}
 
 
 class Journal:
@@ -43,11 +54,22 @@ class Journal:
 def read(path: Path) -> list[Trial]:
     try:
         head, *lines = map(json.loads, path.read_text().splitlines())
-        if head["version"] != VERSION:
+        if head["version"] == 1:
+            lines = list(map(_from_version_1, lines))
+        elif head["version"] != VERSION:
             raise NewerError(path, head["version"], VERSION)
         return [_trial(line) for line in lines]
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise RefusedError(f"{path} is no readable exploration ({error}); delete it, or give another --seed") from None
+
+
+def _from_version_1(stored: dict[str, Any]) -> dict[str, Any]:
+    concerns = {}
+    for check in stored["failed"]:
+        for pattern, concern in _CONCERNS_IN_VERSION_1.items():
+            if fnmatchcase(check, pattern):
+                concerns[check] = concern
+    return {"failed_before": [], **stored, "concerns": concerns}
 
 
 def _trial(stored: dict[str, Any]) -> Trial:
@@ -58,7 +80,8 @@ def _trial(stored: dict[str, Any]) -> Trial:
         "attempt": Attempt(tuple(steps), attempt["restored"], only),
         "outcome": Outcome(stored["outcome"]),
         "moments": tuple((kind, overlaps) for kind, overlaps in stored["moments"]),
+        "concerns": {check: Concern(concern) for check, concern in stored["concerns"].items()},
         "course": tuple(stored["course"]),
-        "failed_before": tuple(stored.get("failed_before", ())),
+        "failed_before": tuple(stored["failed_before"]),
     }
     return Trial(**stored | typed)

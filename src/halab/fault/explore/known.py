@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from halab.fault import standard
 from halab.fault.explore.schedule import Harm, Role, Step
-from halab.fault.explore.trial import Trial, is_outage
+from halab.fault.explore.trial import Trial
+from halab.fault.verdict import Concern
 from halab.status.limits import Limit
 
 
 @dataclass(frozen=True, slots=True)
 class _Signature:
-    """A limitation shows as the failure of `check`, after one of the `harms`; with `role`, only of such victims."""
+    """How a known limitation shows in a trial."""
 
-    check: str
+    concern: Concern
     harms: tuple[Harm, ...]
     role: Role | None = None
 
@@ -25,16 +25,16 @@ class _Signature:
 
 #: By the name under which `status` lists the limitation.
 _SIGNATURES = {
-    "VRRP partition": _Signature(standard.ONE_OWNER, (Harm.PARTITION, Harm.ONE_WAY, Harm.PEER_CUT, Harm.LOSSY)),
-    "galera's third vote": _Signature(standard.NO_CRASH, (Harm.KILL, Harm.RESET), Role.ALL),
+    "VRRP partition": _Signature(Concern.VIP_OWNERS, (Harm.PARTITION, Harm.ONE_WAY, Harm.PEER_CUT, Harm.LOSSY)),
+    "galera's third vote": _Signature(Concern.CRASHES, (Harm.KILL, Harm.RESET), Role.ALL),
 }
 
 
 def limitation(trial: Trial, limits: Iterable[Limit]) -> Limit | None:
     """The limitation that accounts for all of a failed trial, apart from its lost service."""
-    harmed = {check for check in trial.failed if not is_outage(check)}
+    harmed = {trial.concern(check) for check in trial.failed} - {Concern.LOST_SERVICE}
     for limit in limits:
         signature = _SIGNATURES.get(limit.name)
-        if signature and harmed == {signature.check} and any(map(signature.caused_by, trial.attempt.schedule)):
+        if signature and harmed == {signature.concern} and any(map(signature.caused_by, trial.attempt.schedule)):
             return limit
     return None

@@ -140,7 +140,7 @@ class Laboratory:
             outcome = Trial(attempt, Outcome.NOT_REACHED if missed else Outcome.UNKNOWN, remark=_line(error))
         else:
             outcome = trial.judged(attempt, run.history, report)
-            self._is_sound = all(map(trial.is_outage, outcome.failed))
+            self._is_sound = all(map(outcome.is_outage, outcome.failed))
         if self._is_sound:
             standard.clear_failures(run.cloud)
         return replace(outcome, history=str(run.path))

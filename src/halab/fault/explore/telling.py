@@ -11,7 +11,7 @@ from halab.fault.explore.changes import Change
 from halab.fault.explore.examining import Finding, Stage
 from halab.fault.explore.schedule import described
 from halab.fault.explore.search import Search
-from halab.fault.explore.trial import Outcome, Trial, is_outage
+from halab.fault.explore.trial import Outcome, Trial
 from halab.screen.text import counted, duration, listed
 
 _LONGEST_LINE = 300
@@ -34,7 +34,7 @@ def progress(number: int, trial: Trial) -> str:
 
 def failures(trial: Trial) -> list[str]:
     """The checks that failed with their evidence, the lost service last."""
-    return [_short(f"{check}: {trial.failed[check]}") for check in sorted(trial.failed, key=is_outage)]
+    return [_short(f"{check}: {trial.failed[check]}") for check in sorted(trial.failed, key=trial.is_outage)]
 
 
 def rate(finding: Finding) -> str:

@@ -6,14 +6,13 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum, auto
 
-from halab.fault import standard
 from halab.fault.explain.phases import phases, totals
 from halab.fault.explore.schedule import Schedule
 from halab.fault.explore.space import MOMENTS
 from halab.fault.history import History, Kind
 from halab.fault.measure.harm import harm_of
 from halab.fault.result import explanation
-from halab.fault.verdict import Report
+from halab.fault.verdict import Concern, Report
 
 
 class Outcome(StrEnum):
@@ -49,6 +48,14 @@ class Trial:
     history: str = ""
     seconds: float = 0.0
     failed_before: tuple[str, ...] = ()
+    #: What the failed checks are about, by their names. Those with `Concern.OTHER` are left out.
+    concerns: Mapping[str, Concern] = field(default_factory=dict)
+
+    def concern(self, check: str) -> Concern:
+        return self.concerns.get(check, Concern.OTHER)
+
+    def is_outage(self, check: str) -> bool:
+        return self.concern(check) is Concern.LOST_SERVICE
 
 
 #: Runs a trial, or recalls it from an earlier exploration. Raises TimeUpError.
@@ -59,18 +66,24 @@ class TimeUpError(Exception):
     """No further trial may begin."""
 
 
-def is_outage(check: str) -> bool:
-    return check.endswith(standard.SERVED)
-
-
 def judged(attempt: Attempt, history: History, report: Report) -> Trial:
     """Lost service is no failure if the host was starved."""
-    failed = {verdict.name: str(verdict.evidence) for verdict in report.verdicts if verdict.state == "fail"}
+    failures = [verdict for verdict in report.verdicts if verdict.state == "fail"]
+    concerns = {verdict.concern for verdict in failures}
     doubts = [f"{verdict.name}: {verdict.evidence}" for verdict in report.verdicts if verdict.state == "unknown"]
-    if failed and all(map(is_outage, failed)) and (starved := explanation(history)["starved"]):
-        failed, doubts = {}, [starved]
-    if failed:
-        return Trial(attempt, Outcome.FAIL, failed, course=(*_course(history), *_worst_outage(history, failed)))
+    if concerns == {Concern.LOST_SERVICE} and (starved := explanation(history)["starved"]):
+        doubts = [starved]
+    elif failures:
+        course = _course(history)
+        if Concern.LOST_SERVICE in concerns:
+            course += _worst_outage(history)
+        return Trial(
+            attempt,
+            Outcome.FAIL,
+            failed={verdict.name: str(verdict.evidence) for verdict in failures},
+            concerns={verdict.name: verdict.concern for verdict in failures if verdict.concern is not Concern.OTHER},
+            course=tuple(course),
+        )
     if missed := history.of(Kind.MISSED):
         return Trial(attempt, Outcome.NOT_REACHED, remark=missed[0].text)
     if doubts:
@@ -101,11 +114,9 @@ def _course(history: History) -> list[str]:
     return [f"{at - history.injected:5.1f} s  {text}" for at, text in sorted(lines, key=lambda line: line[0])]
 
 
-def _worst_outage(history: History, failed: Mapping[str, str]) -> list[str]:
+def _worst_outage(history: History) -> list[str]:
     """The phases of the probe that lost most, with the settings that govern them."""
-    probes = [check.removesuffix(standard.SERVED) for check in failed if is_outage(check)]
-    if not probes:
-        return []
+    probes = [name for name, track in history.tracks.items() if track.probe]
     worst = max(probes, key=lambda probe: harm_of(history, probe).lost)
     lines = []
     for phase in totals(phases(history, worst)):

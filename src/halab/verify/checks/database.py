@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets as random
 from collections import Counter
+from functools import partial
 from pathlib import Path
 
 import pymysql
@@ -14,7 +15,7 @@ from halab.components.variant import Service
 from halab.screen.text import counted
 from halab.verify.context import Context, aside, converging, script
 from halab.verify.copies import ssh
-from halab.verify.report import Finding, all_of
+from halab.verify.report import Finding, Topic, all_of
 
 _STATUS = (
     "mysql -N -B -e \"SHOW GLOBAL STATUS WHERE Variable_name IN ('wsrep_cluster_state_uuid','wsrep_cluster_size',"
@@ -50,7 +51,7 @@ async def component(context: Context) -> list[Finding]:
         if seen != (str(size), "Synced", "Primary"):
             problems.append(f"{node}: size {seen[0]}, state {seen[1]}, component {seen[2]}")
     evidence = f"UUID {', '.join(uuids)}, size {size}"
-    return [all_of("galera: one UUID, full size, Synced on every node", problems, evidence)]
+    return [all_of("galera: one UUID, full size, Synced on every node", problems, evidence, topic=Topic.DATABASE)]
 
 
 def _write(host: str, user: str, password: str, value: str) -> str:
@@ -80,7 +81,7 @@ async def row(context: Context) -> list[Finding]:
         await context.run(nodes[0], script(_DROP, user=user))
     problems = [f"{node} reads {text.strip()!r}" for node, text in answers.items() if text.strip() != value]
     evidence = f"written on {writer} through {vip.ip}, read on {', '.join(nodes)}"
-    return [all_of("galera: a row written through the VIP is on every node", problems, evidence)]
+    return [all_of("galera: a row written through the VIP is on every node", problems, evidence, topic=Topic.DATABASE)]
 
 
 def _writer(context: Context) -> str:
@@ -109,7 +110,8 @@ def _writer(context: Context) -> str:
 @converging
 async def one_writer(context: Context) -> list[Finding]:
     """The services have their database sessions on one member, and their next session arrives there too."""
-    check, services = "galera: the services use one writer", galera.databases(context.topology)
+    finding = partial(Finding, "galera: the services use one writer", topic=Topic.DATABASE)
+    services = galera.databases(context.topology)
     answers = await context.everywhere(tuple(node.name for node in context.topology.running(Service.GALERA)), _SESSIONS)
     sessions = {node: Counter(user for user in text.split() if user in services) for node, text in answers.items()}
     used = {node: users for node, users in sessions.items() if users}
@@ -117,20 +119,20 @@ async def one_writer(context: Context) -> list[Finding]:
         f"{node} has {counted(users.total(), 'session')} of {', '.join(sorted(users))}" for node, users in used.items()
     )
     if not used:
-        return [Finding(check, True, "no service has a session at the moment")]
+        return [finding(True, "no service has a session at the moment")]
     writer = await aside(lambda: _writer(context))
     if not writer:
         # `row` is the check that fails for a silent VIP.
-        return [Finding(check, len(used) == 1, f"{evidence}; no member answers through the VIP")]
+        return [finding(len(used) == 1, f"{evidence}; no member answers through the VIP")]
     if set(used) == {writer}:
-        return [Finding(check, True, evidence)]
+        return [finding(True, evidence)]
     kills = (
         f"{ssh(context, node)} \"mariadb --no-defaults -e '{'; '.join(f'KILL USER {u}' for u in sorted(users))}'\""
         for node, users in used.items()
         if node != writer
     )
     advice = f"{' && '.join(kills)} (the services reconnect through the VIP)"
-    return [Finding(check, False, f"{evidence}; the VIP leads to {writer}", advice=advice)]
+    return [finding(False, f"{evidence}; the VIP leads to {writer}", advice=advice)]
 
 
 CHECKS = (component, row, one_writer)

@@ -9,7 +9,7 @@ from halab.status.advice import next_command
 from halab.status.model import Reason
 from halab.verify.client import Rejected
 from halab.verify.context import Context, converging
-from halab.verify.report import Finding, all_of
+from halab.verify.report import Finding, Topic, all_of
 
 SERVES = "health: clients can use every service"
 HEALTHY = "health: every node, member and backend is healthy"
@@ -40,12 +40,13 @@ async def backends(context: Context) -> list[Finding]:
     members = sum(len(line.members) for line in report.services)
     owners = ", ".join(f"VIP {vip.name} on {vip.owner}" for vip in report.vips)
     return [
-        all_of(SERVES, down, f"{len(report.services)} services; {owners}"),
+        all_of(SERVES, down, f"{len(report.services)} services; {owners}", topic=Topic.AVAILABILITY),
         all_of(
             HEALTHY,
             report.troubles,
             f"{members} members of services on {len(report.nodes)} nodes",
             next_command(context.topology, report),
+            Topic.HEALTH,
         ),
     ]
 

@@ -12,7 +12,7 @@ from halab.components.model.topology import Node
 from halab.components.services.messaging import PORT
 from halab.components.variant import Service
 from halab.verify.context import Context, aside, converging
-from halab.verify.report import Finding, all_of
+from halab.verify.report import Finding, Topic, all_of
 
 #: The RabbitMQ user that only the operator and this verification use.
 USER = "halab"
@@ -74,11 +74,8 @@ async def quorum_queue(context: Context) -> list[Finding]:
     nodes = context.topology.voters(Service.RABBITMQ)
     problems = await aside(lambda: _round(nodes, context.secrets.value(SECRET)))
     names = ", ".join(node.name for node in nodes)
-    return [
-        all_of(
-            "rabbitmq: a quorum queue works through each member", problems, f"published and consumed through {names}"
-        )
-    ]
+    evidence = f"published and consumed through {names}"
+    return [all_of("rabbitmq: a quorum queue works through each member", problems, evidence, topic=Topic.MESSAGING)]
 
 
 @converging
@@ -94,7 +91,8 @@ async def replicas(context: Context) -> list[Finding]:
     counts = [int(count) for count in re.findall(r"\d+", text)]
     short = sum(count < len(nodes) for count in counts)
     problems = [f"{short} of {len(counts)} queues have fewer than {len(nodes)} replicas"] if short else []
-    return [all_of("rabbitmq: every queue has a replica on every member", problems, f"{len(counts)} queues")]
+    evidence = f"{len(counts)} queues"
+    return [all_of("rabbitmq: every queue has a replica on every member", problems, evidence, topic=Topic.MESSAGING)]
 
 
 CHECKS = (quorum_queue, replicas)

@@ -12,7 +12,7 @@ from pathlib import Path
 from halab.components.variant import Service
 from halab.verify.context import Context, script
 from halab.verify.copies import Comparison, Copy, compare, listed, ssh
-from halab.verify.report import Finding, all_of
+from halab.verify.report import Finding, Topic, all_of
 
 _READ = Path(__file__).with_suffix(".sh").read_text()
 #: The names of the schema and the account that the check of a written row creates.
@@ -81,7 +81,7 @@ async def accounts(context: Context) -> list[Finding]:
             f"{ssh(context, reference)} mariadb --no-defaults (create the accounts again before any member restarts)"
         )
     evidence = f"{len(_accounts(found.copies[reference], _ACCOUNT))} accounts on {', '.join(found.copies)}"
-    return [all_of("galera: the same accounts and grants on every member", problems, evidence, advice)]
+    return [all_of("galera: the same accounts and grants on every member", problems, evidence, advice, Topic.DATABASE)]
 
 
 async def schemas(context: Context) -> list[Finding]:
@@ -95,7 +95,9 @@ async def schemas(context: Context) -> list[Finding]:
         advice = f"./halab replace --stack {stack} NODE (no majority agrees, so choose the member that is wrong)"
     tables = sum(name.startswith("table ") for name in found.copies[largest[0]])
     evidence = f"{tables} tables on {', '.join(found.copies)}"
-    return [all_of("galera: the same schemas on every member", found.against(largest[0]), evidence, advice)]
+    return [
+        all_of("galera: the same schemas on every member", found.against(largest[0]), evidence, advice, Topic.DATABASE)
+    ]
 
 
 CHECKS = (accounts, schemas)
