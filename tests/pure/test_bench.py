@@ -24,7 +24,7 @@ from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
 from halab.components.variant import load, parse
 from halab.errors import HalabError, RefusedError
-from halab.verify.client import Rejected
+from halab.stack.connection.keystone import Rejected
 
 ROOT = Path(__file__).parents[2]
 MACHINE = {"cores": 2, "cpu": "x", "memory_mib": 1, "load": 0.5, "qemu": "10.0", "virtualization": "qemu"}

@@ -27,8 +27,9 @@ from halab.host.machine import meminfo
 from halab.host.waiting import Wait
 from halab.project import own
 from halab.stack.connection import Connection, account, connected
+from halab.stack.connection.keystone import Rejected
 from halab.stack.workspace import Workspace
-from halab.verify.client import Rejected, get_token
+from halab.verify.client import get_token
 from halab.verify.context import Context
 
 #: These variables select the user's stack, so they must not reach the benchmark's commands.

@@ -13,6 +13,7 @@ from halab.components.services.openstack import Api
 from halab.components.services.swift import SWIFT
 from halab.components.variant import Service
 from halab.host.waiting import Wait
+from halab.stack.connection.keystone import TOKEN_HEADER, Issuer, log_in_as_member
 from halab.verify.context import Context, Response
 
 #: Seconds for a deletion.
@@ -34,54 +35,33 @@ _VERSIONS = {
 }
 
 
-class Rejected(ValueError):
-    """Keystone has answered 401 to the account's password."""
-
-
 async def get_token(context: Context, node: Node | None) -> str:
-    """A token through one backend, or through the VIP over TLS. Raises ValueError with what came instead.
+    """A token through one backend, or through the VIP over TLS. Raises NoToken with what came instead.
 
     After one 401 it raises Rejected without another request.
     """
-    async with context.logins.first:
-        if not context.logins.accepted:
-            return await _log_in(context, node)
-    return await _log_in(context, node)
+    issued = await context.logins.log_in_cautiously(context.account, _issuer(context, node))
+    return issued.headers[TOKEN_HEADER]
 
 
 async def member_token(context: Context) -> str:
-    """A token without the admin role; admin's on a cloud of an older release. Raises ValueError like `get_token`."""
+    """A token without the admin role; admin's on a cloud of an older release. Raises NoToken like `get_token`."""
     if not context.account.member:
         return await get_token(context, None)
     if not context.logins.accepted:
         await get_token(context, None)
-    answer = await _request_token(context, None, context.account.member_request())
-    if answer.status != 201:
-        raise ValueError(f"the VIP answered {answer.status} to a login with the role member")
-    return answer.headers["x-subject-token"]
+    issued = await log_in_as_member(context.account, _issuer(context, None))
+    return issued.headers[TOKEN_HEADER]
 
 
-async def _request_token(context: Context, node: Node | None, body: Any) -> Response:
+def _issuer(context: Context, node: Node | None) -> Issuer:
+    """The node's keystone, or without a node the VIP."""
     port = openstack.KEYSTONE.port
     if node:
-        return await context.http("POST", str(node.ip), port, "/v3/auth/tokens", body=body)
-    vip, name = context.topology.vip(Service.KEYSTONE), context.topology.endpoint_host(Service.KEYSTONE)
-    return await context.http("POST", str(vip.ip), port, "/v3/auth/tokens", body=body, tls_name=name)
-
-
-async def _log_in(context: Context, node: Node | None) -> str:
-    logins = context.logins
-    if logins.rejection:
-        raise Rejected(logins.rejection)
-    answer = await _request_token(context, node, context.account.request())
-    answered = f"{node.name if node else 'the VIP'} answered {answer.status}"
-    if answer.status == 401:
-        logins.rejection = f"{answered} to the login of {context.account.user}"
-        raise Rejected(logins.rejection)
-    if answer.status != 201:
-        raise ValueError(answered)
-    logins.accepted = True
-    return answer.headers["x-subject-token"]
+        return Issuer(node.name, lambda path, body: context.http("POST", str(node.ip), port, path, body=body))
+    vip = str(context.topology.vip(Service.KEYSTONE).ip)
+    name = context.topology.endpoint_host(Service.KEYSTONE)
+    return Issuer("the VIP", lambda path, body: context.http("POST", vip, port, path, body=body, tls_name=name))
 
 
 class Refused(Exception):

@@ -19,6 +19,7 @@ from halab.components.model.topology import Topology
 from halab.components.services import keystone
 from halab.host.waiting import Wait
 from halab.stack.connection.account import Login
+from halab.stack.connection.keystone import Logins
 from halab.status.model import Report as HealthReport
 from halab.transport.http import Response as Response
 from halab.transport.http import Target, request
@@ -26,18 +27,6 @@ from halab.verify.report import Finding, reason
 
 #: run(node name, bash script) -> stdout; raises with the end of stderr where the script fails.
 Run = Callable[[str, str], Awaitable[str]]
-
-
-@dataclass
-class Logins:
-    """What keystone has said to the account's password. Failed logins lock an account out, so none follows a 401.
-
-    `first` is held during each login until one is `accepted`. `rejection`: who answered 401.
-    """
-
-    first: asyncio.Lock = field(default_factory=asyncio.Lock)
-    accepted: bool = False
-    rejection: str = ""
 
 
 @dataclass(frozen=True)

@@ -17,11 +17,14 @@ from halab.components.variant import Service
 from halab.fault.runner import FailedError, Pace, StoppedError, Workload, reason
 from halab.stack.connection import account
 from halab.stack.connection.account import Login
+from halab.stack.connection.keystone import RENEWAL, TOKEN_HEADER, TOKENS
 
 #: Seconds for a TCP connection, which a node's kernel accepts however slow its programs are.
 CONNECT = 2.0
-#: Seconds for the login that gets the shared token; for which that is used (half its life); and between two attempts.
-_LOGIN, _RENEWAL, _RETRY = 120.0, 1800.0, 10.0
+#: Seconds for the login that gets the shared token.
+_LOGIN = 120.0
+#: Seconds between two attempts to renew it.
+_RETRY = 10.0
 
 
 class Endpoint:
@@ -75,9 +78,9 @@ class Keystone:
 
     def log_in(self, timeout: float) -> str:
         if not self._refused:
-            response = self.endpoint.request("/v3/auth/tokens", timeout, body=self.account.request())
+            response = self.endpoint.request(TOKENS, timeout, body=self.account.request())
             if response.status != 401:
-                return accepted(response).headers["X-Subject-Token"]
+                return accepted(response).headers[TOKEN_HEADER]
             self._refused = True
         raise StoppedError(f"keystone refused the password of {self.account.user} (401), so no more logins are tried")
 
@@ -88,7 +91,7 @@ class Keystone:
             if renew := now >= max(self._due, self._tried + _RETRY):
                 self._tried = now
         if renew:
-            self._token, self._due = self.log_in(_LOGIN), now + _RENEWAL
+            self._token, self._due = self.log_in(_LOGIN), now + RENEWAL
         if not self._token:
             raise FailedError("no login has succeeded yet")
         return self._token
@@ -153,7 +156,7 @@ class Tokens(KeystoneClient):
     def invoke(self, n: int) -> None:
         keystone = self._keystone
         body: Mapping[str, Any] = keystone.account.request(keystone.token())
-        keystone.checked(keystone.endpoint.request("/v3/auth/tokens", self._timeout, body=body))
+        keystone.checked(keystone.endpoint.request(TOKENS, self._timeout, body=body))
 
 
 class Listings(KeystoneClient):

@@ -15,10 +15,11 @@ from halab.components.services.files.evacuator import FINISH
 from halab.components.services.openstack import CINDER, HEAT, KEYSTONE, NOVA, PLACEMENT, Api
 from halab.components.variant import Service
 from halab.stack.connection.account import Login
+from halab.stack.connection.keystone import Token
 from halab.status.answers import Deciders, Reply
 from halab.status.model import Reason, Trouble
 from halab.status.polling import catalog, clients, users
-from halab.status.polling.session import Session, Token
+from halab.status.polling.session import Session
 
 #: The APIs that take a token.
 AUTHENTICATED = tuple(api for api in APIS if api is not horizon.HORIZON)

@@ -14,10 +14,10 @@ from halab.components.model.topology import Topology
 from halab.components.services import openstack
 from halab.components.services.openstack import Api
 from halab.screen.text import listed
+from halab.stack.connection.keystone import Token
 from halab.status.answers import Reply
 from halab.status.model import Reason
 from halab.status.polling import clients, users
-from halab.status.polling.session import Token
 
 _PORTS = {"http": 80, "https": 443}
 _OUTSIDE = Reply("its host is none of this cloud's names or addresses", Reason.REQUEST_FAILED)

@@ -12,6 +12,7 @@ from collections.abc import Awaitable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from halab.stack.connection.keystone import Issuer
 from halab.status.answers import Reply
 from halab.status.model import Reason
 from halab.transport.http import Response as Response
@@ -70,6 +71,11 @@ async def http(
     sent = {"Host": f"{name or host}:{port}", "Accept": "application/json, */*", **(headers or {})}
     method = "GET" if body is None else "POST"
     return await request(method, Target(host, port, tls, name), path, headers=sent, body=body)
+
+
+def keystone(node: str, host: str, port: int) -> Issuer:
+    """A backend of keystone, to log in at."""
+    return Issuer(node, lambda path, body: http(host, port, path, body=body))
 
 
 def accepted(response: Response) -> Response:

@@ -3,40 +3,24 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
-from typing import Any
 
 from halab import debug
 from halab.stack.connection.account import Login
+from halab.stack.connection.keystone import RENEWAL, Issuer, Logins, NoToken, Rejected, Token
 from halab.status.answers import Reply
 from halab.status.model import Reason
 from halab.status.polling import clients
 
-#: Seconds for which a token is used (half its life), and for which a refused password is not tried again.
-_RENEWAL, _REFUSAL = 1800.0, 600.0
-
-
-@dataclass(frozen=True, slots=True)
-class Token:
-    """`project` is the id of its project. Only the token of a `users.User` comes with its `roles` and `catalog`."""
-
-    value: str = field(repr=False)
-    project: str
-    roles: tuple[str, ...] = ()
-    catalog: tuple[Mapping[str, Any], ...] = ()
-
-    def expand(self, path: str) -> str:
-        return path.replace("%(project_id)s", self.project)
+#: Seconds for which a refused password is not tried again.
+_REFUSAL = 600.0
 
 
 class Session:
     def __init__(self) -> None:
         self._token: Token | None = None
         self._refusal: Reply | None = None
-        self._refusals_left = 0
         #: The node that issued the token.
         self.issuer = ""
         self._until = 0.0
@@ -62,14 +46,15 @@ class Session:
         if self._refusal and time.monotonic() < self._until:
             return dict.fromkeys(backends, self._refusal)
         self._token = self._refusal = None
-        self._refusals_left = len(backends)
-        account, waiting = login(), list(backends)
+        account = login()
+        waiting = list(backends)
+        logins = Logins(tolerated=len(backends) - 1 if account.member else 0)
         tasks: dict[str, asyncio.Task[Reply]] = {}
         try:
             while not self._token and not self._refusal:
                 if waiting:
                     node = waiting.pop(0)
-                    request = self._request(account, node, *backends[node])
+                    request = self._request(logins, account, clients.keystone(node, *backends[node]))
                     tasks[node] = asyncio.create_task(clients.within(timeout, request))
                 if not (pending := [task for task in tasks.values() if not task.done()]):
                     break
@@ -82,16 +67,18 @@ class Session:
             return dict.fromkeys(backends, self._refusal)
         return {node: task.result() for node, task in tasks.items() if not task.cancelled() and task.result().reason}
 
-    async def _request(self, account: Login, node: str, host: str, port: int) -> Reply:
-        response = await clients.http(host, port, "/v3/auth/tokens?nocatalog", body=account.request())
-        if response.status == 401:
-            self._refusals_left -= 1
-            if account.member and self._refusals_left:
-                return Reply("refuses a login (HTTP 401)", Reason.REQUEST_FAILED)
+    async def _request(self, logins: Logins, account: Login, backend: Issuer) -> Reply:
+        try:
+            issued = await logins.log_in(account, backend, catalog=False)
+        except Rejected:
             self._refusal = Reply(f"refuses the password of {account.user}", Reason.LOGIN_REFUSED)
             self._until = time.monotonic() + _REFUSAL
             return self._refusal
-        project = json.loads(clients.accepted(response).body)["token"]["project"]["id"]
-        self._token, self._until = Token(response.headers["x-subject-token"], project), time.monotonic() + _RENEWAL
-        self.issuer = node
+        except NoToken as error:
+            if error.status == 401:
+                return Reply("refuses a login (HTTP 401)", Reason.REQUEST_FAILED)
+            return Reply(f"answers HTTP {error.status}", Reason.REQUEST_FAILED)
+        self._token = Token.of(issued)
+        self._until = time.monotonic() + RENEWAL
+        self.issuer = backend.name
         return Reply("answers")

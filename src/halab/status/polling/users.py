@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import asyncio
-import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from halab.components.model.topology import Node
 from halab.components.services.openstack import KEYSTONE, NOVA, PLACEMENT, Api
 from halab.stack.connection.account import Login
+from halab.stack.connection.keystone import NoToken, Token, log_in_as_member
 from halab.status.answers import Reply
 from halab.status.model import Reason
 from halab.status.polling import clients
-from halab.status.polling.session import Token
 
 #: These APIs have no request for an ordinary user.
 ADMIN_ONLY = (PLACEMENT,)
@@ -77,19 +76,14 @@ class User:
 
     async def _log_in(self, backend: Node) -> None:
         async def request() -> Reply:
-            body = self.account.member_request()
-            response = await clients.http(str(backend.ip), KEYSTONE.port, "/v3/auth/tokens", body=body)
-            if response.status == 401:
-                return _LOGIN_REFUSED
-            if response.status != 201:
-                return Reply(f"answers HTTP {response.status} to a user's login", Reason.REQUEST_FAILED)
-            document = json.loads(response.body)["token"]
-            self.tokens[backend.name] = Token(
-                response.headers["x-subject-token"],
-                document["project"]["id"],
-                tuple(sorted(role["name"] for role in document["roles"])),
-                tuple(document.get("catalog", ())),
-            )
+            issuer = clients.keystone(backend.name, str(backend.ip), KEYSTONE.port)
+            try:
+                issued = await log_in_as_member(self.account, issuer)
+            except NoToken as error:
+                if error.status == 401:
+                    return _LOGIN_REFUSED
+                return Reply(f"answers HTTP {error.status} to a user's login", Reason.REQUEST_FAILED)
+            self.tokens[backend.name] = Token.with_rights(issued)
             return Reply("answers")
 
         self.replies[backend.name] = await clients.within(self.timeout, request())

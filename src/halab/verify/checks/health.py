@@ -7,7 +7,6 @@ import asyncio
 from halab.debug import ignoring
 from halab.status.advice import next_command
 from halab.status.model import Reason
-from halab.verify.client import Rejected
 from halab.verify.context import Context, converging
 from halab.verify.report import Finding, Topic, all_of
 
@@ -28,13 +27,10 @@ async def backends(context: Context) -> list[Finding]:
     """Every node, member and backend is healthy."""
     assert context.health is not None, "the caller of this check gives the context a health model"
     await _first_login(context)
-    logins = context.logins
-    if logins.rejection:
-        raise Rejected(logins.rejection)
+    context.logins.raise_if_rejected()
     report = await context.health()
     if any(cause.reason is Reason.LOGIN_REFUSED for cause in report.causes):
-        logins.rejection = f"keystone answered 401 to the login of {context.account.user}"
-        raise Rejected(logins.rejection)
+        raise context.logins.reject(context.account, "keystone")
     down = [f"{line.service}: {line.health}" for line in report.services if not line.health.serves]
     down += [f"VIP {vip.name}: {vip.health}" for vip in report.vips if not vip.health.serves]
     members = sum(len(line.members) for line in report.services)
