@@ -25,20 +25,38 @@ class NoRoomError(RefusedError):
     """The host lacks the memory or the disk for a cloud, and nothing else stands against it."""
 
 
-class NewerError(RefusedError):
+class FixableError(RefusedError):
+    """A refusal that keeps its `problem` and its `fix` apart, for a table that has a column for each."""
+
+    def __init__(self, problem: str, fix: str) -> None:
+        super().__init__(f"{problem}: {fix}")
+        self.problem = problem
+        self.fix = fix
+
+
+class NewerError(FixableError):
     """A newer halab wrote the file, in a format that this version must neither interpret nor replace."""
 
     def __init__(self, file: object, version: object, known: int) -> None:
-        super().__init__(f"{file}: made by a newer halab (version {version}, this one reads {known}): use that halab")
+        super().__init__(f"{file}: made by a newer halab (version {version}, this one reads {known})", "use that halab")
 
 
-def again(message: str) -> str:
-    """Advice after a temporary failure with this message."""
-    return f"{'make room (df -h), then ' if os.strerror(errno.ENOSPC) in message else ''}run the command again"
+def again(cause: OSError | str) -> str:
+    """Advice after a temporary failure. `cause` is a text only if it is from a program that gives no errno."""
+    if _is_out_of_space(cause):
+        return "make room (df -h), then run the command again"
+    return "run the command again"
+
+
+def _is_out_of_space(cause: OSError | str) -> bool:
+    if isinstance(cause, OSError):
+        return cause.errno == errno.ENOSPC
+    return os.strerror(errno.ENOSPC) in cause
 
 
 def is_exhausted(error: BaseException | None) -> bool:
     """Whether the system has refused a thread, a process or memory."""
+    # Python refuses a thread with a plain RuntimeError, which only its text tells from others.
     return isinstance(error, MemoryError | BlockingIOError) or str(error) == "can't start new thread"
 
 

@@ -27,7 +27,7 @@ from halab.components.nodes.stylesheet import stylesheet
 from halab.embedded.engine import engine, state
 from halab.embedded.engine.deployment import Deployment
 from halab.embedded.engine.engine import Engine
-from halab.embedded.engine.operations import Outcome
+from halab.embedded.engine.operations import RegisteredResource
 from halab.embedded.engine.planning.goal import Goal
 from halab.embedded.engine.storage import checkpoint, cipher
 from halab.embedded.providers import providers
@@ -75,7 +75,9 @@ class Program:
         with ThreadPoolExecutor(len(MACHINES)) as threads:
             list(threads.map(lambda name: self.machine(name, pool, base, network), MACHINES))
 
-    def machine(self, name: str, pool: Outcome, base: Outcome, network: Outcome) -> None:
+    def machine(
+        self, name: str, pool: RegisteredResource, base: RegisteredResource, network: RegisteredResource
+    ) -> None:
         seed = self.libvirt(
             "cloudInitDisk:CloudInitDisk",
             f"{name}-seed",
@@ -125,11 +127,11 @@ class Program:
         parts = (disk.urn, seed.urn, domain.urn)
         self.command(name, "member", dependencies=(inside.urn,), replace_with=parts, undone=True)
 
-    def libvirt(self, kind: str, name: str, inputs: dict[str, Any], **rest: Any) -> Outcome:
+    def libvirt(self, kind: str, name: str, inputs: dict[str, Any], **rest: Any) -> RegisteredResource:
         usual: dict[str, Any] = {"replace_on_changes": ("*",), "provider": self.provider}
         return self.make(f"{LIBVIRT}{kind}", name, inputs, delete_before_replace=True, **usual | rest)
 
-    def command(self, machine: str, what: str, *, undone: bool = False, **rest: Any) -> Outcome:
+    def command(self, machine: str, what: str, *, undone: bool = False, **rest: Any) -> RegisteredResource:
         """Notes the disk that the machine has; without `undone` the note stays when the command goes."""
         name = f"{machine}-{what}"
         note = self.folder / "done" / name
@@ -147,10 +149,10 @@ class Program:
         name: str,
         inputs: dict[str, Any],
         *,
-        needs: Mapping[str, Sequence[Outcome]] | None = None,
+        needs: Mapping[str, Sequence[RegisteredResource]] | None = None,
         dependencies: tuple[str, ...] = (),
         **options: Any,
-    ) -> Outcome:
+    ) -> RegisteredResource:
         by_property = {key: tuple(one.urn for one in made) for key, made in (needs or {}).items()}
         goal = Goal(
             urn=state.make_urn(STACK, PROJECT, "", type_, name),

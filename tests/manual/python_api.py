@@ -49,7 +49,10 @@ def _entry(path: str, objects: dict[str, Any]) -> Iterator[str]:
     value = objects[path]
     name = path.rpartition(".")[2]
     yield f"### {name}"
-    if inspect.isclass(value):
+    own_name = getattr(value, "__name__", name)
+    if own_name != name and objects.get(path.removesuffix(name) + own_name) is value:
+        yield f"Another name of `{own_name}`."
+    elif inspect.isclass(value):
         yield f"```python\n{_class_line(path, value, objects)}\n```"
         yield _own_docstring(value)
         yield "\n".join(_members(path, value, objects))

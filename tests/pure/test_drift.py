@@ -20,7 +20,7 @@ from halab.components.recipes.steps import StepGraph
 from halab.components.variant import load
 from halab.errors import HalabError, RefusedError
 from halab.screen.progress import Callback
-from halab.stack.connection.remote import Outcome
+from halab.stack.connection.remote import ScriptResult
 from halab.status.drift import Drift, command, compare, facts
 from halab.status.drift.facts import Facts, Permissions, Reader, Unit
 from halab.status.model import Reason, Report, Trouble
@@ -182,13 +182,13 @@ class Nodes:
     done: list[str] = field(default_factory=list)
     reason: Reason = Reason.REQUEST_FAILED
 
-    async def execute(self, node: str, script: str, timeout: float) -> Outcome:
+    async def execute(self, node: str, script: str, timeout: float) -> ScriptResult:
         action = script.split()[2]
         self.done.append(f"{action} {node}")
         if action in ("put_back", "renew"):
             stale = {"memcached.service": "restart"} if action == "put_back" else {}
             self.said[node] = replace(EMPTY, stale=stale, cib=configuration())
-        return Outcome(0, "", "")
+        return ScriptResult(0, "", "")
 
     def repair(self, monkeypatch: pytest.MonkeyPatch) -> repair.Repaired:
         async def ask(*_: object) -> dict[str, Facts | str]:

@@ -17,7 +17,7 @@ from halab.cli.app import run
 from halab.components.model.topology import derive
 from halab.components.variant import load
 from halab.stack import connection, hypervisors
-from halab.stack.connection.remote import Outcome, Remote, RemoteError
+from halab.stack.connection.remote import Remote, RemoteError, ScriptResult
 from halab.stack.keys import Keys
 from halab.stack.workspace import Workspace
 from tests.backends import backend_of
@@ -120,8 +120,12 @@ def test_a_unit_without_a_node_or_without_a_name_is_one_line(
 def test_a_unit_s_log_is_masked_text_and_an_unknown_unit_is_refused(
     workspace: Workspace, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def execute(nodes: Nodes, node: str, script: str, timeout: float) -> Outcome:
-        return Outcome(0, f"\x1b[2J[bold]{nodes.secret}\n", "") if "UNIT=haproxy" in script else Outcome(3, "", "")
+    async def execute(nodes: Nodes, node: str, script: str, timeout: float) -> ScriptResult:
+        return (
+            ScriptResult(0, f"\x1b[2J[bold]{nodes.secret}\n", "")
+            if "UNIT=haproxy" in script
+            else ScriptResult(3, "", "")
+        )
 
     monkeypatch.setattr(Nodes, "execute", execute, raising=False)
     assert run(["logs", "controller-1", "--unit", "haproxy"]) == 0

@@ -15,7 +15,7 @@ from halab.fault.scenario import prepare
 from halab.fault.targets import Targets
 from halab.fault.verbs import Verbs
 from halab.stack.connection import undo
-from halab.stack.connection.remote import Outcome
+from halab.stack.connection.remote import ScriptResult
 from tests.backends import backend_of
 from tests.pure.standins.hypervisor import StandIn
 
@@ -66,8 +66,8 @@ def test_a_power_on_waits_for_the_cluster_only_if_the_power_off_may_have_changed
 ) -> None:
     answers = iter(statuses)
 
-    async def execute(_node: str, _script: str, **_options: object) -> Outcome:
-        return Outcome(next(answers), "", "")
+    async def execute(_node: str, _script: str, **_options: object) -> ScriptResult:
+        return ScriptResult(next(answers), "", "")
 
     with monkeypatch.context() as patch:
         patch.setattr(cloud.hypervisor, "execute", execute)

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from halab.components.model.topology import Topology, derive
 from halab.components.variant import load
-from halab.errors import HalabError
 from halab.recover import Database, Decision, What, carry_out
+from halab.stack.connection.remote import RemoteError
 
 PROJECT = Path(__file__).resolve().parents[2]
 
@@ -27,7 +27,7 @@ class Nodes:
         self.scripts.append(script)
         await asyncio.sleep(0)
         if node in self.dead:
-            raise HalabError(f"{node}: no answer within 60 s")
+            raise RemoteError(node, "no answer within 60 s")
         return self.answers.get(action, "")
 
 

@@ -22,7 +22,7 @@ from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
 from halab.components.variant import Membership, load
-from halab.stack.connection.remote import Outcome, RemoteError
+from halab.stack.connection.remote import RemoteError, ScriptResult
 from halab.status import NodeAnswer, Reason, Report, diagnosis, errors, waiting
 from halab.status.advice import next_command
 from halab.status.answers import Reply
@@ -60,11 +60,11 @@ def undiagnosed(topology: Topology, recorded: Any) -> Report:
 
 
 def diagnosed(topology: Topology, secrets: Secrets, recorded: Any) -> Report:
-    async def execute(node: str, script: str, timeout: float) -> Outcome:
+    async def execute(node: str, script: str, timeout: float) -> ScriptResult:
         assert node == SECOND
         if (output := recorded["logs" if "journalctl" in script else "drift"]) is None:
             raise RemoteError(node, "no answer")
-        return Outcome(0, output, "")
+        return ScriptResult(0, output, "")
 
     connection: Any = SimpleNamespace(
         topology=topology,

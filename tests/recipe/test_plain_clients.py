@@ -16,7 +16,7 @@ import pytest
 
 from halab.components.recipes.recipe import PLAIN_CLIENTS
 from halab.components.services import galera
-from halab.stack.connection.remote import Outcome, Remote
+from halab.stack.connection.remote import Remote, ScriptResult
 
 ROOT = Path(__file__).parents[2]
 VARIABLES = ("MYSQL_HOST", "RABBITMQ_NODENAME", "OS_CLOUD", "CEPH_ARGS", "CIB_shadow", "https_proxy", "ALL_PROXY")
@@ -85,8 +85,8 @@ def test_h5_no_script_starts_a_client_past_the_functions() -> None:
 
 
 def test_h5_only_an_operator_s_own_script_keeps_the_node_s_client_settings(monkeypatch: pytest.MonkeyPatch) -> None:
-    async def echo(_: Remote, node: str, script: str) -> Outcome:
-        return Outcome(0, script, "")
+    async def echo(_: Remote, node: str, script: str) -> ScriptResult:
+        return ScriptResult(0, script, "")
 
     monkeypatch.setattr(Remote, "_execute", echo)
     remote = Remote({}, Path(), Path())

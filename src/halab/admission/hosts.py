@@ -18,6 +18,7 @@ from halab.components.documents.hosts import Attachment
 from halab.components.model import bmc
 from halab.components.model.topology import Topology
 from halab.components.variant import LabHost, Service
+from halab.embedded.providers.libvirt.host import NoLibvirtError
 from halab.embedded.providers.libvirt.ssh import login
 from halab.errors import HalabError, RefusedError
 from halab.host import budget, firewall
@@ -34,8 +35,6 @@ _PACKAGES = {
     "socat": "socat",
     probe.PYTHON: "python3",
 }
-#: What `--overcommit` lets pass.
-ROOM = "room on "
 
 Facts = Mapping[str, Sequence[str]]
 
@@ -66,7 +65,7 @@ def checks(workspace: Workspace, deployed: Deployed | None = None) -> list[Check
 
 def require(workspace: Workspace, *, overcommit: bool, deployed: Deployed | None = None) -> None:
     """Raises RefusedError with a line for each check that fails."""
-    bad = [one for one in failed(checks(workspace, deployed)) if not (overcommit and one.name.startswith(ROOM))]
+    bad = [one for one in failed(checks(workspace, deployed)) if not (overcommit and one.yields_to_overcommit)]
     if bad:
         lines = (f"{workspace.stack}: {one.name}: {one.seen}; nothing was changed; {one.fix}" for one in bad)
         raise RefusedError("\n".join(lines))
@@ -83,9 +82,8 @@ def _look(workspace: Workspace, machine: Attachment, owner: objects.Owner) -> Se
         for line in attachment.run(machine, "inspect", PROGRAMS=" ".join(programs)).splitlines():
             key, _, value = line.partition("=")
             facts[key].append(value.strip())
-    except HalabError as error:
-        said = str(error).removeprefix(f"{name}: ")
-        return Seen(machine, None, (Check(name, Verdict.FAIL, said, _login_advice(machine, error)),))
+    except shell.HostError as error:
+        return Seen(machine, None, (Check(name, Verdict.FAIL, error.reason, _login_advice(machine, error)),))
     host = next((host for host in topology.stack.hosts if host.name == machine.host and machine.uri), None)
     found = list(judge(topology, machine, facts))
     if host and host.remote:
@@ -99,11 +97,11 @@ def _look(workspace: Workspace, machine: Attachment, owner: objects.Owner) -> Se
     return Seen(machine, facts, (*good, *found))
 
 
-def _login_advice(machine: Attachment, error: HalabError) -> str:
+def _login_advice(machine: Attachment, error: shell.HostError) -> str:
     if not isinstance(error, shell.UnreachableError):
         return "halab needs root there, or sudo without a password"
     ssh = shlex.join(["ssh", *login(machine.uri or machine.via)])
-    if "Host key verification failed" in str(error):
+    if isinstance(error, shell.HostKeyError):
         return f"compare the key that `{ssh}` shows with the host's own, and accept it"
     return f"`{ssh}` must log in without a prompt"
 
@@ -124,7 +122,11 @@ def judge(topology: Topology, machine: Attachment, facts: Facts) -> Iterator[Che
         for network in topology.networks:
             if device != network.bridge and IPv4Network(route).overlaps(network.cidr):
                 seen = f"its route to {route} ({device}) overlaps {network.cidr}"
-                yield Check(f"{ROOM}{machine.host}", Verdict.FAIL, seen, f"choose another networks.{network.key}")
+                yield _no_room(machine.host, seen, f"choose another networks.{network.key}")
+
+
+def _no_room(host: str, seen: str, fix: str) -> Check:
+    return Check(f"room on {host}", Verdict.FAIL, seen, fix, yields_to_overcommit=True)
 
 
 def _libvirt(workspace: Workspace, host: LabHost, facts: Facts, owner: objects.Owner) -> Iterator[Check]:
@@ -133,7 +135,7 @@ def _libvirt(workspace: Workspace, host: LabHost, facts: Facts, owner: objects.O
     try:
         named = objects.named(topology, host.uri, owner)
     except ProviderError as error:
-        seen = str(error).removesuffix(": run ./halab doctor")
+        seen = error.reason if isinstance(error, NoLibvirtError) else str(error)
         yield Check(name, Verdict.FAIL, seen, f"start libvirtd there; virsh -c {host.uri} version must work")
         return
     for item in named:
@@ -150,7 +152,7 @@ def _libvirt(workspace: Workspace, host: LabHost, facts: Facts, owner: objects.O
     ):
         if need > free:
             seen = f"its new nodes need {need} {unit}, and {free} are free"
-            yield Check(f"{ROOM}{host.name}", Verdict.FAIL, seen, "make room there, or overcommit")
+            yield _no_room(host.name, seen, "make room there, or overcommit")
 
 
 def _firewall(topology: Topology, host: LabHost) -> Iterator[Check]:

@@ -17,7 +17,7 @@ from halab.components.cluster import fencing
 from halab.components.model.topology import Topology
 from halab.components.services import gateway
 from halab.components.variant import Service
-from halab.errors import RefusedError
+from halab.errors import FixableError, RefusedError
 from halab.host import budget, rootless
 from halab.host.doctor import Check, Verdict
 from halab.image import cache
@@ -67,9 +67,10 @@ def _kind(workspace: Workspace) -> Check:
 def _hypervisor(workspace: Workspace) -> Check:
     try:
         choice = selection.expect(hypervisors.Situation(workspace))
+    except FixableError as error:
+        return Check("hypervisor", Verdict.FAIL, error.problem, error.fix)
     except RefusedError as error:
-        seen, _, fix = str(error).rpartition(": ")
-        return Check("hypervisor", Verdict.FAIL, seen, fix)
+        return Check("hypervisor", Verdict.FAIL, str(error), "see above")
     seen = choice.hypervisor
     if choice.backend.is_isolated or libvirt.answers(choice.backend.uri):  # An isolated one is started on demand.
         return Check("hypervisor", Verdict.OK, seen)

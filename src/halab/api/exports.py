@@ -11,7 +11,7 @@ from halab.screen.progress import Progress
 from halab.snapshot.command import SnapshotResult
 from halab.snapshot.store import Snapshot
 from halab.snapshot.transfer.export import ExportResult
-from halab.stack.connection.remote import Outcome, RemoteError
+from halab.stack.connection.remote import RemoteError, ScriptResult
 from halab.status import Health
 from halab.status import Report as Status
 from halab.up.down import DownError, DownResult
@@ -20,8 +20,11 @@ from halab.up.stop import StopResult
 from halab.verify import Finding
 from halab.verify import Report as Verification
 
+#: The name that earlier releases have promised.
+Outcome = ScriptResult
+
 __all__ = [
     "BaselineEntry", "Cloud", "DownError", "DownResult", "ExportResult", "Finding", "HalabError", "Health", "Node",
-    "Outcome", "PowerState", "Progress", "Recovery", "RefusedError", "RemoteError", "ResetResult", "Snapshot",
-    "SnapshotResult", "Status", "StopResult", "UpArguments", "UpError", "UpResult", "Verification",
+    "Outcome", "PowerState", "Progress", "Recovery", "RefusedError", "RemoteError", "ResetResult", "ScriptResult",
+    "Snapshot", "SnapshotResult", "Status", "StopResult", "UpArguments", "UpError", "UpResult", "Verification",
 ]  # fmt: skip

@@ -10,7 +10,7 @@ from halab.backend.power import PowerState
 from halab.stack.connection import Connection
 
 if TYPE_CHECKING:
-    from halab.stack.connection.remote import Outcome
+    from halab.stack.connection.remote import ScriptResult
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,7 +27,7 @@ class Node:
     def __str__(self) -> str:
         return self.name
 
-    def run(self, script: str, *, check: bool = True, timeout: float | None = None) -> Outcome:
+    def run(self, script: str, *, check: bool = True, timeout: float | None = None) -> ScriptResult:
         """Run a bash script as root. It is sent on standard input, so it may contain secrets.
 
         Raises RemoteError if the node does not answer within `timeout` seconds, or with `check` if the script fails.

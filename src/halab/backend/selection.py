@@ -15,7 +15,7 @@ from halab.backend.lab_hosts import LabHosts
 from halab.backend.system import SystemLibvirt
 from halab.components.model.topology import Topology
 from halab.components.variant.hosts import SYSTEM
-from halab.errors import RefusedError
+from halab.errors import FixableError, RefusedError
 from halab.host.probe import last_answer, virt_type
 
 
@@ -173,9 +173,9 @@ def require_compatible(situation: Situation, kind: NodeKind, request: str) -> No
 def _place(situation: Situation, kind: NodeKind) -> tuple[Backend, str]:
     name, why = _hypervisor(situation, kind)
     if name == EMBEDDED and os.geteuid() != 0:
-        raise RefusedError(
-            f"{situation.paths.stack}: the embedded hypervisor ({why}) needs root, and nothing answers on {SYSTEM}: "
-            "run as root, or start libvirtd and join the group libvirt"
+        raise FixableError(
+            f"{situation.paths.stack}: the embedded hypervisor ({why}) needs root, and nothing answers on {SYSTEM}",
+            "run as root, or start libvirtd and join the group libvirt",
         )
     return named(name, situation.topology, situation.paths, kind), why
 

@@ -19,7 +19,6 @@ DOWN_AFTER = 120
 MEMORY, VCPU = "MEMORY_MB", "VCPU"
 _NOUNS = {MEMORY: "memory", VCPU: "vCPUs", "DISK_GB": "disk"}
 _SHOWN = 3
-_NO_ROOM = "has no room"
 #: MiB that QEMU takes beside a server's memory and its translated code. Placement counts nothing for QEMU, so it admits
 #: more small servers than a node survives.
 _QEMU = 32
@@ -57,6 +56,15 @@ def lacking(provider: Provider, used: Counter[str], needs: Counter[str]) -> str:
     return ""
 
 
+@dataclass(frozen=True, slots=True)
+class _Refusal:
+    """Why a compute does not take a server."""
+
+    #: Continues a sentence that begins with the compute's name.
+    why: str
+    lacks_room: bool = False
+
+
 class Placing:
     """A fleet in which servers are moved in thought, one after the other."""
 
@@ -81,12 +89,12 @@ class Placing:
     def move(self, server: Server, closed: Collection[str] = (), avoided: Collection[str] = ()) -> Move:
         """Move it to the compute with the most free memory: none of `closed`, and if possible none of `avoided`."""
         others = [compute for name, compute in self._computes.items() if name != server.host and name not in closed]
-        refusals = {compute.name: self._refusal(compute, server) for compute in others}
-        willing = [compute for compute in others if not refusals[compute.name]]
+        refusals = {compute.name: refusal for compute in others if (refusal := self._refusal(compute, server))}
+        willing = [compute for compute in others if compute.name not in refusals]
         if not willing:
-            reasons = [f"{name} {refusal}" for name, refusal in refusals.items()]
+            reasons = [f"{name} {refusal.why}" for name, refusal in refusals.items()]
             shown = ", ".join(reasons[:_SHOWN]) + (", and so on" if len(reasons) > _SHOWN else "")
-            lacks_room = any(refusal.startswith(_NO_ROOM) for refusal in refusals.values())
+            lacks_room = any(refusal.lacks_room for refusal in refusals.values())
             return Move(server, obstacle=shown or "there is no other compute", lacks_room=lacks_room)
         target = max(willing, key=lambda compute: (compute.name not in avoided, self._free_memory(compute))).name
         self._used.setdefault(server.host, Counter()).subtract(server.needs)
@@ -120,19 +128,21 @@ class Placing:
         inventory = compute.provider.inventories.get(MEMORY) if compute.provider else None
         return (inventory.capacity if inventory else 0) - self._used[compute.name][MEMORY]
 
-    def _refusal(self, compute: Compute, server: Server) -> str:
+    def _refusal(self, compute: Compute, server: Server) -> _Refusal | None:
         if why := unavailable(compute):
-            return why
+            return _Refusal(why)
         assert compute.provider is not None
         if server.zone and server.zone != compute.zone:
-            return f"is not in the zone {server.zone}"
+            return _Refusal(f"is not in the zone {server.zone}")
         if missing := sorted(server.traits - compute.provider.traits):
-            return f"lacks the trait {missing[0]}"
+            return _Refusal(f"lacks the trait {missing[0]}")
         if resource := lacking(compute.provider, self._used[compute.name], Counter(server.needs)):
-            return f"{_NO_ROOM} for its {resource}"
+            return _Refusal(f"has no room for its {resource}", lacks_room=True)
         if self._would_run_out_of_memory(compute.name, compute.provider, server):
-            return f"{_NO_ROOM} for its memory and QEMU's own"
-        return self._group_refusal(compute, server)
+            return _Refusal("has no room for its memory and QEMU's own", lacks_room=True)
+        if why := self._group_refusal(compute, server):
+            return _Refusal(why)
+        return None
 
     def _would_run_out_of_memory(self, name: str, provider: Provider, server: Server) -> bool:
         """An operator's allocation ratio says how little of their memory the servers use."""

@@ -52,6 +52,8 @@ class Check:
     verdict: Verdict
     seen: str
     fix: str = ""
+    #: Whether `--overcommit` lets a lab host pass in spite of this failure.
+    yields_to_overcommit: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,6 +11,7 @@ from halab.components.model.topology import Topology
 from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.recover import RECIPE, Database, Decision, Queue, What, database, facts, queue
+from halab.stack.connection.remote import RemoteError
 
 #: run(node, bash script) -> stdout; raises OSError or HalabError where the node cannot be reached or the script fails.
 Run = Callable[[str, str], Awaitable[str]]
@@ -41,8 +42,10 @@ async def look(topology: Topology, run: Run) -> Seen:
     async def one(name: str, services: str) -> tuple[dict[str, str], str]:
         try:
             answer = await asyncio.wait_for(run(name, script("look", SERVICES=services)), _LOOK_LIMIT)
+        except RemoteError as error:
+            return {}, error.reason
         except _ERRORS as error:
-            return {}, str(error).partition(": ")[2] or str(error) or f"no answer within {_LOOK_LIMIT:.0f} s"
+            return {}, str(error) or f"no answer within {_LOOK_LIMIT:.0f} s"
         return facts(answer), ""
 
     asked = (

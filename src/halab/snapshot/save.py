@@ -134,5 +134,5 @@ def _gather(site: Site, live: Live, draft: Manifest, folder: Path) -> None:
             disks.share(pool / name, folder / "pool" / name)
         state.keep(site.workspace, folder)
     except OSError as error:
-        raise HalabError(f"{folder}: {error.strerror}; {again(str(error))}") from None
+        raise HalabError(f"{folder}: {error.strerror}; {again(error)}") from None
     disks.sweep(pool, draft.layers)

@@ -46,7 +46,7 @@ def keep(workspace: Workspace, folder: Path) -> None:
         try:
             shutil.copyfile(source, target)
         except OSError as error:
-            raise HalabError(f"{source}: {error.strerror}; {again(str(error))}") from None
+            raise HalabError(f"{source}: {error.strerror}; {again(error)}") from None
         target.chmod(0o600)
     described = workspace.description if workspace.description.exists() else workspace.file
     write_text(folder / DESCRIPTION, described.read_text())

@@ -75,7 +75,7 @@ def diagnosis(topology: Topology, node: str, logs: str, drift: str, printable: C
     return Diagnosis(
         node,
         errors=tuple(UnitError(unit, printable(line)) for unit, line in errors.last_errors(logs).items()),
-        drift=tuple(plain(str(edit).removeprefix(f"{node}: ")) for edit in edits),
+        drift=tuple(plain(edit.description) for edit in edits),
         repairable=any(edit.by_repair for edit in edits),
     )
 

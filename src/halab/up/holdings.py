@@ -139,7 +139,7 @@ async def _answer(remote: Remote, node: str, power_state: str, checks: Iterable[
         await remote.dial(node, timeout=_LOGIN)
         return parse((await remote.execute(node, script(checks), timeout=_TIMEOUT)).stdout)
     except RemoteError as error:
-        return Answer(problem=str(error).partition(": ")[2])
+        return Answer(problem=error.reason)
 
 
 def _checks(topology: Topology, name: str) -> frozenset[str]:

@@ -17,7 +17,7 @@ from halab.backend.kinds import NodeKind
 from halab.backend.power import PowerState
 from halab.components.model.topology import Topology
 from halab.components.variant import Service
-from halab.stack.connection.remote import Outcome
+from halab.stack.connection.remote import ScriptResult
 from halab.stack.workspace import Workspace
 
 
@@ -68,10 +68,10 @@ class Hypervisor:
         self.done.append(f"{what} {node}")
         self.nodes[node] = state
 
-    async def execute(self, node: str, script: str, **_: object) -> Outcome:
+    async def execute(self, node: str, script: str, **_: object) -> ScriptResult:
         topology = self.topology
         if (text := self.answer(node, script)) is not None:
-            return Outcome(0, text, "")
+            return ScriptResult(0, text, "")
         if "FORWARDER=" in script:
             text = str(time.time()) if script.endswith("clock\n") else "complete yes\n"
         elif script.endswith("\nfencing_action"):
@@ -90,7 +90,7 @@ class Hypervisor:
             text = "boot a\nclock 1\n"
         elif "--state=activating" not in script:
             self.done.append(f"{node}: {script.splitlines()[-1]}")
-        return Outcome(0, text or "", "")
+        return ScriptResult(0, text or "", "")
 
 
 class StandIn(Cloud):

@@ -50,14 +50,14 @@ def resolved(attachment: Attachment) -> Attachment:
         return attachment
     words = shell.command(attachment.via, 'echo "$SSH_CONNECTION"').split()
     if len(words) != 4 or ":" in words[0]:
-        raise HalabError(f"the tunnels need IPv4, but SSH connects by {' '.join(words) or 'unknown addresses'}")
+        raise shell.HostError(f"the tunnels need IPv4, but SSH connects by {' '.join(words) or 'unknown addresses'}")
     ends = {CLIENT: words[0], SERVER: words[2]}
     peers = {name: ends[address] for name, address in attachment.peers.items()}
     return replace(attachment, address=ends[attachment.address], peers=peers)
 
 
 def run(attachment: Attachment, action: str, **variables: object) -> str:
-    """Run a function of host.sh on the attachment's host, and return its output. Raises HalabError."""
+    """Run a function of host.sh on the attachment's host, and return its output. Raises HostError."""
     common = {
         "CLOUD": attachment.cloud,
         "BRIDGES": " ".join(f"{bridge}={address}" for bridge, address in attachment.bridges.items()),
@@ -66,8 +66,8 @@ def run(attachment: Attachment, action: str, **variables: object) -> str:
     }
     try:
         return shell.run(attachment.uri, action, **{**common, **variables})
-    except HalabError as error:
-        raise type(error)(f"host {attachment.host}: {error}") from None
+    except shell.HostError as error:
+        raise error.naming(attachment.host) from None
 
 
 def attach(paths: Paths, attachment: Attachment) -> None:

@@ -18,6 +18,7 @@ from halab.components.documents import hosts
 from halab.components.documents.hosts import Attachment
 from halab.components.model.topology import Topology
 from halab.components.variant import Role
+from halab.embedded.providers.libvirt.host import NoLibvirtError
 from halab.errors import HalabError, RefusedError
 from halab.host.files import write_text
 
@@ -96,10 +97,14 @@ class _Removal:
             return
         try:
             stage(self)
+        except (shell.HostError, NoLibvirtError) as error:
+            self._give_up(error.reason)
         except HalabError as error:
-            reason = str(error).removeprefix(f"host {self.machine.host}: ").removesuffix(": run ./halab doctor")
-            self.left.append(f"host {self.machine.host}: whatever it has of the stack ({reason})")
-            self.is_absent = True
+            self._give_up(str(error))
+
+    def _give_up(self, reason: str) -> None:
+        self.left.append(f"host {self.machine.host}: whatever it has of the stack ({reason})")
+        self.is_absent = True
 
     def find(self) -> None:
         if self.machine.uri:

@@ -7,6 +7,7 @@ import subprocess
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Self
 
 from halab import children
 from halab.components.variant.hosts import is_remote
@@ -16,18 +17,45 @@ from halab.errors import HalabError
 _SCRIPT = Path(__file__).with_name("host.sh")
 _AS_ROOT = 'if [ "$(id -u)" = 0 ]; then exec {program}; else exec sudo -n {program}; fi'
 _TIMEOUT = 120.0
+#: The exit status of ssh when it fails itself.
+_SSH_FAILED = 255
+#: The exit status of host.sh when a bridge is missing.
+_NO_BRIDGE = 69
 
 
-class UnreachableError(HalabError):
+class HostError(HalabError):
+    """A command on a lab host has failed. `reason` is the message without the host's name."""
+
+    def __init__(self, reason: str, host: str = "") -> None:
+        super().__init__(f"host {host}: {reason}" if host else reason)
+        self.reason = reason
+
+    def naming(self, host: str) -> Self:
+        """The same error, with the host's name in its message."""
+        return type(self)(self.reason, host)
+
+
+class UnreachableError(HostError):
     """No login to the host was possible. That says nothing about its nodes."""
 
 
-class NoBridgeError(HalabError):
+class HostKeyError(UnreachableError):
+    """ssh does not trust the key that the host has shown."""
+
+
+class NoBridgeError(HostError):
     """A network of the stack does not run on the host."""
 
 
-#: ssh exits with 255 when it fails itself, and host.sh with 69 when a bridge is missing.
-_ERRORS: dict[int, type[HalabError]] = {255: UnreachableError, 69: NoBridgeError}
+def _failure(status: int, last_error: str) -> HostError:
+    if status == _NO_BRIDGE:
+        return NoBridgeError(last_error)
+    if status != _SSH_FAILED:
+        return HostError(last_error)
+    # ssh has one exit status for all its own failures.
+    if "Host key verification failed" in last_error:
+        return HostKeyError(last_error)
+    return UnreachableError(last_error)
 
 
 def _on_host(uri: str, line: str) -> list[str]:
@@ -40,19 +68,19 @@ def root_command(uri: str, program: Iterable[str]) -> list[str]:
 
 
 def command(uri: str, line: str, stdin: str = "") -> str:
-    """The output of a shell command. Raises HalabError with the last line of its errors."""
+    """The output of a shell command. Raises HostError with the last line of its errors."""
     try:
         process = children.ask(_on_host(uri, line), stdin=None, input=stdin, timeout=_TIMEOUT)
     except subprocess.TimeoutExpired:
         raise UnreachableError(f"no answer within {_TIMEOUT:.0f} s") from None
     if process.returncode:
         last_error = (process.stderr.strip() or f"exit status {process.returncode}").splitlines()[-1]
-        raise _ERRORS.get(process.returncode, HalabError)(last_error)
+        raise _failure(process.returncode, last_error)
     return process.stdout
 
 
 def run(uri: str, action: str, **variables: object) -> str:
-    """Run a function of host.sh as root on the host, and return its output. Raises HalabError.
+    """Run a function of host.sh as root on the host, and return its output. Raises HostError.
 
     The variables travel on stdin, so they may be secrets.
     """
@@ -61,7 +89,7 @@ def run(uri: str, action: str, **variables: object) -> str:
 
 
 def as_root(uri: str, script: str) -> str:
-    """Run a bash script as root on the host, and return its output. Raises HalabError."""
+    """Run a bash script as root on the host, and return its output. Raises HostError."""
     return command(uri, _AS_ROOT.format(program="bash -s"), f"PATH=$PATH:/usr/sbin:/sbin\n{script}")
 
 

@@ -11,7 +11,7 @@ from halab import debug
 from halab.embedded.engine import paths, state, values
 from halab.embedded.engine.errors import CancelledError, EngineError, StateError, StepError
 from halab.embedded.engine.events import Diagnostic, Failure, Op, ResourceLog
-from halab.embedded.engine.operations import Operations, Outcome
+from halab.embedded.engine.operations import Operations, RegisteredResource
 from halab.embedded.engine.planning.goal import Goal
 from halab.embedded.engine.planning.order import run_reversed
 from halab.embedded.engine.planning.planner import Decision, Planner
@@ -54,7 +54,7 @@ class Deployment(Operations):
         self._program_errors: list[Failure] = []
         self._finished = False
 
-    def register(self, goal: Goal) -> Outcome:
+    def register(self, goal: Goal) -> RegisteredResource:
         """Brings one resource to its goal.
 
         Raises: EngineError when the program cannot go on (and always, on failure, without continue_on_error).
@@ -195,17 +195,17 @@ class Deployment(Operations):
         self.planned("replace", urn, decision.diff)
         self.planned("create-replacement", urn)
 
-    def _failed(self, goal: Goal, old: Entry | None, error: str) -> Outcome:
+    def _failed(self, goal: Goal, old: Entry | None, error: str) -> RegisteredResource:
         self.fail(goal.urn, error)
         outcome = self._lose(goal, old, "failed")
         if not self._continue:
             raise StepError(f"{goal.urn}: {error}")
         return outcome
 
-    def _lose(self, goal: Goal, old: Entry | None, why: str) -> Outcome:
+    def _lose(self, goal: Goal, old: Entry | None, why: str) -> RegisteredResource:
         with self.planning:
             self._lost[goal.urn] = old.was if old is not None else goal.resource({})
-        return Outcome(goal.urn, lost=why)
+        return RegisteredResource(goal.urn, lost=why)
 
     # The last phase.
 

@@ -21,7 +21,7 @@ from halab.provider import UNKNOWN, Call, Created, Props, ProviderError
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class RegisteredResource:
     """The answer to a registration. `lost` is "" or why the resource is not there: "failed" or "skipped"."""
 
     urn: str
@@ -49,13 +49,13 @@ class Operations(Run):
         self.planning = threading.Lock()
         self.entries: dict[str, Entry] = {}
 
-    def carry_out(self, goal: Goal, decision: Decision) -> Outcome:
+    def carry_out(self, goal: Goal, decision: Decision) -> RegisteredResource:
         """Does what was decided, the deletions that come before it included.
 
         Raises: EngineError or ProviderError when an operation fails; what was done until then is in the journal.
         """
         if decision.op == "skip":
-            return Outcome(goal.urn, unknown=True)
+            return RegisteredResource(goal.urn, unknown=True)
         if decision.op == "same" and decision.old is not None:
             return self._same(decision.old, decision.new)
         if decision.op == "update" and decision.old is not None:
@@ -90,7 +90,7 @@ class Operations(Run):
             raise StepError(f"deleting {state.urn_name(entry.urn)} ahead of the replacement: {error}") from error
         return spared
 
-    def _same(self, old: Entry, new: Resource) -> Outcome:
+    def _same(self, old: Entry, new: Resource) -> RegisteredResource:
         if state.is_provider(new.type):
             self._load(new, new.inputs if old.now is None else old.now.inputs)
         entry, changed = self.journal.carry(old, new)
@@ -98,7 +98,7 @@ class Operations(Run):
             self.journal.commit()
         return self._done(entry, new)
 
-    def _create(self, decision: Decision) -> Outcome:
+    def _create(self, decision: Decision) -> RegisteredResource:
         new, old = decision.new, decision.old
         op: Op = "create" if decision.op == "create" else "create-replacement"
         instead = None if decision.keep_old else old
@@ -145,7 +145,7 @@ class Operations(Run):
         self._load(made, made.inputs)
         return made
 
-    def _update(self, old: Entry, new: Resource) -> Outcome:
+    def _update(self, old: Entry, new: Resource) -> RegisteredResource:
         before = old.now
         if before is None:
             raise StepError(f"{new.urn} has no old state")
@@ -230,8 +230,8 @@ class Operations(Run):
         if not self.dry_run:
             self.emit_instant(op, resource)
 
-    def _done(self, entry: Entry, resource: Resource) -> Outcome:
+    def _done(self, entry: Entry, resource: Resource) -> RegisteredResource:
         with self.planning:
             self.entries[resource.urn] = entry
         id_ = "" if resource.id == UNKNOWN else resource.id
-        return Outcome(resource.urn, id_, resource.outputs if resource.custom else {})
+        return RegisteredResource(resource.urn, id_, resource.outputs if resource.custom else {})

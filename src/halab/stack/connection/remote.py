@@ -28,16 +28,20 @@ _BLOCK = 1 << 16
 
 
 class RemoteError(HalabError):
-    """A node cannot be reached, or a script has failed there. `status` is the script's exit code, if it ran."""
+    """A node cannot be reached, or a script has failed there.
+
+    `reason` is the message without the node's name. `status` is the script's exit code, if it ran.
+    """
 
     def __init__(self, node: str, message: str, status: int | None = None) -> None:
         super().__init__(f"{node}: {message}")
         self.node = node
+        self.reason: str = message
         self.status = status
 
 
 @dataclass(frozen=True, slots=True)
-class Outcome:
+class ScriptResult:
     """A script's exit code and output."""
 
     status: int
@@ -75,8 +79,8 @@ class Remote(AbstractAsyncContextManager["Remote"]):
 
     async def run(self, node: str, script: str, *, timeout: float | None = None) -> str:
         """The stdout of a script that has to succeed."""
-        outcome = await self.execute(node, script, timeout=timeout, check=True)
-        return outcome.stdout
+        result = await self.execute(node, script, timeout=timeout, check=True)
+        return result.stdout
 
     async def dial(self, node: str, *, timeout: float | None = None) -> None:
         """Log in, unless there is a connection already."""
@@ -85,19 +89,19 @@ class Remote(AbstractAsyncContextManager["Remote"]):
 
     async def execute(
         self, node: str, script: str, *, timeout: float | None = None, check: bool = False, as_operator: bool = False
-    ) -> Outcome:
+    ) -> ScriptResult:
         """Run `bash -s` as root with the script on stdin. With `check`, a failing script raises RemoteError.
 
         Normally the clients in the script ignore the node's proxy variables and files like ~/.my.cnf. With
         `as_operator` they use them.
         """
         prelude = "" if as_operator else PLAIN_CLIENTS
-        outcome = await self._within(node, self._execute(node, prelude + script), timeout)
-        debug.log.debug("ran a script on %s: exit code %d", node, outcome.status)
-        if check and outcome.status:
-            lines = (outcome.stderr.strip() or outcome.stdout.strip() or "no output").splitlines()
-            raise RemoteError(node, f"exit {outcome.status}: {' | '.join(lines[-3:])}", outcome.status)
-        return outcome
+        result = await self._within(node, self._execute(node, prelude + script), timeout)
+        debug.log.debug("ran a script on %s: exit code %d", node, result.status)
+        if check and result.status:
+            lines = (result.stderr.strip() or result.stdout.strip() or "no output").splitlines()
+            raise RemoteError(node, f"exit {result.status}: {' | '.join(lines[-3:])}", result.status)
+        return result
 
     async def tunnel(self, node: str, path: str, *, timeout: float | None = None) -> socket.socket:
         """A socket that is connected, as root, to the unix socket `path` of the node."""
@@ -131,7 +135,7 @@ class Remote(AbstractAsyncContextManager["Remote"]):
             self._pool.retire(node)
             raise RemoteError(node, f"ssh to {self._addresses[node]}: {_reason(error)}") from None
 
-    async def _execute(self, node: str, script: str) -> Outcome:
+    async def _execute(self, node: str, script: str) -> ScriptResult:
         link, process = await self._open(node, lambda ssh: ssh.create_process("bash -s", errors="replace"))
         try:
             stdout, stderr = await process.communicate(script)
@@ -139,7 +143,7 @@ class Remote(AbstractAsyncContextManager["Remote"]):
             self._pool.release(link)
         if process.exit_status is None:
             raise asyncssh.ConnectionLost("the connection was lost before the script ended")
-        return Outcome(process.exit_status, str(stdout or ""), str(stderr or ""))
+        return ScriptResult(process.exit_status, str(stdout or ""), str(stderr or ""))
 
     async def _open[T](self, node: str, open_channel: Callable[[SSHClientConnection], Awaitable[T]]) -> tuple[Link, T]:
         """A new channel and its link, which the caller releases.

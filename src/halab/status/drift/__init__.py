@@ -52,9 +52,15 @@ class Difference:
     def by_repair(self) -> bool:
         return all(fix.by_repair for fix in self.fixes)
 
+    @property
+    def description(self) -> str:
+        """What differs, without the node or cluster."""
+        noun = "package " if self.kind is Kind.PACKAGE else ""
+        return f"{noun}{self.subject} {self.problem}"
+
     def __str__(self) -> str:
         place = f"cluster {self.where}" if self.kind is Kind.CIB else self.where
-        return f"{place}: {'package ' if self.kind is Kind.PACKAGE else ''}{self.subject} {self.problem}"
+        return f"{place}: {self.description}"
 
 
 @dataclass(frozen=True, slots=True)

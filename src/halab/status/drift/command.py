@@ -54,7 +54,7 @@ async def ask(workspace: Workspace, remote: Remote, vms: Mapping[str, str]) -> d
             script = facts.script(workspace.topology, workspace.plan, node)
             done = await remote.execute(node.name, script, timeout=_ANSWER)
         except RemoteError as error:
-            return str(error).partition(": ")[2]
+            return error.reason
         return facts.read(done.stdout) or f"its answer was cut short: {done.stderr.strip()[-200:] or 'no message'}"
 
     nodes = workspace.topology.nodes

@@ -182,7 +182,7 @@ class Poll:
         try:
             done = await self.remote.execute(node.name, questions, timeout=limit)
         except RemoteError as error:
-            return NodeAnswer(vm, problem=str(error).removeprefix(f"{node.name}: "))
+            return NodeAnswer(vm, problem=error.reason)
         said = sections(done.stdout)
         if done.status or "addresses" not in said:
             return NodeAnswer(vm, problem=f"its status script exited with {done.status}")

@@ -26,6 +26,14 @@ def api() -> Any:
     return importlib.import_module("libvirt")
 
 
+class NoLibvirtError(ProviderError):
+    """Nothing answers at a URI of libvirt. `reason` is the message without its advice."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(f"{reason}: run ./halab doctor")
+        self.reason = reason
+
+
 class Host:
     """A libvirt connection, opened on first use and again when the daemon closed it. Safe to use from many threads."""
 
@@ -37,7 +45,7 @@ class Host:
         self._pool_locks: defaultdict[str, threading.RLock] = defaultdict(threading.RLock)
 
     def connection(self) -> Any:
-        """The live virConnect. Raises ProviderError when nothing answers at the URI."""
+        """The live virConnect. Raises NoLibvirtError when nothing answers at the URI."""
         libvirt = api()
         with self._lock:
             if self._connection is not None and alive(self._connection):
@@ -48,7 +56,7 @@ class Host:
                     self._connection = libvirt.open(uri)
                 except libvirt.libvirtError as error:
                     why = ": ".join(filter(None, (ssh_errors(), error.get_error_message())))
-                    raise ProviderError(f"libvirt at {self.uri} does not answer: {why}: run ./halab doctor") from error
+                    raise NoLibvirtError(f"libvirt at {self.uri} does not answer: {why}") from error
             return self._connection
 
     def lost(self) -> bool:
