@@ -1,7 +1,7 @@
-"""`release.install` puts the stack's build of OpenStack on a node, before any service's step.
+"""The steps that put the stack's build of OpenStack on each node, before any service's step runs there.
 
-The units of a new node start with that build. On a running node it waits for the upgrade's steps. A cloud that has been
-upgraded keeps its images, so `release.upload` first copies the build to each node.
+`release.install` installs the build. A new node starts its units with it, while a running node keeps the old code until
+the upgrade's steps switch it. An upgraded cloud keeps its old images, so `release.upload` first copies the build over.
 """
 
 from __future__ import annotations
@@ -19,40 +19,62 @@ from halab.components.recipes.steps import Step, StepGraph, on
 from halab.components.upgrade import units
 
 RECIPE = Recipe(Path(__file__).with_name("release.sh"))
+#: The most uploads that run one after the other. A larger cloud gets several such lanes side by side.
 _UPLOADS_IN_A_ROW = 8
 
 
 def extend(topology: Topology, plan: StepGraph) -> StepGraph:
-    """The plan with these steps; the same plan for Debian's packages."""
+    """The plan with the steps that upload and install the build. Debian's packages need none."""
     if not topology.stack.build.lock:
         return plan
-    added = _in_lanes([step for node in topology.nodes for step in _steps(topology, plan, node)])
-    nodes = {step.node for step in added}
-    return StepGraph((*(_waiting(step) if step.node in nodes else step for step in plan.steps), *added))
+    added: list[Step] = []
+    for node in topology.nodes:
+        added += _node_steps(topology, plan, node)
+    installing_nodes = {step.node for step in added}
+    existing = [_after_install(step) if step.node in installing_nodes else step for step in plan.steps]
+    return StepGraph((*existing, *_with_uploads_in_lanes(added)))
 
 
-def _in_lanes(steps: list[Step]) -> list[Step]:
-    """The nodes share their host's disk, which all uploads at once would take from the running services."""
+def _with_uploads_in_lanes(steps: list[Step]) -> list[Step]:
+    """The steps, with the uploads chained so that only a few run at once.
+
+    The nodes share their host's disk, which all uploads at once would take from the running services.
+    """
     uploads = [step.name for step in steps if step.build]
     lanes = math.ceil(len(uploads) / _UPLOADS_IN_A_ROW)
-    earlier = dict(zip(uploads[lanes:], uploads, strict=False))
-    return [replace(step, after=step.after | {earlier[step.name]}) if step.name in earlier else step for step in steps]
+    predecessors = dict(zip(uploads[lanes:], uploads, strict=False))
+
+    def chained(step: Step) -> Step:
+        if step.name not in predecessors:
+            return step
+        return replace(step, after=step.after | {predecessors[step.name]})
+
+    return [chained(step) for step in steps]
 
 
-def _waiting(step: Step) -> Step:
+def _after_install(step: Step) -> Step:
+    """The step, which waits for `release.install` on its node if it is the first step of a service there."""
     return with_services_after(on(RECIPE, "install", step.node), step)
 
 
-def _steps(topology: Topology, plan: StepGraph, node: Node) -> Iterator[Step]:
+def _node_steps(topology: Topology, plan: StepGraph, node: Node) -> Iterator[Step]:
+    """The upload and the installation for one node. A node that runs no core project gets neither."""
     stack = topology.stack
-    core = units.core(programs(topology, plan.by_name, node))
-    if not core:
+    core_programs = units.core(programs(topology, plan.by_name, node))
+    if not core_programs:
         return
     after = frozenset({f"machine.secrets@{node.name}"})
-    if stack.build != stack.history[0]:
-        name = on(RECIPE, "upload", node.name)
-        yield Step(name, node.name, RECIPE, "upload", after=after, build=stack.build.name, patient=True)
-        after |= {name}
+    build_in_image = stack.history[0]
+    if stack.build != build_in_image:
+        upload = on(RECIPE, "upload", node.name)
+        yield Step(upload, node.name, RECIPE, "upload", after=after, build=stack.build.name, patient=True)
+        after |= {upload}
+    # The node deletes every other build.
+    kept_builds = (build_in_image, *stack.history[-2:])
+    core_units = []
+    for program in core_programs:
+        core_units += [f"{program.project}/{unit}" for unit in program.units]
+    service_steps = [step for step in plan.steps if step.node == node.name]
     yield Step(
         name=on(RECIPE, "install", node.name),
         node=node.name,
@@ -60,9 +82,9 @@ def _steps(topology: Topology, plan: StepGraph, node: Node) -> Iterator[Step]:
         action="install_build",
         env={
             "BUILD": stack.build.name,
-            "KEPT": " ".join(build.name for build in (stack.history[0], *stack.history[-2:])),
-            "UNITS": " ".join(f"{program.project}/{unit}" for program in core for unit in program.units),
+            "KEPT": " ".join(build.name for build in kept_builds),
+            "UNITS": " ".join(core_units),
         },
-        files=tuple(units.files(stack, core, (step for step in plan.steps if step.node == node.name))),
+        files=tuple(units.files(stack, core_programs, service_steps)),
         after=after,
     )

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
+from itertools import chain
 from pathlib import Path
 
 from halab.components.model.topology import Node, Topology
@@ -22,7 +23,11 @@ from halab.components.variant import Role, Service
 from halab.components.variant.releases import CORE, RELEASES
 
 RECIPE = Recipe(Path(__file__).with_name("upgrade.sh"), (*own.RECIPE.shared, install.RECIPE.path))
-CHECKS, EXPAND, CONTRACT, UNPIN, MIGRATIONS = "checks", "expand", "contract", "unpin", "migrations"
+CHECKS = "checks"
+EXPAND = "expand"
+CONTRACT = "contract"
+UNPIN = "unpin"
+MIGRATIONS = "migrations"
 #: Every phase in its order, with what it does.
 PHASES: Mapping[str, str] = {
     CHECKS: "the new release's upgrade checks",
@@ -33,6 +38,10 @@ PHASES: Mapping[str, str] = {
     MIGRATIONS: "online data migrations",
 }
 _STAGE = "upgrade-"
+_DRAIN = "drain_compute"
+#: The group of units that `Procedure.groups` has for a project's API.
+_API_GROUP = "api"
+#: Seconds for one step.
 _TIMEOUT = 14_400
 
 
@@ -42,8 +51,18 @@ def phase_of(step: str) -> str:
     return stage.removeprefix(_STAGE) if stage.startswith(_STAGE) else ""
 
 
+def is_drain(step: Step) -> bool:
+    """Whether this step of an upgrade keeps new servers off a compute. The next step restarts that compute."""
+    return step.action == _DRAIN
+
+
+def restarts_api(step: Step) -> bool:
+    """Whether this step of a project's phase restarts the project's API on one node."""
+    return step.name == f"{step.stage}.{_API_GROUP}@{step.node}"
+
+
 def by_phase(plan: StepGraph) -> dict[str, list[Step]]:
-    """The plan's upgrade in its order, without the phases that have no steps."""
+    """The steps of the plan's upgrade by phase, in their order. A phase without steps is left out."""
     phases: dict[str, list[Step]] = {}
     for step in plan.steps:
         if phase := phase_of(step.name):
@@ -52,29 +71,35 @@ def by_phase(plan: StepGraph) -> dict[str, list[Step]]:
 
 
 def extend(topology: Topology, plan: StepGraph) -> StepGraph:
-    """The plan with the upgrade after all its steps; the same plan for a cloud that has had none."""
+    """The plan with the upgrade's steps after all others. A cloud that was never upgraded gets none."""
     if len(topology.stack.history) == 1:
         return plan
     after = plan.last
-    chain = []
+    chained = []
     for step in _Upgrade.of(topology, plan).steps():
-        chain.append(replace(step, after=frozenset(after)))
+        chained.append(replace(step, after=frozenset(after)))
         after = {step.name}
-    return StepGraph((*plan.steps, *chain))
+    return StepGraph((*plan.steps, *chained))
 
 
 @dataclass(frozen=True, slots=True)
 class _Upgrade:
+    """Makes the steps of one cloud's upgrade. They come without `after`, which `extend` sets."""
+
     topology: Topology
     #: Each core program, with its node.
     programs: tuple[tuple[Node, Program], ...]
 
     @classmethod
     def of(cls, topology: Topology, plan: StepGraph) -> _Upgrade:
-        running = {node: units.core(programs(topology, plan.by_name, node)) for node in topology.nodes}
-        return cls(topology, tuple((node, program) for node in running for program in running[node]))
+        placed: list[tuple[Node, Program]] = []
+        for node in topology.nodes:
+            core_programs = units.core(programs(topology, plan.by_name, node))
+            placed += [(node, program) for program in core_programs]
+        return cls(topology, tuple(placed))
 
     def steps(self) -> Iterator[Step]:
+        """All steps, in the order in which they run."""
         projects = {project: PROCEDURES[project] for project in CORE if self.topology.running(Service(project))}
         yield from self._refuse_full_computes()
         for project, procedure in projects.items():
@@ -97,6 +122,7 @@ class _Upgrade:
             yield from self._commands(MIGRATIONS, project, procedure.migrations)
 
     def _refuse_full_computes(self) -> Iterator[Step]:
+        """If the new release's daemons need more memory, a step on each compute fails unless that much is free."""
         previous, present = (RELEASES[build.release] for build in self.topology.stack.history[-2:])
         growth = present.compute_daemons - previous.compute_daemons
         if growth > 0:
@@ -105,63 +131,75 @@ class _Upgrade:
                 yield self._step(f"{CHECKS}.memory", node, "refuse_full_compute", env)
 
     def _refuse_former_nodes(self, project: str) -> Step:
+        """A step that fails if the project still lists a removed node, whose row would keep the RPC versions pinned."""
         names = " ".join(node.name for node in self.topology.nodes)
         env = {"OWNER": project, "NODES": names, "ROLES": " ".join(Role)}
-        node = self.topology.running(Service(project))[0]
-        return self._step(f"{CHECKS}.{project}-nodes", node, "refuse_former_nodes", env)
+        return self._step(f"{CHECKS}.{project}-nodes", self._first_node(project), "refuse_former_nodes", env)
 
     def _identify_switches(self, phase: str) -> Iterator[Step]:
-        for node in self.topology.running(Service.OVN)[:1]:
+        """On a cloud with OVN, a step that gives each logical switch the id of its network."""
+        if self.topology.running(Service.OVN):
+            node = self._first_node(Service.OVN)
             yield self._step(f"{phase}.ovn", node, "identify_switches", {"PROGRAM": ovn.SWITCH_IDS})
 
     def _commands(self, phase: str, project: str, commands: tuple[str, ...]) -> Iterator[Step]:
+        """A step that runs the commands on the project's first node, except those that are broken in the release."""
         broken = RELEASES[self.topology.stack.build.release].broken_commands
-        if commands := tuple(command for command in commands if command not in broken):
-            node = self.topology.running(Service(project))[0]
-            env = {"OWNER": project, "PHASE": phase, "COMMANDS": "\n".join(commands)}
-            yield self._step(f"{phase}.{project}", node, "run_commands", env)
+        working = [command for command in commands if command not in broken]
+        if working:
+            env = {"OWNER": project, "PHASE": phase, "COMMANDS": "\n".join(working)}
+            yield self._step(f"{phase}.{project}", self._first_node(project), "run_commands", env)
 
     def _roll(self, project: str) -> Iterator[Step]:
+        """The steps that switch the project to the new build: one group of units after the other, node by node."""
         groups = PROCEDURES[project].groups
-        named = {f"{unit}.service" for members in groups.values() for unit in members}
-        for group, members in groups.items():
-            wanted = {f"{unit}.service" for unit in members}
+        for group in groups:
             for node, program in self._of_project(project):
-                chosen = tuple(unit for unit in program.units if (unit in wanted if wanted else unit not in named))
-                if chosen:
-                    # Only the group with the API's own unit is behind HAProxy.
-                    part = replace(program, units=chosen, checks=()) if wanted else replace(program, units=chosen)
+                part = _part_in_group(program, group, groups)
+                if part.units:
                     yield from self._restart(project, group, node, part, "switch")
 
     def _unpin(self, project: str) -> Iterator[Step]:
+        """The steps that restart the project's programs once more, after which they speak the new RPC versions."""
         for node, program in self._of_project(project):
             group = COMPUTES if program.name == Service.COMPUTE else program.name
             yield from self._restart(UNPIN, group, node, program, "unpin")
 
-    def _of_project(self, project: str) -> Iterable[tuple[Node, Program]]:
-        return ((node, program) for node, program in self.programs if program.project == project)
+    def _of_project(self, project: str) -> list[tuple[Node, Program]]:
+        return [(node, program) for node, program in self.programs if program.project == project]
+
+    def _first_node(self, service: str) -> Node:
+        return self.topology.running(Service(service))[0]
 
     def _restart(self, phase: str, group: str, node: Node, program: Program, action: str) -> Iterator[Step]:
-        """A compute gets no new servers while it restarts. A controller sees to that, since it may ask nova."""
+        """The step that restarts the program's units on the node.
+
+        For a compute, one step before it keeps new servers away, and one after it lets them come again. Those two run
+        on a controller, from where they can ask nova.
+        """
         if not program.checks:
             program = replace(program, peers=(), request=("", ""))
         restart = self._step(f"{phase}.{group}", node, action, {"LINE": program.line, "PROJECT": program.project})
         if program.name != Service.COMPUTE:
             yield restart
             return
-        controller = self.topology.running(Service.NOVA)[0]
+        controller = self._first_node(Service.NOVA)
+        is_only_compute = len(self.topology.running(Service.COMPUTE)) == 1
         env = {
             "COMPUTE": node.name,
             "NOVA": openstack.endpoint(self.topology, openstack.NOVA) + openstack.NOVA.path,
-            "ALONE": "yes" if len(self.topology.running(Service.COMPUTE)) == 1 else "",
+            "ALONE": "yes" if is_only_compute else "",
         }
-        yield self._step(f"{phase}.drain-{node.name}", controller, "drain_compute", env)
+        yield self._step(f"{phase}.drain-{node.name}", controller, _DRAIN, env, asks_nova=True)
         yield restart
-        yield self._step(f"{phase}.admit-{node.name}", controller, "admit_compute", env)
+        yield self._step(f"{phase}.admit-{node.name}", controller, "admit_compute", env, asks_nova=True)
 
-    def _step(self, name: str, node: Node, action: str, env: Mapping[str, str]) -> Step:
+    def _step(self, name: str, node: Node, action: str, env: Mapping[str, str], *, asks_nova: bool = False) -> Step:
+        """The step `upgrade-NAME@NODE`, which runs this action of upgrade.sh."""
         topology = self.topology
-        logs_in = Service.KEYSTONE in node.services or "COMPUTE" in env
+        secrets = set()
+        if asks_nova or Service.KEYSTONE in node.services:
+            secrets.add(keystone.HALAB.secret)
         shared = {
             "BUILD": topology.stack.build.name,
             "DATABASE_HOST": topology.endpoint_host(Service.GALERA),
@@ -173,7 +211,22 @@ class _Upgrade:
             recipe=RECIPE,
             action=action,
             env={**shared, **env},
-            secrets=frozenset({keystone.HALAB.secret} if logs_in else ()),
+            secrets=frozenset(secrets),
             timeout=_TIMEOUT,
             patient=True,
         )
+
+
+def _part_in_group(program: Program, group: str, groups: Mapping[str, tuple[str, ...]]) -> Program:
+    """The program with only those of its units that restart in this group of `Procedure.groups`."""
+    if members := groups[group]:
+        chosen = tuple(unit for unit in program.units if unit in _unit_files(members))
+        # The program's health checks are those of its API, which is not among these units.
+        return replace(program, units=chosen, checks=())
+    in_other_groups = _unit_files(chain.from_iterable(groups.values()))
+    remaining = tuple(unit for unit in program.units if unit not in in_other_groups)
+    return replace(program, units=remaining)
+
+
+def _unit_files(names: Iterable[str]) -> set[str]:
+    return {f"{name}.service" for name in names}

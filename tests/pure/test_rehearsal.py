@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
 
+from halab import children
 from halab.components.plan import plan
 from halab.components.upgrade.steps import by_phase
 from halab.errors import RefusedError
 from halab.fault.history import History, Operation, Outcome, Track
 from halab.fault.measure import pressure
 from halab.fault.measure.harm import Interval
-from halab.upgrade import checks, findings, points, rehearsal, target
-from halab.upgrade.findings import Course
+from halab.upgrade import checks, findings, observer, points, rehearsal, target, way_back
+from halab.upgrade.findings import Timeline
 from tests.pure.support.releases import Project, upgraded
 
 BEGINNINGS = {"staging": 0.0, "expand": 10.0, "keystone": 20.0, "afterwards": 30.0}
@@ -33,7 +37,7 @@ def track(name: str, harmed: Callable[[float], bool], outcome: Outcome = Outcome
 
 def judged(*tracks: Track, fault: Interval | None = None, failures: dict[str, str] | None = None) -> dict:
     history = History({item.name: item for item in tracks})
-    return {phase.name: phase for phase in findings.phases(history, Course(BEGINNINGS, fault, failures or {}))}
+    return {phase.name: phase for phase in findings.phases(history, Timeline(BEGINNINGS, fault, failures or {}))}
 
 
 def test_an_upgrade_in_which_every_request_succeeds_passes() -> None:
@@ -69,8 +73,8 @@ def test_what_the_fault_costs_is_shown_but_fails_nothing() -> None:
     assert (phases["keystone"].lost, phases["keystone"].problem) == ({"token": 4}, "")
     assert [name for name, phase in phases.items() if phase.under_fault] == ["keystone"]
     history = History({"token": requests})
-    assert findings.missed(history, Course(BEGINNINGS, fault, {})) == ()
-    assert findings.missed(history, Course(BEGINNINGS, None, {})) == ("token",)
+    assert findings.missed(history, Timeline(BEGINNINGS, fault, {})) == ()
+    assert findings.missed(history, Timeline(BEGINNINGS, None, {})) == ("token",)
 
 
 @pytest.mark.parametrize(
@@ -139,3 +143,26 @@ def test_a_server_is_asked_for_while_each_drained_compute_restarts() -> None:
     assert points.with_mixed_computes(steps) == {"upgrade-nova.compute@compute-1", "upgrade-nova.compute@compute-2"}
     only_compute = [step for step in steps if "compute-2" not in step.name]
     assert points.with_mixed_computes(only_compute) == set()
+
+
+def test_the_snapshot_before_an_upgrade_gets_a_number_if_its_name_is_taken() -> None:
+    saved: list[SimpleNamespace] = []
+    cloud: Any = SimpleNamespace(
+        snapshots=lambda: saved, snapshot=lambda name: saved.append(SimpleNamespace(name=name))
+    )
+    names = [way_back.save(cloud, "2026.1") for _ in range(3)]
+    assert names == ["before-2026.1", "before-2026.1-2", "before-2026.1-3"]
+
+
+def test_the_steps_of_the_child_are_heard_and_its_output_is_logged(
+    tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    program = "from halab.access import patient; patient._tell('failed', 'a@b', 'no room'); print('over')"
+    start = children.start
+    monkeypatch.setattr(children, "start", lambda _, **options: start([sys.executable, "-c", program], **options))
+    heard: list[tuple[str, ...]] = []
+    log = tmp_path / "log"
+    with observer.running_up(Project(tmp_path, state).up(""), (), log, lambda *step: heard.append(step)) as child:
+        assert child.wait(60) == 0
+    assert heard == [("failed", "a@b", "no room")]
+    assert log.read_text() == "over\n"

@@ -13,31 +13,39 @@ from halab.fault.runner import reason
 from halab.fault.verdict import Verdict
 from halab.fault.workloads.api import Keystone, accepted
 
+#: Seconds for one request to keystone.
 _TIMEOUT = 60.0
 #: Seconds after which a token may have expired by itself.
 _LIFETIME = 3500.0
+#: For each service, the releases that its processes run, each with the names of its nodes.
 Releases = Mapping[str, Mapping[str, Sequence[str]]]
 
 
 @dataclass(frozen=True, slots=True)
 class OlderToken:
+    """A token from before the upgrade, which the new keystone has to accept."""
+
     token: str
+    #: On the monotonic clock.
     issued: float
 
     @classmethod
     def take(cls, cloud: Cloud) -> OlderToken:
         with cloud.network():
-            return cls(Keystone.of(cloud).log_in(_TIMEOUT), time.monotonic())
+            token = Keystone.of(cloud).log_in(_TIMEOUT)
+        return cls(token, time.monotonic())
 
     def verdicts(self, cloud: Cloud) -> Iterator[Verdict]:
-        """HAProxy sends the requests to the members in turn."""
+        """Whether every keystone still accepts the token. There is no verdict if it may have expired by itself."""
         if time.monotonic() - self.issued > _LIFETIME:
             return
         name = "keystone: a token from before the upgrade is valid"
         endpoint = Keystone.of(cloud).endpoint
+        # HAProxy sends the requests to the members in turn, so each of them gets two.
+        requests = 2 * len(cloud.topology.running(Service.KEYSTONE))
         try:
             with cloud.network():
-                for _ in 2 * cloud.topology.running(Service.KEYSTONE):
+                for _ in range(requests):
                     accepted(endpoint.request("/v3/auth/projects", _TIMEOUT, token=self.token))
         except Exception as error:
             yield Verdict(False, reason(error), name)
@@ -46,18 +54,23 @@ class OlderToken:
 
 
 def running_releases(cloud: Cloud) -> Releases:
-    lines = cloud.status().services
-    return {str(line.service): line.releases for line in lines if line.service.partition("-")[0] in CORE}
+    """The releases that the services of the core projects run now."""
+    releases = {}
+    for line in cloud.status().services:
+        project = line.service.partition("-")[0]
+        if project in CORE:
+            releases[str(line.service)] = line.releases
+    return releases
 
 
 def only(release: str, releases: Releases) -> Verdict:
+    """Whether all these services run this release and no other. It is unknown if one of them shows no process."""
     name = f"every core process runs {release}"
-    others = [
-        f"{service} runs {other} on {', '.join(nodes)}"
-        for service, running in releases.items()
-        for other, nodes in running.items()
-        if other != release
-    ]
+    others = []
+    for service, running in releases.items():
+        for other, nodes in running.items():
+            if other != release:
+                others.append(f"{service} runs {other} on {', '.join(nodes)}")
     if others:
         return Verdict(False, "; ".join(others), name)
     if unseen := [service for service, running in releases.items() if not running]:

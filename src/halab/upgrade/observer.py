@@ -1,6 +1,6 @@
-"""Runs `halab up` as a child, and hears of each step of its upgrade (access/patient.py).
+"""Runs `halab up` as a child process, which reports each step of its upgrade over a socket (access/patient.py).
 
-An engine in this process would hold up the probes' threads.
+It is a child because an engine in this process would hold up the probes' threads.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from halab import children
 from halab.access import patient
 from halab.stack.workspace import Workspace
 
-#: Gets the event, the step's name, and the problem of a step that failed. The step waits until it returns.
+#: Is called with the event, the step's name and, if the step has failed, its problem. The step waits until it returns.
 OnStep = Callable[[str, str, str], None]
 #: The rehearsal checks the cloud itself, and nothing else may disturb its probes.
 _ONLY_BUILD = ("--no-doctor", "--no-verify", "--no-fence-proof", "--no-golden")
-#: An operator's machine is not the cloud's. On a small host, the engine's work would count as the cloud's outage.
+#: The child gets a low priority. On a small host its work would otherwise slow the cloud down, and count as an outage.
 _NICENESS = 6
 
 
@@ -31,14 +31,22 @@ _NICENESS = 6
 def running_up(
     workspace: Workspace, arguments: Sequence[str], log: Path, on_step: OnStep
 ) -> Iterator[subprocess.Popen[str]]:
-    """If the block ends before the child, that finishes its running step and stops."""
-    with tempfile.TemporaryDirectory() as folder, _listening(f"{folder}/steps", on_step), log.open("w") as output:
-        places = {"HALAB_PROJECT": str(workspace.project), "HALAB_STATE": str(workspace.state)}
-        environment = children.environment(**children.modules(), **places, **{patient.OBSERVER: f"{folder}/steps"})
-        command = [sys.executable, "-m", "halab", "up", "--stack", workspace.stack, *_ONLY_BUILD, *arguments]
-        streams = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": output}
-        # A session of its own, so that a Ctrl-C reaches it only once.
-        with children.start(command, env=environment, text=True, start_new_session=True, **streams) as child:
+    """Run `halab up` with these further arguments for the duration of the block. Its output goes to `log`.
+
+    If the block ends first, the child finishes its running step and stops.
+    """
+    command = [sys.executable, "-m", "halab", "up", "--stack", workspace.stack, *_ONLY_BUILD, *arguments]
+    with _listening(on_step) as socket_path, log.open("w") as output:
+        child = children.start(
+            command,
+            env=_environment(workspace, socket_path),
+            text=True,
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,  # A Ctrl-C would otherwise reach it twice: from the terminal and from here.
+        )
+        with child:
             try:
                 children.lower_priority(child, _NICENESS)
                 yield child
@@ -47,16 +55,30 @@ def running_up(
                 child.wait()
 
 
+def _environment(workspace: Workspace, socket_path: str) -> dict[str, str]:
+    variables = {
+        "HALAB_PROJECT": str(workspace.project),
+        "HALAB_STATE": str(workspace.state),
+        patient.OBSERVER: socket_path,
+    }
+    return children.environment(**children.modules(), **variables)
+
+
 @contextmanager
-def _listening(path: str, on_step: OnStep) -> Iterator[None]:
+def _listening(on_step: OnStep) -> Iterator[str]:
+    """Yields the path of a unix socket. Each line that arrives there becomes a call of `on_step`."""
+
     class Handler(socketserver.StreamRequestHandler):
         def handle(self) -> None:
-            event, step, problem = self.rfile.readline().decode().removesuffix("\n").split(" ", 2)
+            line = self.rfile.readline().decode().removesuffix("\n")
+            event, step, problem = line.split(" ", 2)
             on_step(event, step, problem)
 
-    with socketserver.UnixStreamServer(path, Handler) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        try:
-            yield
-        finally:
-            server.shutdown()
+    with tempfile.TemporaryDirectory() as folder:
+        path = f"{folder}/steps"
+        with socketserver.UnixStreamServer(path, Handler) as server:
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+            try:
+                yield path
+            finally:
+                server.shutdown()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import ExitStack
 from dataclasses import asdict, dataclass, replace
+from itertools import chain
 from pathlib import Path
 
 from halab.admission import admission
@@ -27,20 +28,27 @@ from halab.stack.workspace import Workspace
 from halab.status import upgrading
 from halab.upgrade import checks, findings, points, target, way_back
 from halab.upgrade.findings import Rehearsal
-from halab.upgrade.performance import Performance, Trouble
+from halab.upgrade.scenario import PlannedFault, UpgradeScenario
 
 #: The APIs that the standard probes do not ask.
 _FURTHER_APIS = (openstack.PLACEMENT, openstack.NEUTRON, openstack.CINDER, openstack.NOVA)
-#: The factor for the intervals and timeouts of the ports, volumes and servers.
+#: The workloads that create ports, volumes and servers get intervals and timeouts that are this many times as long.
 _SPACING = 4
 
 
 @dataclass(frozen=True, slots=True)
 class _Plan:
+    """What a rehearsal will do, once its arguments are checked."""
+
+    #: The stack with the new release.
     wanted: Workspace
-    #: For `halab up`.
-    arguments: tuple[str, ...]
-    trouble: Trouble | None
+    #: The name of the step after which the upgrade stops; "" if it runs to its end.
+    stop_after: str
+    fault: PlannedFault | None
+
+    @property
+    def up_arguments(self) -> tuple[str, ...]:
+        return ("--until", self.stop_after) if self.stop_after else ()
 
 
 @translated()
@@ -71,43 +79,56 @@ def rehearse(
         if cloud.topology.running(Service.COMPUTE):
             reporter.say("booting a canary instance")
             canary = held.enter_context(workloads.canary(cloud))
-            plan = replace(plan, trouble=plan.trouble and replace(plan.trouble, canary=canary))
-        result = _measure(cloud, plan, _workloads(cloud, plan.trouble, canary), timeout)
+            if plan.fault:
+                plan = replace(plan, fault=replace(plan.fault, canary=canary))
+        load = _workloads(cloud, plan.fault, canary)
+        result = _measure(cloud, plan, load, timeout)
     result = replace(result, until=until, fault=fault, at=at, snapshot=saved)
     write_json(path(cloud.workspace, result), asdict(result))
     return result
 
 
 def path(workspace: Workspace, result: Rehearsal) -> Path:
+    """The file in which this result is stored."""
     stamp = result.began.replace("-", "").replace(":", "")
     return workspace.state / "upgrades" / workspace.stack / f"{stamp}.json"
 
 
 def _plan(deployed: Workspace, release: str, until: str, fault: str, at: str) -> _Plan:
-    """Raises RefusedError."""
+    """Check the arguments against the steps that the upgrade has left to run. Raises RefusedError."""
     wanted = target.wanted(deployed, release)
     phases = by_phase(wanted.plan)
-    known = points.points(phases)
-    order = [step.name for steps in phases.values() for step in steps]
-    last = points.find("--until", until, known).last if until else order[-1]
+    known_points = points.points(phases)
+    all_steps = [step.name for step in chain.from_iterable(phases.values())]
+    last_step = all_steps[-1]
+    if until:
+        last_step = points.find("--until", until, known_points).last
+    asked_steps = all_steps[: all_steps.index(last_step) + 1]
     done = upgrades.done(wanted.topology, wanted.resources())
-    left = [name for name in order[: order.index(last) + 1] if name not in done]
+    left = [name for name in asked_steps if name not in done]
     if not left:
         raise RefusedError(f"--until: {until}: the upgrade is past that point")
     if bool(fault) != bool(at):
         raise RefusedError(f"--fault and --at: only {fault or at!r} is given; each needs the other")
-    trouble = None
+    planned_fault = None
     if fault:
-        trouble = Trouble(experiment.applicable(deployed, fault), points.find("--at", at, known).before)
-        if trouble.before not in left:
+        entry = experiment.applicable(deployed, fault)
+        point = points.find("--at", at, known_points)
+        if point.before not in left:
             raise RefusedError(f"--at: {at}: this run goes from {left[0]} to {left[-1]}, and does not come by there")
-    return _Plan(wanted, ("--until", last) if last != order[-1] else (), trouble)
+        planned_fault = PlannedFault(entry, point.before)
+    stop_after = "" if last_step == all_steps[-1] else last_step
+    return _Plan(wanted, stop_after, planned_fault)
 
 
 def _snapshot(cloud: Cloud, wanted: Workspace, reporter: Reporter) -> str:
-    """An upgrade that is continued has its snapshot from before."""
+    """Save the snapshot that is the way back, and return its name.
+
+    An upgrade that is continued saves none: it returns the name of the snapshot from before its start, or "".
+    """
     release = wanted.topology.stack.release
-    if wanted.topology.stack.history == cloud.topology.stack.history:
+    is_continued = wanted.topology.stack.history == cloud.topology.stack.history
+    if is_continued:
         earlier = way_back.latest(cloud, release)
         return earlier.name if earlier else ""
     reporter.say("saving a snapshot as the way back (--no-snapshot skips this)")
@@ -116,45 +137,56 @@ def _snapshot(cloud: Cloud, wanted: Workspace, reporter: Reporter) -> str:
     return name
 
 
-def _workloads(cloud: Cloud, trouble: Trouble | None, canary: workloads.Canary | None) -> dict[str, Workload]:
-    """The fault's victims are chosen when it is due, so the messaging probes cannot keep away from them."""
+def _workloads(cloud: Cloud, fault: PlannedFault | None, canary: workloads.Canary | None) -> dict[str, Workload]:
+    """The standard probes, a listing of each further API, and with computes the creation of resources."""
+    # The fault's victims are chosen only when it is due, so the messaging probes cannot keep away from them.
     load = standard.clients(cloud, canary=canary)
     keystone = workloads.Keystone.of(cloud)
     for api in _FURTHER_APIS:
         if cloud.topology.running(api.service):
             load[str(api.service)] = workloads.ApiListings(api, keystone)
-    if canary and (trouble is None or trouble.entry.lifecycles):
-        load |= {kind: _spaced_out(workload) for kind, workload in lifecycles(cloud.topology).items()}
+    if canary and (fault is None or fault.entry.lifecycles):
+        for kind, workload in lifecycles(cloud.topology).items():
+            load[kind] = _slowed_down(workload)
     return load
 
 
-def _spaced_out(workload: Workload) -> Workload:
-    """An upgrade keeps a small host busy by itself, and what counts here is whether a resource is created at all."""
+def _slowed_down(workload: Workload) -> Workload:
+    """The workload with longer intervals and timeouts.
+
+    An upgrade keeps a small host busy by itself, and what counts here is whether a resource is created at all.
+    """
     workload.interval *= _SPACING
     workload.timeout *= _SPACING
     return workload
 
 
 def _measure(cloud: Cloud, plan: _Plan, load: Mapping[str, Workload], timeout: float) -> Rehearsal:
+    """Run the upgrade under the workloads, and judge it. The caller fills in its own arguments and the snapshot."""
     began = now()
     previous, build = plan.wanted.topology.stack.history[-2:]
     older_token = checks.OlderToken.take(cloud)
     log = cloud.workspace.new_log("upgrade")
     cloud.reporter.say(f"upgrading {cloud.name} from {previous.name} to {build.name} under {len(load)} workloads")
-    with_server = points.with_mixed_computes(by_phase(plan.wanted.plan).get(Service.NOVA, ()))
-    with Performance(cloud, load, plan.trouble, with_server, cloud.reporter.say) as performance:
+    nova_steps = by_phase(plan.wanted.plan).get(Service.NOVA, ())
+    server_steps = points.with_mixed_computes(nova_steps)
+    with UpgradeScenario(cloud, load, plan.fault, server_steps, cloud.reporter.say) as scenario:
         target.write_release(cloud.workspace, build.release)
-        performance.perform(plan.arguments, log, timeout)
+        scenario.perform(plan.up_arguments, log, timeout)
     cloud.follow_file()
-    history = performance.history
-    course = performance.course
-    phases = findings.phases(history, course)
+
+    history = scenario.history
+    timeline = scenario.timeline
+    phases = findings.phases(history, timeline)
+    failed_phase = findings.first_failed(phases)
     releases = checks.running_releases(cloud)
-    verdicts = [findings.verdict(phases), *performance.observed]
-    if not course.failures:
-        verdicts += judge(history, _checkers(load, plan.trouble, performance.fault)).verdicts
-        verdicts += [*older_token.verdicts(cloud), standard.serves_users(cloud)]
-        verdicts += [] if plan.arguments else [checks.only(build.release, releases)]
+    verdicts = [findings.verdict(phases), *scenario.observed]
+    if not timeline.failures:
+        verdicts += judge(history, _checkers(load, plan.fault, scenario.fault)).verdicts
+        verdicts += older_token.verdicts(cloud)
+        verdicts.append(standard.serves_users(cloud))
+        if not plan.stop_after:
+            verdicts.append(checks.only(build.release, releases))
     report = Report(tuple(verdicts))
     summary = experiment.findings(history, report)
     return Rehearsal(
@@ -164,28 +196,30 @@ def _measure(cloud: Cloud, plan: _Plan, load: Mapping[str, Workload], timeout: f
         release=build.name,
         verdict=report.state,
         ok=report.ok,
-        failed_phase=next((phase.name for phase in phases if phase.problem), ""),
+        failed_phase=failed_phase.name if failed_phase else "",
         problem=summary["problem"],
         until="",
         fault="",
         at="",
         seconds=phases[-1].began,
         phases=phases,
-        lost={probe: round(sum(phase.lost[probe] for phase in phases), 2) for probe in phases[0].lost},
-        missed=findings.missed(history, course),
+        lost=findings.total_lost(phases),
+        missed=findings.missed(history, timeline),
         checks=summary["checks"],
         releases=releases,
         fenced=tuple(history.fenced),
         snapshot="",
-        history=str(performance.path),
+        history=str(scenario.path),
         log=str(log),
         host=provenance.host(),
     )
 
 
-def _checkers(load: Mapping[str, Workload], trouble: Trouble | None, fault: Fault | None) -> list[Checker]:
-    if trouble and fault:
-        return standard.checks(load, [node.name for node in fault.nodes], may_fence=trouble.entry.may_fence)
+def _checkers(load: Mapping[str, Workload], planned: PlannedFault | None, injected: Fault | None) -> list[Checker]:
+    """The standard checkers. Without a fault, no node may be fenced and no resource may be stuck."""
+    if planned and injected:
+        victims = [node.name for node in injected.nodes]
+        return standard.checks(load, victims, may_fence=planned.entry.may_fence)
     chosen = standard.checks(load, may_fence=False)
     if kinds := [kind for kind in KINDS if kind in load]:
         chosen.append(checkers.named("no port, volume or server is stuck", checkers.nothing_stuck(*kinds)))

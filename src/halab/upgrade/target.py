@@ -1,4 +1,4 @@
-"""The stack as a rehearsal will upgrade it, and the edit of its file's key `release`."""
+"""The target of a rehearsal: the stack with another `release`, first only in memory and then in its file."""
 
 from __future__ import annotations
 
@@ -29,8 +29,9 @@ def wanted(deployed: Workspace, release: str) -> Workspace:
         topology = derive(described(stack, text.encode(), str(deployed.file)))
     except StackError as error:
         raise RefusedError(str(error)) from None
-    workspace = replace(deployed, topology=topology, text=text if text.startswith(DERIVED) else "").timed()
-    workspace = workspace.with_contents()
+    derived_text = text if text.startswith(DERIVED) else ""
+    workspace = replace(deployed, topology=topology, text=derived_text)
+    workspace = workspace.timed().with_contents()
     releases.require(workspace)
     if not upgrades.pending(workspace.topology, workspace.resources()):
         raise RefusedError(f"RELEASE: {release}: {stack} runs it already; see ./halab release list")
@@ -40,11 +41,13 @@ def wanted(deployed: Workspace, release: str) -> Workspace:
 def with_release(workspace: Workspace, release: str) -> str:
     """The text of the stack's file with this release. Raises RefusedError."""
     try:
-        return edit.put(workspace.file.read_text(encoding="utf-8-sig"), ("config", CONFIG_KEY, "release"), release)
+        text = workspace.file.read_text(encoding="utf-8-sig")
+        return edit.put(text, ("config", CONFIG_KEY, "release"), release)
     except (edit.EditError, yaml.YAMLError, ValueError) as error:
-        raise RefusedError(f"{workspace.file}: {' '.join(str(error).split())}") from None
+        in_one_line = " ".join(str(error).split())
+        raise RefusedError(f"{workspace.file}: {in_one_line}") from None
 
 
 def write_release(workspace: Workspace, release: str) -> None:
-    """In place, so that the file keeps its owner, its mode and the links to it."""
+    """Set `release` in the stack's file. It is written in place, so that it keeps its owner, mode and links."""
     workspace.file.write_text(with_release(workspace, release))

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from itertools import count
-
 from halab.api.cloud import Cloud
 from halab.api.inputs import translated
 from halab.components.variant import load_deployed
@@ -16,22 +14,26 @@ from halab.upgrade import target
 
 
 def save(cloud: Cloud, release: str) -> str:
-    """Returns the snapshot's name. An earlier one of that name stays."""
+    """Save the cloud as the snapshot `before-RELEASE`, with a number if that name is taken. Returns the name."""
     taken = {snapshot.name for snapshot in cloud.snapshots()}
-    names = (f"before-{release}" + (f"-{number}" if number > 1 else "") for number in count(1))
-    name = next(name for name in names if name not in taken)
+    name = f"before-{release}"
+    number = 1
+    while name in taken:
+        number += 1
+        name = f"before-{release}-{number}"
     cloud.snapshot(name)
     return name
 
 
 def latest(cloud: Cloud, release: str) -> Snapshot | None:
+    """The newest snapshot that `save` has made before an upgrade to this release."""
     saved = [snapshot for snapshot in cloud.snapshots() if snapshot.name.startswith(f"before-{release}")]
     return max(saved, key=lambda snapshot: store.read(snapshot).created, default=None)
 
 
 @translated()
 def go_back(cloud: Cloud) -> SnapshotResult:
-    """Restore the snapshot from before the cloud's last rehearsal, and set the stack file's release to that one's.
+    """Restore the snapshot from before the cloud's last rehearsal, and put its release back into the stack file.
 
     Whatever the cloud has stored since is lost.
     """

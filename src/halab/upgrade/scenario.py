@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import random
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -24,38 +25,43 @@ from halab.fault.verdict import Verdict
 from halab.fault.workloads.canary import Canary
 from halab.fault.workloads.resources import Servers
 from halab.upgrade import observer
-from halab.upgrade.findings import AFTERWARDS, STAGING, Course
+from halab.upgrade.findings import AFTERWARDS, STAGING, Timeline
 
-#: Seconds for which a step waits for the injection, and for which the probes go on after a step has failed.
-_INJECTION, _AFTER_FAILURE = 300.0, 5.0
+#: Seconds for which a step waits until the fault is injected.
+_INJECTION = 300.0
+#: Seconds for which the probes go on after a step has failed.
+_AFTER_FAILURE = 5.0
 
 
 @dataclass(frozen=True, slots=True)
-class Trouble:
-    """A fault of the catalog, the step that it precedes, and the canary of a cloud with instances."""
+class PlannedFault:
+    """A fault that is to be injected during the upgrade."""
 
     entry: Entry
+    #: The name of the step that waits until the fault is in place.
     before: str
+    #: On a cloud with computes, the instance that the probes watch and that some faults aim at.
     canary: Canary | None = None
 
 
-class Performance(Scenario):
-    """A scenario whose steps are those of an `up`. `say` gets a line for each phase and each event.
+class UpgradeScenario(Scenario):
+    """Runs the upgrade with `halab up` while the workloads run, and notes when each phase begins.
 
-    It asks for a server when a phase begins, and when one of the steps `with_server` does.
+    A new server is requested when a phase begins, and when one of the `server_steps` does. `say` gets a line for each
+    phase and each event.
     """
 
     def __init__(
         self,
         cloud: Cloud,
         workloads: Mapping[str, Workload],
-        trouble: Trouble | None,
-        with_server: frozenset[str],
+        planned_fault: PlannedFault | None,
+        server_steps: frozenset[str],
         say: Callable[[str], None],
     ) -> None:
         super().__init__(cloud, workloads, progress=self._tell)
-        self._trouble = trouble
-        self._with_server = with_server
+        self._planned_fault = planned_fault
+        self._server_steps = server_steps
         self._say = say
         self._creates_servers = Servers.kind in workloads
         self._beginnings: dict[str, float] = {}
@@ -63,28 +69,31 @@ class Performance(Scenario):
         self._fault_time: Interval | None = None
         self._fault_is_due = threading.Event()
         self._fault_is_in_place = threading.Event()
-        #: After `perform`: the injected fault, and the verdicts that were reached while it lasted.
+        #: The fault, once it is injected.
         self.fault: Fault | None = None
+        #: The verdicts that were reached while the fault lasted.
         self.observed: list[Verdict] = []
 
     @property
-    def course(self) -> Course:
-        return Course(self._beginnings, self._fault_time, self._failures)
+    def timeline(self) -> Timeline:
+        return Timeline(self._beginnings, self._fault_time, self._failures)
 
     def perform(self, arguments: Sequence[str], log: Path, timeout: float) -> None:
-        """`arguments` are for `halab up`. `timeout` is that of `rehearse`."""
+        """Run `halab up` with these arguments to its end, and inject the fault when it is due.
+
+        `timeout`: seconds for the cloud to be healthy after the fault, and at the end.
+        """
         self._begin(STAGING)
         with observer.running_up(self.cloud.workspace, arguments, log, self._on_step) as up:
             try:
-                self.wait(lambda: self._fault_is_due.is_set() or up.poll() is not None, float("inf"))
-                if self._trouble and self._fault_is_due.is_set():
-                    self._play(self._trouble.entry, timeout)
+                self.wait(lambda: self._fault_is_due.is_set() or up.poll() is not None, math.inf)
+                if self._planned_fault and self._fault_is_due.is_set():
+                    self._play(self._planned_fault, timeout)
             finally:
                 self._fault_is_in_place.set()
-            self.wait(lambda: up.poll() is not None, float("inf"))
+            self.wait(lambda: up.poll() is not None, math.inf)
         if up.returncode and not self._failures:
-            last_lines = [line for line in log.read_text().splitlines() if line.strip()][-3:]
-            self._failures[self._phase] = f"up exited with {up.returncode}: {' '.join(' '.join(last_lines).split())}"
+            self._failures[self._phase] = f"up exited with {up.returncode}: {_end_of(log)}"
         self._begin(AFTERWARDS)
         if self._failures:
             self.sleep(_AFTER_FAILURE)
@@ -93,6 +102,7 @@ class Performance(Scenario):
 
     @contextmanager
     def inject(self, fault: Fault) -> Iterator[Injection]:
+        """Like `Scenario.inject`. The waiting step goes on as soon as the planned fault is in place."""
         with super().inject(fault) as injection:
             if fault is self.fault:
                 self._fault_is_in_place.set()
@@ -100,16 +110,20 @@ class Performance(Scenario):
 
     @property
     def _phase(self) -> str:
+        """The phase that began last."""
         return list(self._beginnings)[-1]
 
-    def _play(self, entry: Entry, timeout: float) -> None:
-        targets = Targets(self.cloud, canary=self._trouble.canary if self._trouble else None)
+    def _play(self, planned_fault: PlannedFault, timeout: float) -> None:
+        """Choose the victims, inject the fault, and wait until the cloud has recovered from it."""
+        entry = planned_fault.entry
+        targets = Targets(self.cloud, canary=planned_fault.canary)
         self.fault = entry.plan(targets, random.Random(self.seed))
         injected = self.clock()
         self.observed = experiment.play(self, entry, self.fault, timeout)
         self._fault_time = Interval(injected, self.clock())
 
     def _on_step(self, event: str, step: str, problem: str) -> None:
+        """Runs in the observer's thread. The step waits until this returns."""
         phase = phase_of(step) or STAGING
         if event == patient.ENDED_BADLY:
             self._failures.setdefault(phase, f"{step}: {self._mask(problem)}")
@@ -117,9 +131,9 @@ class Performance(Scenario):
             return
         if phase not in self._beginnings:
             self._begin(phase)
-        if step in self._with_server:
+        if step in self._server_steps:
             self._request_server()
-        if self._trouble and step == self._trouble.before:
+        if self._planned_fault and step == self._planned_fault.before:
             self._fault_is_due.set()
             self._fault_is_in_place.wait(_INJECTION)
 
@@ -137,4 +151,12 @@ class Performance(Scenario):
             self._tell_at(event.at, f"  {event.text}")
 
     def _tell_at(self, at: float, text: str) -> None:
-        self._say(f"{at - self._beginnings[STAGING]:7.1f} s  {text}")
+        elapsed = at - self._beginnings[STAGING]
+        self._say(f"{elapsed:7.1f} s  {text}")
+
+
+def _end_of(log: Path) -> str:
+    """The log's last three lines that are not empty, as one line."""
+    lines = [line for line in log.read_text().splitlines() if line.strip()]
+    words = " ".join(lines[-3:]).split()
+    return " ".join(words)
