@@ -28,7 +28,7 @@ from halab.fault.explore.results import REPORT, Results
 from halab.fault.explore.schedule import MOST_STEPS, NEED_ROOT, NODE, Harm, Role, Schedule, Step, described
 from halab.fault.explore.search import Search
 from halab.fault.explore.space import Agenda
-from halab.fault.explore.trial import Attempt, Outcome, TimeUpError, Trial, judged
+from halab.fault.explore.trial import Attempt, TimeUpError, Trial, TrialVerdict, judged
 from halab.fault.history import Event, History, Kind, Logs, NodeEvent, Operation, Track
 from halab.fault.measure import pressure
 from halab.fault.verdict import Concern, Report, Verdict
@@ -70,7 +70,7 @@ class Imagined:
         every = {change.key for change in changes.of(self.topology.stack)}
         failed = self.weakness(attempt.schedule, every if attempt.only is None else set(attempt.only))
         moments = (("galera-joiner", False),) if attempt.schedule[-1].part == "database" else ()
-        outcome = Outcome.FAIL if failed else Outcome.PASS
+        outcome = TrialVerdict.FAIL if failed else TrialVerdict.PASS
         evidence = dict.fromkeys(failed, "evidence")
         concerns = {check: CONCERNS[check] for check in failed}
         self.trials.append(Trial(attempt, outcome, evidence, moments=moments, seconds=60, concerns=concerns))
@@ -194,7 +194,7 @@ def test_no_setting_is_blamed_if_the_control_gave_no_verdict() -> None:
     cloud = Imagined(topology_with(PLANTED), loses_rows)
 
     def run(attempt: Attempt) -> Trial:
-        return cloud(attempt) if attempt.only is None else Trial(attempt, Outcome.UNKNOWN)
+        return cloud(attempt) if attempt.only is None else Trial(attempt, TrialVerdict.UNKNOWN)
 
     (finding,) = explored(cloud, run=run).findings
     assert finding.culprits == ()
@@ -300,7 +300,7 @@ def test_a_finding_says_what_was_still_to_do_when_the_time_ran_out() -> None:
 
 def test_a_stored_exploration_of_version_1_is_read() -> None:
     trials = journal.read(Path(__file__).with_name("fixtures") / "exploration-1.trials")
-    assert {trial.outcome for trial in trials} >= {Outcome.PASS, Outcome.FAIL}
+    assert {trial.outcome for trial in trials} >= {TrialVerdict.PASS, TrialVerdict.FAIL}
     assert {trial.attempt.only for trial in trials} == {None, ()}
     assert all(described(trial.attempt.schedule) for trial in trials)
 
@@ -364,21 +364,21 @@ def history_of(*kinds: Kind, saturated: bool = False) -> History:
 @pytest.mark.parametrize(
     ("history", "verdict", "outcome"),
     [
-        (history_of(), Verdict(True, "", LOST), Outcome.PASS),
-        (history_of(), Verdict(None, "", LOST), Outcome.UNKNOWN),
-        (history_of(), Verdict(False, "", SLOW, Concern.LOST_SERVICE), Outcome.FAIL),
-        (history_of(Kind.MISSED), Verdict(True, "", LOST), Outcome.NOT_REACHED),
-        (history_of(saturated=True), Verdict(False, "", "any name", Concern.LOST_SERVICE), Outcome.UNKNOWN),
-        (history_of(saturated=True), Verdict(False, "", SLOW), Outcome.FAIL),
-        (history_of(saturated=True), Verdict(False, "", LOST), Outcome.FAIL),
+        (history_of(), Verdict(True, "", LOST), TrialVerdict.PASS),
+        (history_of(), Verdict(None, "", LOST), TrialVerdict.UNKNOWN),
+        (history_of(), Verdict(False, "", SLOW, Concern.LOST_SERVICE), TrialVerdict.FAIL),
+        (history_of(Kind.MISSED), Verdict(True, "", LOST), TrialVerdict.NOT_REACHED),
+        (history_of(saturated=True), Verdict(False, "", "any name", Concern.LOST_SERVICE), TrialVerdict.UNKNOWN),
+        (history_of(saturated=True), Verdict(False, "", SLOW), TrialVerdict.FAIL),
+        (history_of(saturated=True), Verdict(False, "", LOST), TrialVerdict.FAIL),
     ],
 )
 def test_a_trial_passes_only_if_it_reached_its_moment_and_a_starved_host_excuses_only_lost_service(
-    history: History, verdict: Verdict, outcome: Outcome
+    history: History, verdict: Verdict, outcome: TrialVerdict
 ) -> None:
     trial = judged(Attempt((KILL_WRITER,)), history, Report((verdict,)))
     assert trial.outcome is outcome
-    assert trial.moments == (("galera-joiner", False), ("galera-suspected", True)) * (outcome is Outcome.PASS)
+    assert trial.moments == (("galera-joiner", False), ("galera-suspected", True)) * (outcome is TrialVerdict.PASS)
 
 
 def test_the_course_of_a_failure_names_an_operation_that_pacemaker_keeps_failing_once() -> None:

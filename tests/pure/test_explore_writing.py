@@ -18,7 +18,7 @@ from halab.fault import standard, workloads
 from halab.fault.explore import playing, writing
 from halab.fault.explore.plan import Plan, planned
 from halab.fault.explore.schedule import Harm, Role, Schedule, Step
-from halab.fault.explore.space import MOMENTS, Agenda, extensions
+from halab.fault.explore.space import MOMENTS, Agenda, continuations
 from tests.pure.standins.hypervisor import StandIn
 from tests.pure.support.faults import stand_in
 
@@ -73,8 +73,8 @@ def schedules(cloud: StandIn) -> list[Schedule]:
     chance = random.Random(1)
     singles = list(iter(Agenda(cloud.topology, (), 0).take, None))
     moments = [(kind, overlaps) for kind in MOMENTS for overlaps in (True, False)]
-    pairs = [chance.choice(list(extensions(single, moments))) for single in singles]
-    return [*singles, *pairs, *(chance.choice(list(extensions(pair, moments))) for pair in pairs)]
+    pairs = [chance.choice(list(continuations(single, moments))) for single in singles]
+    return [*singles, *pairs, *(chance.choice(list(continuations(pair, moments))) for pair in pairs)]
 
 
 def run_written(plan: Plan, cloud: StandIn) -> None:
@@ -101,7 +101,7 @@ def test_a_written_test_takes_the_steps_of_its_trial(stack: str, state: Path, no
 def test_no_two_schedules_share_a_file(state: Path) -> None:
     cloud = stand_in("collapsed", state)
     moments = [(kind, overlaps) for kind in MOMENTS for overlaps in (True, False)]
-    longest = list(extensions(schedules(cloud)[len(schedules(cloud)) // 2], moments))
+    longest = list(continuations(schedules(cloud)[len(schedules(cloud)) // 2], moments))
     distinct = {*schedules(cloud), *longest}
     assert len({writing.test_name(schedule) for schedule in distinct}) == len(distinct)
 

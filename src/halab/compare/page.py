@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from halab.compare import headline, scoreboard
 from halab.compare.comparison import EMULATED, Comparison, fault_of
 from halab.compare.figures import OUTAGE, Series
-from halab.compare.scoreboard import Line, Outcome, Score
+from halab.compare.scoreboard import Line, Score, Survival
 from halab.fault.catalog import FAULTS
 from halab.screen.text import counted, duration, listed
 
@@ -37,10 +37,10 @@ host those are the slowest runs, so yours may be slower. For a lost node,
 [Failover](reference/failover.md) explains the seconds.
 """
 _WORDS = {
-    Outcome.FAILED: "**fails**",
-    Outcome.NEEDED_RECOVER: "**needs `recover`**",
-    Outcome.NOT_MEASURED: "not measured",
-    Outcome.DOES_NOT_APPLY: "does not apply",
+    Survival.FAILED: "**fails**",
+    Survival.NEEDED_RECOVER: "**needs `recover`**",
+    Survival.NOT_MEASURED: "not measured",
+    Survival.DOES_NOT_APPLY: "does not apply",
 }
 _RECOVER = "[`./halab recover`](reference/architectures.md#after-a-full-stop)"
 _STARVED = "[starved](guides/results.md#a-starved-host)"
@@ -120,7 +120,7 @@ def _cell(score: Score, sources: Sequence[str]) -> str:
 
 def _costs(comparison: Comparison) -> Iterator[list[str]]:
     costs = comparison.costs
-    unknown = _WORDS[Outcome.NOT_MEASURED]
+    unknown = _WORDS[Survival.NOT_MEASURED]
     build_times = (unknown if cost.seconds is None else duration(cost.seconds) for cost in costs)
     yield ["nodes", "", *(str(cost.vms) for cost in costs)]
     yield ["memory", "", *(cost.memory_in_words for cost in costs)]

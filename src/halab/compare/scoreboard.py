@@ -11,8 +11,8 @@ from halab.compare.figures import Series
 from halab.fault.catalog import FAULTS
 
 
-class Outcome(Enum):
-    """The worst that any run came to."""
+class Survival(Enum):
+    """How a stack came through a fault, in the worst of its runs."""
 
     SURVIVED = auto()
     NEEDED_RECOVER = auto()
@@ -23,9 +23,9 @@ class Outcome(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Score:
-    """`series` is None where the outcome is that nothing ran."""
+    """One stack's result for one fault. `series` has the runs, and is None if there were none."""
 
-    outcome: Outcome
+    outcome: Survival
     series: Series | None = None
 
 
@@ -54,13 +54,13 @@ def _scores(comparison: Comparison, name: str) -> Iterator[tuple[str, Score]]:
         series = comparison.faults[stack].get(name)
         if series is None:
             applies = comparison.applies(name, stack)
-            yield stack, Score(Outcome.NOT_MEASURED if applies else Outcome.DOES_NOT_APPLY)
+            yield stack, Score(Survival.NOT_MEASURED if applies else Survival.DOES_NOT_APPLY)
         elif series.problems:
-            yield stack, Score(Outcome.FAILED, series)
+            yield stack, Score(Survival.FAILED, series)
         elif series.needed_recover:
-            yield stack, Score(Outcome.NEEDED_RECOVER, series)
+            yield stack, Score(Survival.NEEDED_RECOVER, series)
         else:
-            yield stack, Score(Outcome.SURVIVED, series)
+            yield stack, Score(Survival.SURVIVED, series)
 
 
 def survivors(comparison: Comparison, scoreboard: Sequence[Line]) -> list[str]:
@@ -74,6 +74,6 @@ def survivors(comparison: Comparison, scoreboard: Sequence[Line]) -> list[str]:
     unharmed = [
         stack
         for stack, its_outcomes in outcomes.items()
-        if Outcome.SURVIVED in its_outcomes and {Outcome.FAILED, Outcome.NEEDED_RECOVER}.isdisjoint(its_outcomes)
+        if Survival.SURVIVED in its_outcomes and {Survival.FAILED, Survival.NEEDED_RECOVER}.isdisjoint(its_outcomes)
     ]
-    return sorted(unharmed, key=lambda stack: (outcomes[stack].count(Outcome.NOT_MEASURED), nodes[stack]))
+    return sorted(unharmed, key=lambda stack: (outcomes[stack].count(Survival.NOT_MEASURED), nodes[stack]))

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from halab.fault.history import Operation, Outcome
+from halab.fault.history import Operation, RequestOutcome
 from halab.fault.measure.outage import latency, outages
 
 #: Seconds that the page looks back.
@@ -40,7 +40,7 @@ class Watched:
             for name, found in line.get("samples", {}).items():
                 kept = self._samples[name]
                 kept.extend(
-                    Operation(0, at, at + seconds, Outcome.FAILED if error else Outcome.OK, error=error)
+                    Operation(0, at, at + seconds, RequestOutcome.FAILED if error else RequestOutcome.OK, error=error)
                     for at, seconds, error in found
                 )
                 while kept and kept[0].start < now - WINDOW:

@@ -1,7 +1,7 @@
 """Inject faults into a cloud under load, record what its clients see, and judge that (docs/guides/faults.md)."""
 
 from halab.fault import checkers, faults, standard, targets, workloads
-from halab.fault.history import Event, History, NodeEvent, NotReachedError, Operation, Outcome, Track
+from halab.fault.history import Event, History, NodeEvent, NotReachedError, Operation, Outcome, RequestOutcome, Track
 from halab.fault.injection import Fault, Injection
 from halab.fault.runner import FailedError, StoppedError, Workload
 from halab.fault.scenario import Scenario
@@ -18,6 +18,7 @@ __all__ = [
     "Operation",
     "Outcome",
     "Report",
+    "RequestOutcome",
     "Scenario",
     "StoppedError",
     "Track",

@@ -18,12 +18,23 @@ class NotReachedError(HalabError):
     """The event at which a fault was to strike did not happen. The scenario has then tested nothing."""
 
 
-class Outcome(StrEnum):
-    """A failed request certainly had no effect. An unknown one, such as a timeout, may have had its effect."""
+class RequestOutcome(StrEnum):
+    """How a request has ended. `Outcome` and `RequestOutcome` are the same class.
+
+    A failed request certainly had no effect. An unknown one, such as a timeout, may have had its effect.
+    """
 
     OK = auto()
     FAILED = auto()
     UNKNOWN = auto()
+
+    def __repr__(self) -> str:
+        """It keeps its released name here, where that shows in signatures and in the output of users' tests."""
+        return f"<Outcome.{self.name}: {self.value!r}>"
+
+
+#: The name under which it was released.
+Outcome = RequestOutcome
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,13 +44,13 @@ class Operation:
     n: int
     start: float
     end: float
-    outcome: Outcome = Outcome.OK
+    outcome: RequestOutcome = RequestOutcome.OK
     value: Any = None
     error: str = ""
 
     @property
     def ok(self) -> bool:
-        return self.outcome is Outcome.OK
+        return self.outcome is RequestOutcome.OK
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,15 +70,15 @@ class Track:
 
     @property
     def ok(self) -> tuple[Operation, ...]:
-        return self._with(Outcome.OK)
+        return self._with(RequestOutcome.OK)
 
     @property
     def failed(self) -> tuple[Operation, ...]:
-        return self._with(Outcome.FAILED)
+        return self._with(RequestOutcome.FAILED)
 
     @property
     def unknown(self) -> tuple[Operation, ...]:
-        return self._with(Outcome.UNKNOWN)
+        return self._with(RequestOutcome.UNKNOWN)
 
     @property
     def final(self) -> Any:
@@ -76,7 +87,7 @@ class Track:
             raise UnavailableError(f"the final read of {self.name} failed: {self.final_error}")
         return self.final_value
 
-    def _with(self, outcome: Outcome) -> tuple[Operation, ...]:
+    def _with(self, outcome: RequestOutcome) -> tuple[Operation, ...]:
         return tuple(operation for operation in self.operations if operation.outcome is outcome)
 
 
@@ -167,6 +178,11 @@ class History:
 
     def of(self, *kinds: Kind) -> tuple[Event, ...]:
         return tuple(event for event in self.events if event.kind in kinds)
+
+    @property
+    def logged(self) -> tuple[NodeEvent, ...]:
+        """The events of the nodes' logs, in order of time; none if the logs were not collected."""
+        return self.logs.events if self.logs else ()
 
     @property
     def injected(self) -> float:

@@ -12,7 +12,7 @@ from itertools import count
 from typing import TYPE_CHECKING
 
 from halab import debug
-from halab.fault.history import Operation, Outcome
+from halab.fault.history import Operation, RequestOutcome
 from halab.fault.measure.outage import QUIET
 
 if TYPE_CHECKING:
@@ -162,7 +162,7 @@ class Runner:
         with self._changed:
             self._ending = True
             for n in list(self._pending) if abandon else ():
-                self._finish(n, Outcome.UNKNOWN, None, "the scenario ended")
+                self._finish(n, RequestOutcome.UNKNOWN, None, "the scenario ended")
             self._changed.notify()
 
     def join(self) -> None:
@@ -185,7 +185,7 @@ class Runner:
             while self._pending or not self._ending:
                 now = self._clock()
                 for n in [n for n, start in self._pending.items() if now - start >= timeout]:
-                    self._finish(n, Outcome.UNKNOWN, None, f"no answer within {timeout:g} s")
+                    self._finish(n, RequestOutcome.UNKNOWN, None, f"no answer within {timeout:g} s")
                 due = now if self._is_due else max(self._first, last + self._current_interval(now))
                 if self._ending or self._threads >= self._workload.concurrency:
                     due = now + (timeout if self._pending or not self._ending else 0)
@@ -203,7 +203,7 @@ class Runner:
         return self._interval * (self._stretch() if self._workload.costly else 1.0)
 
     def _invoke(self, n: int) -> None:
-        outcome, value, error, stopped = Outcome.OK, None, "", False
+        outcome, value, error, stopped = RequestOutcome.OK, None, "", False
         try:
             value = self._workload.invoke(n)
         except SkippedError:
@@ -211,7 +211,11 @@ class Runner:
             with self._changed:
                 self._pending.pop(n, None)
         except Exception as raised:
-            outcome = Outcome.FAILED if isinstance(raised, FailedError | ConnectionRefusedError) else Outcome.UNKNOWN
+            outcome = (
+                RequestOutcome.FAILED
+                if isinstance(raised, FailedError | ConnectionRefusedError)
+                else RequestOutcome.UNKNOWN
+            )
             error, stopped = reason(raised), isinstance(raised, StoppedError)
         with self._changed:
             self._threads -= 1
@@ -221,21 +225,21 @@ class Runner:
                 self._ending, self.stopped = True, error
             self._changed.notify()
 
-    def _finish(self, n: int, outcome: Outcome, value: object, error: str) -> None:
+    def _finish(self, n: int, outcome: RequestOutcome, value: object, error: str) -> None:
         start, end = self._pending.pop(n), self._clock()
         if not self._workload.relays:
             self._count(n, start, end, outcome, value, error)
         elif isinstance(value, list):
             for request in value:
                 sent = max(0.0, end - request.age)
-                result = Outcome.UNKNOWN if request.error else Outcome.OK
+                result = RequestOutcome.UNKNOWN if request.error else RequestOutcome.OK
                 self._count(next(self._relayed), sent, sent + request.seconds, result, None, request.error)
         else:
             self.error = error
 
-    def _count(self, n: int, start: float, end: float, outcome: Outcome, value: object, error: str) -> None:
+    def _count(self, n: int, start: float, end: float, outcome: RequestOutcome, value: object, error: str) -> None:
         pace = self._pace
-        if outcome is Outcome.OK:
+        if outcome is RequestOutcome.OK:
             self.last_success, self._interval = max(self.last_success, start), pace.interval
             self._failures_in_a_row = 0
             if start > self._last_failure:
@@ -245,7 +249,7 @@ class Runner:
             self.recovered = math.inf if start > self.last_success else max(self.recovered, start)
             self._last_failure, self.error = max(self._last_failure, start), error
             self._failures_in_a_row += 1
-            hung = outcome is Outcome.UNKNOWN and end - start > pace.timeout / 2
+            hung = outcome is RequestOutcome.UNKNOWN and end - start > pace.timeout / 2
             slow = self._workload.backoff * pace.interval
             if self._failures_in_a_row >= _IN_A_ROW or self.last_success == -math.inf:
                 self._interval = slow if hung and pace.fast_interval < pace.interval else pace.fast_interval

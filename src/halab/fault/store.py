@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from halab.errors import HalabError, NewerError
-from halab.fault.history import Event, History, Kind, Logs, NodeEvent, Operation, Outcome, Timer, Track
+from halab.fault.history import Event, History, Kind, Logs, NodeEvent, Operation, RequestOutcome, Timer, Track
 
 VERSION = 2
 
@@ -80,7 +80,7 @@ def load(path: str | os.PathLike[str]) -> History:
         events, logs, origin = [], None, None
         for line in lines:
             if found := line.get("operation"):
-                operations[line["workload"]].append(Operation(**found | {"outcome": Outcome(found["outcome"])}))
+                operations[line["workload"]].append(Operation(**found | {"outcome": RequestOutcome(found["outcome"])}))
             elif found := line.get("event"):
                 events.append(Event(**found | {"kind": Kind(found["kind"])}))
             elif "logs" in line:

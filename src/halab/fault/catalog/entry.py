@@ -21,35 +21,41 @@ BRIEF = 45.0
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """`plan` chooses the victims and changes nothing. `lacking` says why a topology cannot have the fault, or "".
-
-    `lasts`: seconds until the fault is undone. With None it lasts until a cluster has fenced the victims, or where no
-    cluster does that, until the clients have found their way around them.
-    `needs_vms`: why containers cannot have the fault. `in_containers`: what they cannot show of it.
-    `may_fence`: if not, a fencing fails the run. `cold_start`: a cloud without Pacemaker needs `recover` afterwards.
-    `without_fencing`: seconds for which the victim's fence devices are stopped.
-    `until_steady`: after `lasts`, the fault stays for as long as a probe fails, up to that many seconds in all.
-    `victims`: the nodes among which the user may choose. `goal_source`: where the goal for its outages comes from.
-    `lifecycles`: whether ports, volumes and servers are created meanwhile, which on a small host delays an evacuation.
-    `logins`: whether the probes `token`, `login` and `project` run, which on a small host starve a recovery of Ceph.
-    """
+    """A fault that `halab fault run` knows by name."""
 
     name: str
+    #: What happens to the cloud, in a line for `halab fault list`.
     does: str
+    #: How the cloud should react, in another such line.
     expects: str
+    #: Chooses the victims and returns the fault. It changes nothing, so the dashboard can show its choice beforehand.
     plan: Callable[[Targets, random.Random], Fault]
+    #: The seconds that the fault may cost such a cloud.
     goals: Callable[[Topology], Goals]
+    #: Seconds until the fault is undone. With None it lasts until a cluster has fenced the victims, or where no cluster
+    #: does that, until the clients have found their way around them.
     lasts: float | None = 0.0
+    #: Says why a topology cannot have the fault, or returns "".
     lacking: Callable[[Topology], str] = lambda topology: ""
+    #: Why nodes in containers cannot have the fault, if they cannot.
     needs_vms: str = ""
+    #: What a run in containers cannot show of the fault, if anything.
     in_containers: str = ""
+    #: Whether a cluster may fence the victims. If not, any fencing fails the run.
     may_fence: bool = True
+    #: Whether it stops every member of a cluster, so that a cloud without Pacemaker needs `halab recover` afterwards.
     cold_start: bool = False
+    #: Seconds for which the victim's fence devices are stopped.
     without_fencing: float = 0.0
+    #: After `lasts`, the fault stays in place for as long as a probe fails, up to this many seconds in all.
     until_steady: float = 0.0
+    #: The nodes among which the user may choose with `--node`. Without any, the fault chooses its own victim.
     victims: Callable[[Topology], Sequence[str]] = lambda topology: ()
+    #: Who has set the goals for its outages.
     goal_source: str = "halab's own"
+    #: Whether ports, volumes and servers are created meanwhile, which on a small host delays an evacuation.
     lifecycles: bool = True
+    #: Whether the probes `token`, `login` and `project` run, which on a small host starve a recovery of Ceph.
     logins: bool = True
 
     def limitation(self, kind: NodeKind) -> str:

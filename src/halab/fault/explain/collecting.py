@@ -1,4 +1,4 @@
-"""Asks the nodes before and after a scenario. A restore would erase their logs."""
+"""Fetches from the nodes what they logged during a scenario. A later restore of the cloud would erase those logs."""
 
 from __future__ import annotations
 
@@ -20,23 +20,27 @@ from halab.verify.context import script
 
 _SCRIPT = Path(__file__).with_name("logs.sh")
 #: Seconds for a node to answer.
-_TIMEOUT, _EMULATED_TIMEOUT = 30.0, 180.0
+_TIMEOUT = 30.0
+_EMULATED_TIMEOUT = 180.0
 #: Seconds for which one request waits for an event. A node that loses power meanwhile is asked again soon after.
 _FOLLOW = 3.0
-#: The lines that are kept of one node: the first so many.
-_MOST_EVENTS, _MOST_ERRORS = 20_000, 200
+#: At most this many lines of a node are read, from the beginning: lines that a pattern knows, and other errors.
+_MOST_EVENTS = 20_000
+_MOST_ERRORS = 200
 #: Stands for the first answer of a node that was added during the scenario.
 _NEW_NODE = Answer("", 0.0)
 
 
 class Collector:
-    """Create it before the scenario's clock starts. A node that does not answer is noted, and raises nothing.
+    """Reads every node's logs from its creation until `collect`. Create it before the scenario's clock starts.
 
-    `mask` removes the secrets from a text.
+    A node that does not answer raises no error: `Logs.unread` says why its log is missing.
     """
 
     def __init__(self, cloud: Cloud, mask: Callable[[str], str]) -> None:
-        self._cloud, self._mask = cloud, mask
+        """`mask` removes the secrets from a text."""
+        self._cloud = cloud
+        self._mask = mask
         self._timeout = cloud.connection.kind.paced(_TIMEOUT, emulated=_EMULATED_TIMEOUT)
         self._unread: dict[str, str] = {}
         self._began = time.time()
@@ -44,41 +48,52 @@ class Collector:
         self._forwarding = True
 
     def collect(self, origin: float, ended: float) -> Logs:
-        """`origin`: this host's time at the start of the scenario's clock. `ended`: that clock's time now."""
+        """All that was logged during the scenario.
+
+        `origin` is this host's time when the scenario's clock started, and `ended` is that clock's time now.
+        """
         topology = self._cloud.topology
         self._forwarding = False
         events: list[NodeEvent] = []
         retries = Counter[str]()
         for node, answer in self._ask_all(self._end).items():
-            before = self._before.get(node, _NEW_NODE)
-            before = replace(before, offset=before.offset + origin)
+            before = self._first_answer(node, origin)
             after = replace(answer, offset=answer.offset + origin)
             events += reading.events(topology, node, before, after, self._mask)
             retries += reading.retries(before, after)
-        during = sorted((event for event in events if 0 <= event.at <= ended), key=lambda event: event.at)
+        during = [event for event in events if 0 <= event.at <= ended]
+        during.sort(key=lambda event: event.at)
         return Logs(tuple(during), self._unread, in_force(topology), dict(sorted(retries.items())))
 
     def read(
         self, origin: float, kind: str, since: float, node: Node, seen: Counter[str]
     ) -> tuple[Counter[str], list[NodeEvent]]:
-        """Wait briefly for lines that may be events of that kind, since the scenario's `since`.
+        """Wait a few seconds for the node to log events of that kind, later than `since` on the scenario's clock.
 
-        It skips as many lines of each boot as were `seen`. Returns the numbers of the further ones, and their events.
-        Raises HalabError if the node does not answer.
+        `seen` counts, for each boot of the node, the lines that earlier calls have read; those are skipped. It returns
+        the same count of the new lines, and their events. Raises HalabError if the node does not answer.
         """
-        before = self._before.get(node.name, _NEW_NODE)
-        before = replace(before, offset=before.offset + origin)
-        variables = {"SINCE": f"{before.offset + since:.6f}", "EVENTS": patterns.of_kind(kind)}
-        variables["SEEN"] = " ".join(f"{boot}={count}" for boot, count in seen.items())
-        text = script(f"{_SCRIPT.read_text()}\nfollow\n", WAIT=f"{_FOLLOW:g}", **variables)
+        before = self._first_answer(node.name, origin)
+        text = _call(
+            "follow",
+            WAIT=f"{_FOLLOW:g}",
+            SINCE=f"{before.offset + since:.6f}",
+            EVENTS=patterns.of_kind(kind),
+            SEEN=" ".join(f"{boot}={count}" for boot, count in seen.items()),
+        )
         answer = Answer(node.run(text, timeout=_FOLLOW + self._timeout / 10).stdout, before.offset)
         events = reading.events(self._cloud.topology, node.name, before, answer, self._mask)
         return reading.lines_by_boot(answer), list(events)
 
     def close(self) -> None:
-        """Ends what runs on the nodes, if `collect` has not."""
+        """Stop the service that copies log files into each node's journal, unless `collect` has done so."""
         if self._forwarding:
             self._ask_all(lambda node: Answer(self._run(node, "abandon"), 0.0))
+
+    def _first_answer(self, node: str, origin: float) -> Answer:
+        """What the node told before the scenario, with its offset from the scenario's clock instead of this host's."""
+        answer = self._before.get(node, _NEW_NODE)
+        return replace(answer, offset=answer.offset + origin)
 
     def _end(self, node: Node) -> Answer:
         before = self._before.get(node.name, _NEW_NODE)
@@ -97,6 +112,7 @@ class Collector:
         return answer
 
     def _ask_all(self, ask: Callable[[Node], Answer]) -> dict[str, Answer]:
+        """The answers of all nodes that run, by name. A node that fails to answer is noted, and not asked again."""
         try:
             states = self._cloud.connection.power.vms()
         except HalabError as error:
@@ -121,7 +137,7 @@ class Collector:
             return {node.name: answer for node, answer in answers if answer}
 
     def _ask(self, node: Node, function: str, **variables: str) -> Answer:
-        """Its offset is that from this host's clock."""
+        """Run a function of logs.sh on the node, and measure how far the node's clock is ahead of this host's."""
         output = self._run(node, function, **variables)
         asked = time.time()
         node_time = self._run(node, "clock")
@@ -131,5 +147,9 @@ class Collector:
             raise HalabError(f"{node} did not tell its time") from None
 
     def _run(self, node: Node, function: str, **variables: str) -> str:
-        text = script(f"{_SCRIPT.read_text()}\n{function}\n", **variables)
-        return node.run(text, timeout=self._timeout).stdout
+        return node.run(_call(function, **variables), timeout=self._timeout).stdout
+
+
+def _call(function: str, **variables: str) -> str:
+    """A script that calls a function of logs.sh."""
+    return script(f"{_SCRIPT.read_text()}\n{function}\n", **variables)

@@ -1,4 +1,4 @@
-"""The daemons that ended without being told to. A restart would otherwise hide them. Pure."""
+"""Finds the daemons that ended without being told to, which their automatic restart would otherwise hide. Pure."""
 
 from __future__ import annotations
 
@@ -14,16 +14,22 @@ _GONE = re.compile(r"for galera on \S+ [Nn]ot running")
 
 
 def crashes(events: Iterable[NodeEvent], victims: Collection[str]) -> Iterator[NodeEvent]:
-    """On a victim the fault may end any daemon, so there only a signal that comes from a program's own bug counts."""
+    """The events that tell of a crashed daemon. `events` are in order of time.
+
+    A daemon is expected to end on a victim of the fault, or while systemd stops it. It then counts as crashed only if
+    it has died of a signal that comes from a bug of its own, such as SIGSEGV.
+    """
     stopping: set[tuple[str, str]] = set()
     for event in events:
-        unit = event.node, event.subject
+        unit = (event.node, event.subject)
         if event.kind == "unit-stopping":
             stopping.add(unit)
         elif event.kind == "unit-started":
             stopping.discard(unit)
-        elif _ended(event) and (_FATAL.search(event.text) or (event.node not in victims and unit not in stopping)):
-            yield event
+        elif _ended(event):
+            is_expected = event.node in victims or unit in stopping
+            if not is_expected or _FATAL.search(event.text):
+                yield event
 
 
 def _ended(event: NodeEvent) -> bool:

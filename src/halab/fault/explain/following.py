@@ -15,31 +15,33 @@ from halab.fault.history import NodeEvent
 
 #: Seconds between two attempts to reach a node that is off or boots.
 _AGAIN = 0.25
-#: Waits a few seconds for a node's log lines after the first so many of each boot. Returns their numbers and events.
+#: Waits a few seconds for new lines in a node's log. It gets the number of lines that were already read of each boot,
+#: and returns the number of new lines of each boot, and their events.
 Read = Callable[[Node, Counter[str]], tuple[Counter[str], list[NodeEvent]]]
 
 
 @contextmanager
 def followed(nodes: Iterable[Node], read: Read) -> Iterator[SimpleQueue[NodeEvent]]:
-    """The queue gets the nodes' events as they happen.
+    """Within the block, the queue gets the nodes' events as they happen.
 
     The requests under way at the end run out by themselves. Cancelling one would close the node's SSH connection,
     which the next fault needs at once.
     """
-    events, ended = SimpleQueue[NodeEvent](), threading.Event()
+    events = SimpleQueue[NodeEvent]()
+    ended = threading.Event()
 
     def follow(node: Node) -> None:
-        # By boot, because a power cut takes the last lines of a journal with it.
+        # The lines are counted for each boot, because a power cut takes the last lines of a journal with it.
         lines = Counter[str]()
         while not ended.is_set():
             try:
-                further, its_events = read(node, lines)
+                new_lines, new_events = read(node, lines)
             except HalabError:
                 debug.handled()
                 ended.wait(_AGAIN)
                 continue
-            lines += further
-            for event in its_events:
+            lines += new_lines
+            for event in new_events:
                 events.put(event)
 
     for node in nodes:

@@ -27,27 +27,29 @@ KINDS = tuple(kind for kind in TOPICS if kind != ERROR)
 
 @dataclass(frozen=True, slots=True)
 class Strike:
-    """A fault that followed `event` was in place at the time `landed`. The kinds in `ends` end the event's phase."""
+    """A fault that was meant to hit the cloud during a phase, such as a state transfer."""
 
+    #: The event that began the phase.
     event: NodeEvent
+    #: The kinds of events that end the phase.
     ends: tuple[str, ...]
+    #: The time at which the fault was in place.
     landed: float
 
     def too_late(self, events: Iterable[NodeEvent]) -> str:
-        """Why the fault has missed its phase, or ""."""
+        """A sentence that says so if the phase had ended before the fault was in place; otherwise ""."""
         began = self.event
         for event in events:
             is_of_the_phase = event.node == began.node and event.subject in ("", began.subject)
             if is_of_the_phase and event.kind in self.ends and began.at <= event.at < self.landed:
-                lasted, late = event.at - began.at, self.landed - event.at
                 return (
-                    f"{began.kind} on {began.node} ended after {lasted:.2f} s with {event.kind}, "
-                    f"{late:.2f} s before the fault was in place"
+                    f"{began.kind} on {began.node} ended after {event.at - began.at:.2f} s with {event.kind}, "
+                    f"{self.landed - event.at:.2f} s before the fault was in place"
                 )
         return ""
 
 
 def require_kind(key: str, kind: str) -> None:
-    """Raises RefusedError, which names the argument `key`."""
+    """Raises RefusedError unless a scenario can wait for that kind of event. `key` is the argument to blame."""
     if kind not in KINDS:
         raise RefusedError(f"{key}: {kind!r}: no such event; there are {', '.join(KINDS)}")

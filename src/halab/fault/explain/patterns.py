@@ -8,11 +8,14 @@ from enum import StrEnum, auto
 
 from halab.components.variant import Service
 
-#: In place of a service: what only a client of oslo.messaging waits for.
+#: A probe lists the services that it needs, and an event those that it concerns. This entry of such lists stands for
+#: oslo.messaging's connection to its broker, which only RPC calls wait for.
 RPC_CLIENT = "rpc-client"
 
 
 class Topic(StrEnum):
+    """A group of kinds of events."""
+
     SUSPICION = auto()
     MEMBERSHIP = auto()
     FENCING = auto()
@@ -26,18 +29,23 @@ class Topic(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Pattern:
-    """`program`: how the name of the logging program begins. `message`: a regular expression that Python and PCRE
-    read alike; its only capturing group, if any, is the event's subject. `service`: the one that it concerns."""
+    """The log lines that are events of one kind."""
 
     kind: str
     topic: Topic
+    #: How the name of the logging program begins.
     program: str
+    #: A regular expression that Python and PCRE read alike. Its only capturing group, if any, is the event's subject.
     message: str
+    #: The service that the event concerns, if that does not depend on its subject.
     service: str = ""
 
 
-_CONTROLLER, _SYSTEMD, _ANY = "pacemaker-controld", "systemd", ""
-_GALERA, _RABBITMQ = Service.GALERA, Service.RABBITMQ
+_CONTROLLER = "pacemaker-controld"
+_SYSTEMD = "systemd"
+_ANY = ""
+_GALERA = Service.GALERA
+_RABBITMQ = Service.RABBITMQ
 _UUID = "[0-9a-f-]{36}"
 _TENANTS = "tenant:"
 #: The kind of an error that no other pattern knows.
@@ -136,33 +144,35 @@ _COMPILED = tuple((pattern, re.compile(pattern.message)) for pattern in PATTERNS
 
 
 def vip_of(service: str) -> str:
-    """In place of a service: its VIP alone."""
+    """The entry for a service's VIP alone, among the services that a probe needs or that an event concerns."""
     return f"vip:{service}"
 
 
 def tenants(subject: str) -> str:
-    """In place of a service: one instance or router, by an id or a MAC address."""
+    """The entry for one instance or router, by its id or MAC address, among the services of a probe or an event."""
     return _TENANTS + subject
 
 
 def is_tenants(service: str) -> bool:
+    """Whether an entry in a list of services stands for a tenant's instance or router."""
     return service.startswith(_TENANTS)
 
 
 def recognise(program: str, message: str) -> tuple[Pattern, str] | None:
-    """The pattern of a line, and its subject."""
+    """The first pattern that matches a program's log line, and the event's subject. None if no pattern does."""
     for pattern, expression in _COMPILED:
         if program.startswith(pattern.program) and (match := expression.search(message)):
-            return pattern, match.group(1) if expression.groups else ""
+            subject = match.group(1) if expression.groups else ""
+            return pattern, subject
     return None
 
 
 def of_kind(kind: str) -> str:
-    """One expression for the nodes to filter their logs by, for the events of that kind."""
+    """A regular expression by which a node filters its logs for the events of that kind."""
     return "|".join(f"(?:{pattern.message})" for pattern in PATTERNS if pattern.kind == kind)
 
 
 def any_of(*, errors: bool) -> str:
-    """One expression for the nodes to filter their logs by: for the unknown errors, or for all other patterns."""
+    """A regular expression by which a node filters its logs: for lines of the kind ERROR, or for all other kinds."""
     messages = "|".join(f"(?:{pattern.message})" for pattern in PATTERNS if (pattern.kind == ERROR) == errors)
     return f"^(?!{_TRACEBACK})(?s:.*?)(?:{messages})"

@@ -13,32 +13,36 @@ UNDONE = "undone"
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """The `phase` lasts from an event of one of the kinds `after`; without any, from the injection.
+    """A wait that an event can end. The wait began with another event, its cause, or with the injection."""
 
-    `timer`: the name of the timer that governs it; a wait that is too long for it falls to the next rule.
-    `restores`: whether service can return with the event, which
-    otherwise counts only as a cause. `same_node`, `same_service`: what both events must have in common.
-    `within`: the most seconds between them. `sporadic`: during the wait only those requests fail that happen to reach
-    the faulty member, so the harm may pause or end at any time. `settled_by`: the kind of event on a cause's node
-    after which that cause explains nothing more.
-    """
-
+    #: What the wait is called in a result.
     phase: str
+    #: The kinds of events that can be its cause. Without any, it began with the injection.
     after: tuple[str, ...] = ()
+    #: The name of the timer that governs it. A wait that is too long for that timer falls to the event's next rule.
     timer: str = ""
+    #: Whether service can return with the event. If not, the event counts only as the cause of a later one.
     restores: bool = True
+    #: Whether the cause must be on the event's node.
     same_node: bool = False
+    #: Whether the cause must concern one of the event's services.
     same_service: bool = False
+    #: The most seconds between the cause and the event.
     within: float = float("inf")
+    #: Whether only those requests fail that happen to reach the faulty member, so that harm may pause at any time.
     sporadic: bool = False
+    #: A kind of event. Once the cause's node has logged one, that cause explains nothing more.
     settled_by: str = ""
 
     def links(self, cause: NodeEvent, event: NodeEvent) -> bool:
+        """Whether the event can have waited for that cause."""
         if cause.kind not in self.after or event.at - cause.at > self.within:
             return False
         if self.same_node and cause.node != event.node:
             return False
-        return not self.same_service or bool(set(cause.services) & set(event.services))
+        if self.same_service:
+            return not set(cause.services).isdisjoint(event.services)
+        return True
 
 
 _ENDED = ("unit-died", "unit-failed", "unit-stopping")
@@ -48,6 +52,7 @@ _RECONNECTS = (
     Rule("oslo.messaging dials a broker that does not answer", ("broker-unreachable",), same_node=True),
 )
 
+#: By kind of event, the waits that it can end. The first that fits counts.
 RULES: Mapping[str, tuple[Rule, ...]] = {
     "node-mute": (Rule("the link guard judges the link", restores=False),),
     "remote-silent": (Rule("the cluster tries the silent node again", ("monitor-failed",), restores=False),),
@@ -62,7 +67,9 @@ RULES: Mapping[str, tuple[Rule, ...]] = {
     ),
     "monitor-failed": (Rule("Pacemaker's monitor notices", (), "monitor", restores=False),),
     "fencing-requested": (
-        Rule("Pacemaker decides", ("controller-elected", "ring-formed", "monitor-failed"), "transition", False),
+        Rule(
+            "Pacemaker decides", ("controller-elected", "ring-formed", "monitor-failed"), "transition", restores=False
+        ),
         Rule("fencing fails", ("fencing-failed",), restores=False),
     ),
     "fencing-failed": (Rule("fencing fails", ("fencing-requested",), restores=False),),
@@ -94,7 +101,9 @@ RULES: Mapping[str, tuple[Rule, ...]] = {
         Rule("HAProxy's checks pass again", ("galera-synced", "unit-started"), "haproxy", same_service=True, within=30),
         Rule("HAProxy's checks pass again", (UNDONE,), "haproxy", within=10),
     ),
-    "unit-stopping": (Rule("Pacemaker decides", ("monitor-failed",), "transition", False, True, True),),
+    "unit-stopping": (
+        Rule("Pacemaker decides", ("monitor-failed",), "transition", restores=False, same_node=True, same_service=True),
+    ),
     "unit-started": (Rule("the daemon restarts", _ENDED, same_node=True, same_service=True),),
     "resource-started": (Rule("Pacemaker restarts the service", ("monitor-failed",), same_service=True),),
     "queue-leader": (Rule("RabbitMQ elects a queue's leader", (), "raft"),),

@@ -7,6 +7,7 @@ import re
 from halab.components.cluster import fencing
 from halab.components.model.topology import Topology
 from halab.components.variant import effective
+from halab.components.variant.own import Setting
 from halab.components.variant.timers import Bfd
 from halab.fault.history import Timer
 
@@ -25,28 +26,40 @@ _OVERRIDES = {
 
 
 def in_force(topology: Topology) -> dict[str, Timer]:
-    """By the names that the rules of `phases` use."""
+    """A cloud's timers, by the names that rules.py uses. A setting of the user's takes the place of halab's value."""
     timers = _generated(topology)
     for name, pattern in _OVERRIDES.items():
         for setting in topology.stack.settings:
             if re.match(rf"settings\.{pattern}", f"{setting.key}={setting.value}"):
-                value = setting.value if isinstance(setting.value, str) else setting.encoded
-                is_the_wait = name == "reconnect" and re.fullmatch(r"\d+(\.\d+)?", value)
-                timers[name] = Timer(setting.key, value, float(value) if is_the_wait else None)
+                timers[name] = _overridden(name, setting)
                 break
     return timers
 
 
+def _overridden(name: str, setting: Setting) -> Timer:
+    """The timer as a setting of the user's governs it. Only of the reconnect delay does the value tell the wait."""
+    value = setting.value if isinstance(setting.value, str) else setting.encoded
+    if name == "reconnect" and re.fullmatch(r"\d+(\.\d+)?", value):
+        return Timer(setting.key, value, at_most=float(value))
+    return Timer(setting.key, value)
+
+
 def _generated(topology: Topology) -> dict[str, Timer]:
-    timing, silence = effective.timing(topology.stack), fencing.silence(topology)
+    """The timers of the configuration that halab writes. Where it sets none, the program's default is used."""
+    timing = effective.timing(topology.stack)
+    silence = fencing.silence(topology)
     members = max((len(cluster.members) for cluster in topology.clusters), default=0)
-    token, consensus = effective.token(topology.stack, members), effective.consensus(topology.stack, members)
-    follows_token = consensus.key == token.key
-    proxy, vrrp = timing.proxy, timing.vrrp
+    token = effective.token(topology.stack, members)
+    consensus = effective.consensus(topology.stack, members)
+    consensus_value = f"{timing.token} ms, times 1.2" if consensus.key == token.key else f"{timing.consensus} ms"
+    proxy = timing.proxy
+    vrrp = timing.vrrp
     between_checks = (proxy.retry or 1000 * timing.haproxy_check) / 1000
-    exclusion = timing.haproxy_check + proxy.fall * (between_checks + (proxy.connect + proxy.answer) / 1000)
+    one_check = (proxy.connect + proxy.answer) / 1000
+    exclusion = timing.haproxy_check + proxy.fall * (between_checks + one_check)
     checks = f"{timing.haproxy_check} s, then {proxy.fall} failed checks of up to {proxy.answer / 1000:g} s"
     heartbeat = silence.heartbeat or 60
+    reconnect = timing.reconnect_delay or 1
     bfd = timing.bfd or Bfd(interval=1000, missed=3)
 
     def of_profile(value: str, at_most: float | None = None) -> Timer:
@@ -54,9 +67,7 @@ def _generated(topology: Topology) -> dict[str, Timer]:
 
     return {
         "token": Timer(token.key, f"{timing.token} ms", token.milliseconds / 1000),
-        "consensus": Timer(
-            consensus.key, f"{timing.token} ms, times 1.2" if follows_token else f"{timing.consensus} ms"
-        ),
+        "consensus": Timer(consensus.key, consensus_value),
         "transition": of_profile(f"transition-delay {timing.transition_delay or 0} ms"),
         "monitor": of_profile(f"a monitor every {timing.monitors.haproxy} to {timing.monitors.others} s"),
         "galera": Timer("timers.galera_suspect", f"{timing.galera_suspect} s", timing.galera_suspect),
@@ -66,7 +77,5 @@ def _generated(topology: Topology) -> dict[str, Timer]:
         "tick": of_profile(f"net_ticktime {silence.tick} s", 1.25 * silence.tick),
         "heartbeat": of_profile(f"heartbeat_timeout_threshold {heartbeat} s", 2 * heartbeat),
         "bfd": of_profile(f"BFD, {bfd.missed} packets {bfd.interval} ms apart", bfd.missed * bfd.interval / 1000),
-        "reconnect": of_profile(
-            f"kombu_reconnect_delay {timing.reconnect_delay or 1:g} s", timing.reconnect_delay or 1
-        ),
+        "reconnect": of_profile(f"kombu_reconnect_delay {reconnect:g} s", reconnect),
     }

@@ -1,6 +1,8 @@
-"""The trials of an exploration on disk. The search is a function of their outcomes, so reading them resumes it.
+"""The trials of an exploration on disk, by which an interrupted exploration resumes.
 
-The file has JSON lines: first the format's `version`, then one for each trial.
+The search chooses each trial by the outcomes of the earlier ones. So it starts from the beginning, gets the stored
+trials in place of new ones, and arrives where it was. The file has JSON lines: first the format's `version`, then one
+for each trial.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from typing import Any
 
 from halab.errors import NewerError, RefusedError
 from halab.fault.explore.schedule import Harm, Role, Step
-from halab.fault.explore.trial import Attempt, Outcome, Trial
+from halab.fault.explore.trial import Attempt, Trial, TrialVerdict
 from halab.fault.verdict import Concern
 from halab.host.files import write_text
 
@@ -31,7 +33,7 @@ _CONCERNS_IN_VERSION_1 = {
 
 
 class Journal:
-    """Raises RefusedError for a file that cannot be read."""
+    """The stored trials of one exploration. Opening a file that cannot be read raises RefusedError."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -41,7 +43,7 @@ class Journal:
             self._unused[trial.attempt].append(trial)
 
     def recall(self, attempt: Attempt) -> Trial | None:
-        """Each stored trial is given once, in the order in which they ran."""
+        """The next stored trial of that attempt. An attempt may have run several times, and each run is given once."""
         stored = self._unused[attempt]
         return stored.popleft() if stored else None
 
@@ -52,6 +54,7 @@ class Journal:
 
 
 def read(path: Path) -> list[Trial]:
+    """The trials in a file of any version so far. Raises RefusedError."""
     try:
         head, *lines = map(json.loads, path.read_text().splitlines())
         if head["version"] == 1:
@@ -73,15 +76,22 @@ def _from_version_1(stored: dict[str, Any]) -> dict[str, Any]:
 
 
 def _trial(stored: dict[str, Any]) -> Trial:
-    attempt = stored["attempt"]
-    steps = (Step(**step | {"harm": Harm(step["harm"]), "role": Role(step["role"])}) for step in attempt["schedule"])
-    only = None if attempt["only"] is None else tuple(attempt["only"])
     typed: dict[str, Any] = {
-        "attempt": Attempt(tuple(steps), attempt["restored"], only),
-        "outcome": Outcome(stored["outcome"]),
+        "attempt": _attempt(stored["attempt"]),
+        "outcome": TrialVerdict(stored["outcome"]),
         "moments": tuple((kind, overlaps) for kind, overlaps in stored["moments"]),
         "concerns": {check: Concern(concern) for check, concern in stored["concerns"].items()},
         "course": tuple(stored["course"]),
         "failed_before": tuple(stored["failed_before"]),
     }
     return Trial(**stored | typed)
+
+
+def _attempt(stored: dict[str, Any]) -> Attempt:
+    only = None if stored["only"] is None else tuple(stored["only"])
+    return Attempt(tuple(map(_step, stored["schedule"])), stored["restored"], only)
+
+
+def _step(stored: dict[str, Any]) -> Step:
+    typed: dict[str, Any] = {"harm": Harm(stored["harm"]), "role": Role(stored["role"])}
+    return Step(**stored | typed)

@@ -15,8 +15,11 @@ from halab.status.limits import Limit
 class _Signature:
     """How a known limitation shows in a trial."""
 
+    #: What the check that fails is about.
     concern: Concern
+    #: One of the schedule's steps does one of these harms.
     harms: tuple[Harm, ...]
+    #: The victims of that step, or None if any will do.
     role: Role | None = None
 
     def caused_by(self, step: Step) -> bool:
@@ -31,10 +34,12 @@ _SIGNATURES = {
 
 
 def limitation(trial: Trial, limits: Iterable[Limit]) -> Limit | None:
-    """The limitation that accounts for all of a failed trial, apart from its lost service."""
-    harmed = {trial.concern(check) for check in trial.failed} - {Concern.LOST_SERVICE}
+    """The one of the stack's `limits` that accounts for all that failed in the trial, apart from its lost service."""
+    concerns = {trial.concern(check) for check in trial.failed} - {Concern.LOST_SERVICE}
     for limit in limits:
         signature = _SIGNATURES.get(limit.name)
-        if signature and harmed == {signature.concern} and any(map(signature.caused_by, trial.attempt.schedule)):
+        if signature is None or concerns != {signature.concern}:
+            continue
+        if any(map(signature.caused_by, trial.attempt.schedule)):
             return limit
     return None

@@ -17,11 +17,11 @@ from halab.api.cloud import Cloud
 from halab.api.node import Node
 from halab.errors import HalabError, RefusedError
 from halab.fault import standard
-from halab.fault.explore import changes, playing, trial
-from halab.fault.explore.changes import Change
+from halab.fault.explore import playing
+from halab.fault.explore.changes import Change, stack_keys
 from halab.fault.explore.plan import Plan, planned
 from halab.fault.explore.schedule import Step
-from halab.fault.explore.trial import Attempt, Outcome, Trial
+from halab.fault.explore.trial import Attempt, Trial, TrialVerdict, judged
 from halab.fault.history import Kind, NotReachedError
 from halab.fault.scenario import Scenario, prepare
 from halab.screen.progress import Reporter
@@ -30,61 +30,83 @@ from halab.stack.record import known_record
 
 
 def control_name(stack: str) -> str:
+    """The stack name of that stack's control cloud. A digest keeps apart the stacks whose names begin alike."""
     return f"{stack[:15].rstrip('-')}-control-{hashlib.sha256(stack.encode()).hexdigest()[:6]}"
 
 
 class Laboratory:
-    """`outage`: the seconds of service that one fault may cost a probe. `reporter` is told of each new cloud."""
+    """Runs trials, and restores or builds the cloud that each of them needs."""
 
-    def __init__(self, cloud: Cloud, given: Sequence[Change], seed: int, outage: int, reporter: Reporter) -> None:
-        self._own, self._changes, self._seed, self._outage, self._reporter = cloud, given, seed, outage, reporter
-        self._cloud: Cloud | None = None
+    def __init__(self, cloud: Cloud, changes: Sequence[Change], seed: int, outage: int, reporter: Reporter) -> None:
+        """`changes` are all of the user's. `outage` is the seconds of service that one fault may cost a probe."""
+        self._users_cloud = cloud
+        self._changes = changes
+        self._seed = seed
+        self._outage = outage
+        self._reporter = reporter
+        #: The cloud that is up, if any.
+        self._current: Cloud | None = None
+        #: The keys of the changes that it has, or None if it is the user's cloud.
         self._only: tuple[str, ...] | None = None
-        self._is_unused = self._is_sound = False
+        #: Whether it has had no fault since it was restored or built.
+        self._is_unused = False
+        #: Whether its last trial has left no damage, so that the next may use it too.
+        self._is_sound = False
 
     def run(self, attempt: Attempt) -> Trial:
-        """Raises HalabError if the user's cloud cannot be restored."""
+        """Run one trial. Raises HalabError if the user's cloud cannot be restored."""
         began = time.monotonic()
         try:
             cloud = self._provide(attempt)
         except HalabError as error:
-            if attempt.only is None or (isinstance(error, RefusedError) and not attempt.only):
+            is_users_cloud = attempt.only is None
+            # A control with some of the changes may be invalid. If the one without any is refused, all would be.
+            refuses_every_control = isinstance(error, RefusedError) and attempt.only == ()
+            if is_users_cloud or refuses_every_control:
                 raise
-            outcome = Trial(attempt, Outcome.UNKNOWN, remark=f"the control did not come up: {_line(error)}")
+            trial = Trial(attempt, TrialVerdict.UNKNOWN, remark=f"the control did not come up: {_line(error)}")
         else:
             failed_before = _failed_checks(cloud) if attempt.restored else ()
-            outcome = replace(self._play(cloud, attempt), failed_before=failed_before)
-        return replace(outcome, seconds=round(time.monotonic() - began, 1))
+            trial = replace(self._play(cloud, attempt), failed_before=failed_before)
+        return replace(trial, seconds=round(time.monotonic() - began, 1))
 
     def restore(self) -> None:
         """Leave the user's cloud as its golden snapshot has it, and no control."""
         self.remove_control()
         self._reporter.say("      restoring the golden snapshot")
-        self._own.restore()
-        self._cloud, self._only, self._is_unused, self._is_sound = self._own, None, True, True
+        self._users_cloud.restore()
+        self._use(self._users_cloud, only=None)
 
     def tidy(self) -> None:
         """Leave the user's cloud up and healthy."""
-        if self._cloud is not self._own or not self._is_healthy(self._own):
+        if self._current is not self._users_cloud or not self._is_healthy(self._users_cloud):
             self.restore()
 
     def remove_control(self) -> None:
-        """Also one that a killed search has left."""
-        workspace, name = self._own.workspace, control_name(self._own.name)
-        if self._cloud and self._cloud is not self._own:
-            self._cloud.close()
-            self._cloud = None
+        """Take the control cloud down if there is one, even if a search that was killed has left it."""
+        workspace = self._users_cloud.workspace
+        name = control_name(workspace.stack)
+        if self._current and self._current is not self._users_cloud:
+            self._current.close()
+            self._current = None
         if known_record(workspace.state, name):
             Cloud(workspace.deployed(workspace.project, name, workspace.state)).down()
 
+    def _use(self, new_cloud: Cloud, only: tuple[str, ...] | None) -> None:
+        self._current = new_cloud
+        self._only = only
+        self._is_unused = True
+        self._is_sound = True
+
     def _provide(self, attempt: Attempt) -> Cloud:
-        cloud = self._cloud
-        fits = self._only == attempt.only and (self._is_unused or not attempt.restored)
-        if cloud and fits and self._is_healthy(cloud):
-            return cloud
+        """A healthy cloud for the attempt: the one that is up if it will do, or else a restored or a new one."""
+        has_its_changes = self._only == attempt.only
+        is_fresh_enough = self._is_unused or not attempt.restored
+        if self._current and has_its_changes and is_fresh_enough and self._is_healthy(self._current):
+            return self._current
         if attempt.only is None:
             self.restore()
-            return self._own
+            return self._users_cloud
         return self._build_control(attempt.only)
 
     def _is_healthy(self, cloud: Cloud) -> bool:
@@ -97,14 +119,14 @@ class Laboratory:
     def _build_control(self, only: tuple[str, ...]) -> Cloud:
         self._reporter.say(f"      building a cloud with {counted(len(only), 'key')} of your {len(self._changes)}")
         self.remove_control()
-        if self._cloud is self._own:
-            self._cloud = None
-            self._own.down()
-        workspace = self._own.workspace
+        if self._current is self._users_cloud:
+            self._current = None
+            self._users_cloud.down()
+        workspace = self._users_cloud.workspace
         control = Cloud.up(
             workspace.stack,
             name=control_name(workspace.stack),
-            set=changes.stack_keys(change for change in self._changes if change.key in only),
+            set=stack_keys(change for change in self._changes if change.key in only),
             project=workspace.project,
             state=workspace.state,
             keep=True,
@@ -112,44 +134,51 @@ class Laboratory:
             fence_proof=False,
             golden=False,
         )
-        self._cloud, self._only, self._is_unused, self._is_sound = control, only, True, True
+        self._use(control, only)
         control.wait_healthy()
         return control
 
     def _play(self, cloud: Cloud, attempt: Attempt) -> Trial:
         # The user's timers set the limits on a control too, or its trials would be stricter.
-        plan = planned(attempt.schedule, self._own.workspace.topology, cloud.connection.kind, self._outage)
-        self._is_unused = self._is_sound = False
+        plan = planned(attempt.schedule, self._users_cloud.workspace.topology, cloud.connection.kind, self._outage)
+        self._is_unused = False
+        self._is_sound = False
         with ExitStack() as held:
             try:
                 victims = playing.prepare(cloud, plan)
                 instance = held.enter_context(playing.canary(cloud, plan))
             except HalabError as error:
-                return Trial(attempt, Outcome.UNKNOWN, remark=_line(error))
-            return self._judge(attempt, plan, playing.scenario(cloud, victims, self._seed, instance), victims)
+                return Trial(attempt, TrialVerdict.UNKNOWN, remark=_line(error))
+            scenario = playing.scenario(cloud, victims, self._seed, instance)
+            return self._judge(attempt, plan, scenario, victims)
 
     def _judge(self, attempt: Attempt, plan: Plan, run: Scenario, victims: dict[Step, list[Node]]) -> Trial:
         try:
             report = playing.play(run, plan, victims)
+        except NotReachedError as error:
+            # Its earlier steps have passed by themselves, and the next trial begins with a health check.
+            self._is_sound = True
+            trial = Trial(attempt, TrialVerdict.NOT_REACHED, remark=_line(error))
         except HalabError as error:
             # A later step fails if an earlier one has removed its victim.
             is_later_step = run.path.exists() and len(run.history.of(Kind.INJECT)) > 1
-            missed = isinstance(error, NotReachedError) or is_later_step
-            # Its earlier steps have passed by themselves, and the next trial begins with a health check.
-            self._is_sound = isinstance(error, NotReachedError)
-            outcome = Trial(attempt, Outcome.NOT_REACHED if missed else Outcome.UNKNOWN, remark=_line(error))
+            verdict = TrialVerdict.NOT_REACHED if is_later_step else TrialVerdict.UNKNOWN
+            trial = Trial(attempt, verdict, remark=_line(error))
         else:
-            outcome = trial.judged(attempt, run.history, report)
-            self._is_sound = all(map(outcome.is_outage, outcome.failed))
+            trial = judged(attempt, run.history, report)
+            self._is_sound = all(map(trial.is_outage, trial.failed))
         if self._is_sound:
             standard.clear_failures(run.cloud)
-        return replace(outcome, history=str(run.path))
+        return replace(trial, history=str(run.path))
 
 
 def _failed_checks(cloud: Cloud) -> tuple[str, ...]:
-    """A restore starts the services anew, which can be enough for a weakness to show."""
+    """The checks that fail without any fault. A restore restarts the services, which can show a weakness too."""
     return tuple(verdict.name for verdict in standard.verified(cloud) if verdict.state == "fail")
 
 
 def _line(error: HalabError) -> str:
-    return str(error).partition("\n")[0].removeprefix("not reached: ").partition("; see ")[0]
+    """An error shortened for a trial's remark."""
+    first_line = str(error).partition("\n")[0]
+    without_advice = first_line.partition("; see ")[0]
+    return without_advice.removeprefix("not reached: ")

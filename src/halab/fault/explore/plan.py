@@ -1,4 +1,4 @@
-"""What a trial of a schedule may cost a stack. Pure."""
+"""The limits by which a trial of a schedule is judged on a given stack. Pure."""
 
 from __future__ import annotations
 
@@ -11,43 +11,50 @@ from halab.components.variant import Service
 from halab.fault.explore.schedule import COMPUTE, MEMBERS, NODE, Schedule, needs_canary, spares_majority
 from halab.fault.scenario import slowest_detector
 
-#: Seconds for a recovery, beyond those of the slowest failure detector: with a majority, and without.
-_RECOVERY, _RESTART = 120, 300
+#: Seconds for a recovery while every cluster keeps its majority, beyond those of the slowest failure detector.
+_RECOVERY = 120
+#: The same if a cluster has to start anew, or an instance has to boot.
+_RESTART = 300
 #: Emulated VMs get this multiple of all limits.
 _EMULATED = 5
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """`recovery`: seconds for the cloud to be healthy again. `outage`: the seconds that a probe may lose, or None if
-    service is not expected. `operator`: whether `recover` is run, as after a full stop without Pacemaker."""
+    """A schedule, and what is expected of the cloud under it."""
 
     schedule: Schedule
+    #: Seconds for the cloud to be healthy again.
     recovery: int
+    #: The seconds of service that a probe may lose, or None if the cloud is not expected to serve meanwhile.
     outage: int | None
+    #: Whether every cluster surely keeps its majority.
     majority: bool
+    #: Whether `halab recover` is run after the faults, as a cloud without Pacemaker needs after a full stop.
     operator: bool
 
 
 def planned(schedule: Schedule, topology: Topology, kind: NodeKind, outage: int) -> Plan:
-    """`outage`: the seconds of service that one fault may cost a probe."""
-    majority, slower = spares_majority(schedule), kind.paced(1, emulated=_EMULATED)
-    recovery = slower * (_RECOVERY if majority and not needs_canary(schedule) else _RESTART) + math.ceil(
-        slowest_detector(topology)
-    )
-    serves = majority and all(_is_redundant(step.part, topology) for step in schedule)
+    """The plan for a schedule on such a cloud. `outage` is the seconds of service that one fault may cost a probe."""
+    majority = spares_majority(schedule)
+    slowness = kind.paced(1, emulated=_EMULATED)
+    recovery = _RECOVERY if majority and not needs_canary(schedule) else _RESTART
+    detection = math.ceil(slowest_detector(topology))
+    keeps_serving = majority and all(_is_redundant(step.part, topology) for step in schedule)
     return Plan(
         schedule=schedule,
-        recovery=recovery,
-        outage=slower * outage * len(schedule) if serves else None,
+        recovery=detection + slowness * recovery,
+        outage=slowness * outage * len(schedule) if keeps_serving else None,
         majority=majority,
         operator=not majority and not topology.managed(Service.GALERA),
     )
 
 
 def _is_redundant(part: str, topology: Topology) -> bool:
-    """corosync's loss ends in the loss of its node, and with that of any service. An instance has one compute."""
+    """Whether other nodes can take over when that part fails on one node."""
     if part == COMPUTE:
-        return False
-    members = MEMBERS.values() if part in (NODE, "corosync") else [MEMBERS[part]]
-    return all(len(member.nodes(topology)) != 1 for member in members)
+        return False  # An instance runs on one compute.
+    if part in (NODE, "corosync"):
+        # A node without corosync is fenced, and any service may have had its only member there.
+        return all(len(member.nodes(topology)) != 1 for member in MEMBERS.values())
+    return len(MEMBERS[part].nodes(topology)) != 1

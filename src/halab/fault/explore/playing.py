@@ -1,7 +1,8 @@
-"""Runs a plan on a cloud, as the test that `writing` makes of it does."""
+"""Runs a plan on a cloud. It takes the same steps as the pytest file that writing.py makes of the plan."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 
 from halab.api.cloud import Cloud
@@ -15,33 +16,44 @@ from halab.fault.verdict import Report
 
 
 def prepare(cloud: Cloud, plan: Plan) -> dict[Step, list[Node]]:
-    """The victims of the steps that have a role. Roles are looked up first, since a broken cloud cannot tell them."""
+    """Look up each step's victims before the first fault, since a broken cloud cannot tell who has which role.
+
+    A step that hits the node which logs its event is left out.
+    """
     victims = {}
     for step in plan.schedule:
         if step.role is not Role.REPORTER:
-            chosen = getattr(targets, step.target.name)(cloud, *step.target.arguments)
+            find = getattr(targets, step.target.name)
+            chosen = find(cloud, *step.target.arguments)
             victims[step] = list(chosen) if step.hits_several else [chosen]
     return victims
 
 
 def canary(cloud: Cloud, plan: Plan) -> AbstractContextManager[workloads.Canary | None]:
-    """It boots on the busiest compute, which thus stays the busiest."""
+    """Boots the instance that is measured, if the plan harms a compute.
+
+    It boots on the busiest compute, so the victim that `prepare` has found stays the busiest.
+    """
     return workloads.canary(cloud) if needs_canary(plan.schedule) else nullcontext()
 
 
 def scenario(
     cloud: Cloud, victims: dict[Step, list[Node]], seed: int, instance: workloads.Canary | None = None
 ) -> Scenario:
+    """A scenario with the clients of `halab fault run`, which has not begun yet."""
     nodes = dict.fromkeys(node for its_nodes in victims.values() for node in its_nodes)
     return Scenario(cloud, standard.clients(cloud, nodes, instance), seed=seed)
 
 
 def play(run: Scenario, plan: Plan, victims: dict[Step, list[Node]]) -> Report:
-    """Raises HalabError if a step cannot be taken."""
+    """Run the scenario through the plan's steps, and judge it. Raises HalabError if a step cannot be taken."""
     with run, ExitStack() as in_place:
         for index, step in enumerate(plan.schedule):
-            event = run.wait_event(step.event, timeout=PATIENCE) if step.event else None
-            nodes = [run.cloud.node(event.node)] if event and step.role is Role.REPORTER else victims[step]
+            nodes = victims.get(step, [])
+            if step.event:
+                event = run.wait_event(step.event, timeout=PATIENCE)
+                if step.role is Role.REPORTER:
+                    nodes = [run.cloud.node(event.node)]
             in_place.enter_context(run.inject(_fault(step, nodes)))
             if is_last_of_its_block(plan.schedule, index):
                 run.sleep(step.seconds)
@@ -55,8 +67,10 @@ def play(run: Scenario, plan: Plan, victims: dict[Step, list[Node]]) -> Report:
 
 def _fault(step: Step, nodes: list[Node]) -> Fault:
     call = step.fault
-    make = getattr(faults, call.name)
-    each: list[Fault] = (
-        [make(*nodes)] if step.role is Role.PAIR else [make(node, *call.arguments, **call.options) for node in nodes]
-    )
-    return each[0] if len(each) == 1 else faults.Together(each, at_once=True)
+    make: Callable[..., Fault] = getattr(faults, call.name)
+    if step.role is Role.PAIR:
+        return make(*nodes)
+    each = [make(node, *call.arguments, **call.options) for node in nodes]
+    if len(each) == 1:
+        return each[0]
+    return faults.Together(each, at_once=True)

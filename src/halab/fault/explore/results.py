@@ -29,36 +29,43 @@ _REPLACED = "halab fault explore writes this file again. Move it to keep your ed
 
 @dataclass(frozen=True, slots=True)
 class Results:
-    """`plan` gives a schedule its limits. `differs`: where the stack differs from the cloud that it imitates."""
+    """Writes the files of one exploration, and words the part of its report that names them."""
 
     folder: Path
     stack: str
     seed: int
+    #: Gives a schedule the limits that its test has.
     plan: Callable[[Schedule], Plan]
+    #: For an imported stack, where it differs from the user's real cloud.
     differs: Sequence[str] = ()
 
     def test_of(self, finding: Finding) -> Path:
         return self.folder / f"{writing.test_name(finding.schedule)}.py"
 
     def document(self, finding: Finding) -> dict[str, Any]:
+        """A finding for `--json`, with its test and the command that runs it."""
         test = self.test_of(finding)
         return telling.finding_document(finding) | {"test": str(test), "replay": replay_command(test)}
 
     def lines(self, search: Search) -> Iterator[str]:
+        """The report, without its list of all that was tried."""
         for number, finding in enumerate(search.findings, start=1):
             test = self.test_of(finding)
             yield f"finding {number}: {described(finding.schedule)}"
-            yield from (f"  {line}" for line in telling.finding_lines(finding, search.changes))
+            for line in telling.finding_lines(finding, search.changes):
+                yield f"  {line}"
             if (chart := test.with_suffix(".html")).exists():
                 yield f"  chart: {chart}"
-            yield from (f"  replay: {replay_command(test)}", "")
+            yield f"  replay: {replay_command(test)}"
+            yield ""
         yield from telling.other_lines(search)
         if self.differs:
             yield "Differs from your cloud, so the search says nothing about these:"
-            yield from (f"  {difference}" for difference in self.differs)
+            for difference in self.differs:
+                yield f"  {difference}"
 
     def write(self, search: Search, trials: Sequence[Trial]) -> None:
-        """Raises OSError."""
+        """Write the report, and each finding's test and chart. Raises OSError."""
         for finding in search.findings:
             self._write_test(finding, search)
         lines = (*self.lines(search), "", "tried:", *telling.tried_lines(search), "", telling.summary(search, trials))
@@ -78,7 +85,10 @@ class Results:
 
 
 def replay_command(test: Path) -> str:
-    """For a shell. A checkout is not installed, and its own tests have a time limit."""
+    """The shell command that runs a written test.
+
+    In a checkout it must also name halab's modules and its pytest plugin, and lift the time limit of halab's own tests.
+    """
     command = [sys.executable, "-m", "pytest"]
     if not project.INSTALLED:
         path = os.pathsep.join(map(str, project.MODULES))

@@ -17,14 +17,14 @@ from halab.fault.catalog import half_dead
 LASTS = 30
 #: Seconds for which the clients go on after the last fault. A cache that returns shows its old entries only then.
 AFTERMATH = 25
-#: Seconds for an event at which the next fault is to strike.
+#: Seconds to wait for the event at which the next fault is to strike.
 PATIENCE = 60
 MOST_STEPS = 3
-#: In place of a member: the whole node.
+#: A step harms one part of the cloud: a member of a service, or one of these two. This part is a whole node.
 NODE = "node"
-#: And a compute with its instances.
+#: This part is a compute with its instances.
 COMPUTE = "compute"
-#: A role tells the database's members apart.
+#: The other parts, by name. The catalog's replica is not among them: here it is the database in the role of bystander.
 MEMBERS = {member.name: member for member in half_dead.MEMBERS if member.name != "replica"}
 #: By part of the cloud, the service among whose nodes its victims are chosen.
 SERVICES = {
@@ -40,12 +40,24 @@ SERVICES = {
     NODE: Service.GALERA,
     COMPUTE: Service.COMPUTE,
 }
-_PROGRAMS = {"database": "MariaDB", "queue": "RabbitMQ", "proxy": "HAProxy", "api": "keystone", "cache": "memcached"}
-_PROGRAMS |= {"redis": "Redis", "ovn": "OVN's databases", "corosync": "corosync", "pacemaker": "Pacemaker"}
-_PROGRAMS |= {COMPUTE: "nova-compute"}
+#: By part, what a description calls its program.
+_PROGRAMS = {
+    "database": "MariaDB",
+    "queue": "RabbitMQ",
+    "proxy": "HAProxy",
+    "api": "keystone",
+    "cache": "memcached",
+    "redis": "Redis",
+    "ovn": "OVN's databases",
+    "corosync": "corosync",
+    "pacemaker": "Pacemaker",
+    COMPUTE: "nova-compute",
+}
 
 
 class Harm(StrEnum):
+    """What a step does to its victims."""
+
     KILL = auto()
     HANG = auto()
     PORT_CUT = "port-cut"
@@ -63,15 +75,23 @@ class Harm(StrEnum):
 
 
 class Role(StrEnum):
-    """`reporter`: the node that logged the step's event. `pair`: the writer and the bystander."""
+    """Whom a step hits. Nodes change roles from run to run, so a schedule names no node."""
 
+    #: The database member that takes the writes.
     WRITER = auto()
+    #: The node with the database's VIP.
     OWNER = auto()
+    #: The Redis that takes the writes.
     MASTER = auto()
+    #: The member that decides in the Pacemaker cluster.
     COORDINATOR = auto()
+    #: The compute with the most instances.
     BUSIEST = auto()
+    #: The node of the harmed part that matters least.
     BYSTANDER = auto()
+    #: The node that has logged the event for which the step waits.
     REPORTER = auto()
+    #: The database's writer and its bystander.
     PAIR = auto()
     MAJORITY = auto()
     ALL = auto()
@@ -113,28 +133,30 @@ _ROLE_WORDS = {
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """A class of `faults`, called with a victim, or a function of `targets`, called with the cloud; then the rest."""
+    """A call of a class in `halab.fault.faults`, or of a function in `halab.fault.targets`."""
 
     name: str
+    #: They follow the first argument, which is the victim for a fault and the cloud for a target.
     arguments: tuple[object, ...] = ()
     options: Mapping[str, object] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One fault. `event`: the kind of event at which it strikes, or "" for at once.
+    """One fault of a schedule."""
 
-    With `overlaps`, the previous step's fault is still in place, and lasts until this one is over.
-    """
-
+    #: What it harms: NODE, COMPUTE or a key of MEMBERS.
     part: str
     harm: Harm
     role: Role
+    #: The kind of logged event at which it strikes, or "" if it strikes at once.
     event: str = ""
+    #: Whether the previous step's fault is still in place. That fault then lasts until this one is over.
     overlaps: bool = False
 
     @property
     def seconds(self) -> int:
+        """How long its fault is kept in place."""
         return 0 if self.harm in _AT_ONCE else LASTS
 
     @property
@@ -143,48 +165,54 @@ class Step:
 
     @property
     def fault(self) -> Call:
-        """It is called once for each victim, except for a pair."""
+        """The call that makes its fault. It is made once for each victim, but only once for both nodes of a pair."""
         if self.harm in _NODE_FAULTS:
             return _NODE_FAULTS[self.harm]
         if self.part == COMPUTE:
-            return Call(_PROCESS_FAULTS[self.harm], (), {"unit": str(Service.COMPUTE)})
+            return Call(_PROCESS_FAULTS[self.harm], options={"unit": str(Service.COMPUTE)})
         member = MEMBERS[self.part]
         if self.harm is Harm.PORT_CUT:
             switches = {"udp": member.udp, "server_only": not member.clustered}
-            return Call("BlockPorts", member.ports, {name: True for name, is_on in switches.items() if is_on})
-        processes = {"process": member.process} if member.process else {"unit": member.unit}
-        return Call(_PROCESS_FAULTS[self.harm], (), processes)
+            switched_on = {name: True for name, is_on in switches.items() if is_on}
+            return Call("BlockPorts", member.ports, switched_on)
+        if member.process:
+            return Call(_PROCESS_FAULTS[self.harm], options={"process": member.process})
+        return Call(_PROCESS_FAULTS[self.harm], options={"unit": member.unit})
 
     @property
     def target(self) -> Call:
-        """Not for a reporter, which only its event tells."""
-        if self.role in _SINGLE_TARGETS:
-            return Call(_SINGLE_TARGETS[self.role])
-        name = {Role.BYSTANDER: "bystander", Role.PAIR: "pair", Role.MAJORITY: "majority", Role.ALL: "running"}
-        return Call(name[self.role], () if self.role is Role.PAIR else (str(SERVICES[self.part]),))
+        """The call that finds its victims. A step for Role.REPORTER has none, since its event names the victim."""
+        if self.role in _TARGETS:
+            return Call(_TARGETS[self.role])
+        service = str(SERVICES[self.part])
+        return Call(_TARGETS_IN_A_SERVICE[self.role], (service,))
 
     def __str__(self) -> str:
         action = _HARM_WORDS[self.harm].format(program=_PROGRAMS.get(self.part), victims=_ROLE_WORDS[self.role])
         return f"at {self.event}, {action}" if self.event else action
 
 
-_SINGLE_TARGETS = {
+#: The functions of `targets` that need only the cloud.
+_TARGETS = {
     Role.WRITER: "galera_writer",
     Role.OWNER: "vip_owner",
     Role.MASTER: "redis_master",
     Role.COORDINATOR: "coordinator",
     Role.BUSIEST: "busiest_compute",
+    Role.PAIR: "pair",
 }
+#: Those that also need the service among whose nodes they choose.
+_TARGETS_IN_A_SERVICE = {Role.BYSTANDER: "bystander", Role.MAJORITY: "majority", Role.ALL: "running"}
 _PROCESS_FAULTS = {Harm.KILL: "Kill", Harm.HANG: "Hang", Harm.SLOW: "Slow"}
 _NODE_FAULTS = {
-    Harm.LOSS: Call("PowerOff", (), {"stay_off": True}),
+    Harm.LOSS: Call("PowerOff", options={"stay_off": True}),
     Harm.RESET: Call("PowerOff"),
     Harm.REBOOT: Call("Reboot"),
     Harm.FREEZE: Call("Pause"),
     Harm.PARTITION: Call("Partition"),
-    Harm.ONE_WAY: Call("Partition", (), {"one_way": True}),
+    Harm.ONE_WAY: Call("Partition", options={"one_way": True}),
     Harm.PEER_CUT: Call("LinkCut"),
-    Harm.LOSSY: Call("Netem", (), {"loss": 0.1, "delay": 0.1}),
+    Harm.LOSSY: Call("Netem", options={"loss": 0.1, "delay": 0.1}),
     Harm.LARGE_FRAMES: Call("DropLargeFrames"),
     Harm.TUNNEL_CUT: Call("CutTunnels"),
 }
@@ -192,9 +220,12 @@ type Schedule = tuple[Step, ...]
 
 
 def described(schedule: Schedule) -> str:
-    """For example `kill MariaDB on the writer; then at galera-donor, power-cycle that node`."""
-    later = (f"{'meanwhile' if step.overlaps else 'then'} {step}" for step in schedule[1:])
-    return "; ".join((str(schedule[0]), *later))
+    """A schedule in words, such as `kill MariaDB on the writer; then at galera-donor, power-cycle that node`."""
+    clauses = [str(schedule[0])]
+    for step in schedule[1:]:
+        when = "meanwhile" if step.overlaps else "then"
+        clauses.append(f"{when} {step}")
+    return "; ".join(clauses)
 
 
 def needs_canary(schedule: Schedule) -> bool:
@@ -212,5 +243,8 @@ def spares_majority(schedule: Schedule) -> bool:
 
 
 def is_last_of_its_block(schedule: Schedule, index: int) -> bool:
-    """Whether that step's fault is kept for its seconds, and is then undone with all that it overlaps."""
+    """Whether no further step overlaps the one at `index`.
+
+    Steps that overlap form a block. Its faults stay in place for the seconds of its last step, and are undone together.
+    """
     return index + 1 == len(schedule) or not schedule[index + 1].overlaps

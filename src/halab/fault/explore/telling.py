@@ -1,4 +1,4 @@
-"""An exploration in words, and for programs. Pure."""
+"""The texts of an exploration: its progress lines, its report and its JSON document. Pure."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from halab.fault.explore.changes import Change
 from halab.fault.explore.examining import Finding, Stage
 from halab.fault.explore.schedule import described
 from halab.fault.explore.search import Search
-from halab.fault.explore.trial import Outcome, Trial
+from halab.fault.explore.trial import Trial, TrialVerdict
 from halab.screen.text import counted, duration, listed
 
 _LONGEST_LINE = 300
@@ -24,23 +24,32 @@ _STILL_TO_DO = {
 
 
 def progress(number: int, trial: Trial) -> str:
-    """The line of a trial that has just ended."""
+    """The line that is shown when a trial has ended."""
     attempt = trial.attempt
-    purpose = "replay: " * attempt.restored + "control: " * (attempt.only is not None)
-    details = failures(trial)[0] if trial.failed else trial.remark
-    outcome = f"{trial.outcome}: {details}" if details else str(trial.outcome)
-    return _short(f"{number:4}  {purpose}{described(attempt.schedule)} ({duration(trial.seconds)}): {outcome}")
+    what = described(attempt.schedule)
+    if attempt.only is not None:
+        what = f"control: {what}"
+    if attempt.restored:
+        what = f"replay: {what}"
+    line = f"{number:4}  {what} ({duration(trial.seconds)}): {trial.outcome}"
+    if trial.failed:
+        line += f": {failures(trial)[0]}"
+    elif trial.remark:
+        line += f": {trial.remark}"
+    return _short(line)
 
 
 def failures(trial: Trial) -> list[str]:
-    """The checks that failed with their evidence, the lost service last."""
+    """A line for each check that failed, with its evidence. Those about lost service come last."""
     return [_short(f"{check}: {trial.failed[check]}") for check in sorted(trial.failed, key=trial.is_outage)]
 
 
 def rate(finding: Finding) -> str:
+    """A sentence on how often the finding's replays have failed."""
     if not finding.replays:
         return "This schedule has not been replayed on a restored cloud."
-    failed, replays = finding.count(finding.replays), counted(len(finding.replays), "replay")
+    failed = finding.count(finding.replays)
+    replays = counted(len(finding.replays), "replay")
     measured = f"It failed in {failed} of {replays} on a restored cloud."
     if not finding.failed_before:
         return measured
@@ -49,8 +58,9 @@ def rate(finding: Finding) -> str:
 
 
 def cause(finding: Finding, changes: Sequence[Change]) -> str:
-    """Says no more than the trials have shown."""
-    failed, tried = finding.count(finding.controls), len(finding.controls)
+    """A sentence on which of the user's changes is at fault. It claims no more than the trials have shown."""
+    failed = finding.count(finding.controls)
+    tried = len(finding.controls)
     if not changes:
         return "The stack has no settings or timers of yours."
     if not tried:
@@ -69,27 +79,32 @@ def cause(finding: Finding, changes: Sequence[Change]) -> str:
 
 
 def finding_lines(finding: Finding, changes: Sequence[Change]) -> Iterator[str]:
-    yield from (f"failed: {line}" for line in failures(finding.shown))
+    """A finding's paragraph in the report: what failed, how often, which setting is at fault, and what happened."""
+    for failure in failures(finding.shown):
+        yield f"failed: {failure}"
     yield rate(finding)
     yield cause(finding, changes)
     if finding.stage in _STILL_TO_DO:
         yield f"The search ended early: {_STILL_TO_DO[finding.stage]}."
-    yield from (f"the same after: {described(schedule)}" for schedule in finding.also)
+    for schedule in finding.also:
+        yield f"the same after: {described(schedule)}"
     yield "course:"
-    yield from (f"  {_short(line)}" for line in finding.shown.course)
+    for line in finding.shown.course:
+        yield f"  {_short(line)}"
 
 
 def other_lines(search: Search) -> Iterator[str]:
-    """What failed and is no finding."""
+    """The report's lines on the failures that are no findings: known limitations, and those that did not recur."""
     for limit, trials in search.known.items():
         yield f'known limitation "{limit.name}" of this architecture: {limit.text}'
-        yield from (f"  after: {described(trial.attempt.schedule)}" for trial in trials)
-    for finding in search.examined:
-        if finding not in search.findings:
-            replayed = f"it did not recur in {counted(len(finding.replays), 'replay')}"
-            why = _STILL_TO_DO.get(finding.stage, replayed)
-            yield f"not confirmed, since {why}: {described(finding.schedule)}"
-            yield from (f"  failed: {failures(finding.shown)[0]}", f"  history: {finding.shown.history}")
+        for trial in trials:
+            yield f"  after: {described(trial.attempt.schedule)}"
+    for finding in search.unconfirmed:
+        replayed = f"it did not recur in {counted(len(finding.replays), 'replay')}"
+        why = _STILL_TO_DO.get(finding.stage, replayed)
+        yield f"not confirmed, since {why}: {described(finding.schedule)}"
+        yield f"  failed: {failures(finding.shown)[0]}"
+        yield f"  history: {finding.shown.history}"
 
 
 def tried_lines(search: Search) -> Iterator[str]:
@@ -97,9 +112,11 @@ def tried_lines(search: Search) -> Iterator[str]:
 
 
 def summary(search: Search, trials: Sequence[Trial]) -> str:
-    """`trials` also has the replays and the controls."""
+    """The last line of an exploration. Its time is that of all `trials`, which include replays and controls."""
     outcomes = Counter(trial.outcome for trial in search.tried)
-    counts = ", ".join(f"{outcomes[outcome]} {outcome}" for outcome in Outcome if outcomes[outcome]) or "none ended"
+    counts = (
+        ", ".join(f"{outcomes[outcome]} {outcome}" for outcome in TrialVerdict if outcomes[outcome]) or "none ended"
+    )
     findings = counted(len(search.findings), "finding") if search.findings else "no finding"
     seconds = duration(sum(trial.seconds for trial in trials))
     remaining = f"{search.agenda.remaining} more are listed and untried" if search.agenda.remaining else "none is left"
@@ -124,25 +141,25 @@ def finding_document(finding: Finding) -> dict[str, Any]:
 
 
 def document(search: Search, trials: Sequence[Trial]) -> dict[str, Any]:
-    """Without the findings."""
-    unconfirmed = (finding for finding in search.examined if finding not in search.findings)
+    """The keys of `--json` other than the findings, which also need to name their files."""
+    known = {}
+    for limit, its_trials in search.known.items():
+        known[limit.name] = [described(trial.attempt.schedule) for trial in its_trials]
     return {
-        "unconfirmed": [finding_document(finding) for finding in unconfirmed],
-        "known": {
-            limit.name: [described(trial.attempt.schedule) for trial in its_trials]
-            for limit, its_trials in search.known.items()
-        },
-        "trials": [
-            {
-                "schedule": described(trial.attempt.schedule),
-                "replay": trial.attempt.restored,
-                "only": trial.attempt.only,
-                "outcome": trial.outcome,
-                "seconds": trial.seconds,
-            }
-            for trial in trials
-        ],
+        "unconfirmed": [finding_document(finding) for finding in search.unconfirmed],
+        "known": known,
+        "trials": [_trial_document(trial) for trial in trials],
         "remaining": search.agenda.remaining,
+    }
+
+
+def _trial_document(trial: Trial) -> dict[str, Any]:
+    return {
+        "schedule": described(trial.attempt.schedule),
+        "replay": trial.attempt.restored,
+        "only": trial.attempt.only,
+        "outcome": trial.outcome,
+        "seconds": trial.seconds,
     }
 
 
