@@ -12,82 +12,8 @@ from typing import Any, Literal, Required, TypedDict, cast
 from halab.components.variant import CONFIG_KEY, StackError, Variant, document, stack_file
 from halab.components.variant.problems import Problem
 
-ServiceName = Literal[
-    "galera",
-    "rabbitmq",
-    "memcached",
-    "haproxy",
-    "keystone",
-    "glance",
-    "placement",
-    "nfs",
-    "gateway",
-    "keepalived",
-    "redis",
-    "garbd",
-    "rabbitmq-tiebreaker",
-    "nova",
-    "neutron",
-    "cinder",
-    "cinder-volume",
-    "ovn",
-    "nova-compute",
-    "evacuator",
-    "horizon",
-    "nova-novncproxy",
-    "heat",
-    "swift-proxy",
-    "swift-storage",
-    "cinder-backup",
-    "gnocchi",
-    "ceilometer",
-    "ceilometer-compute",
-    "aodh",
-    "octavia",
-    "trove",
-    "barbican",
-    "ceph",
-]
-ManagedService = Literal[
-    "galera",
-    "rabbitmq",
-    "memcached",
-    "haproxy",
-    "keystone",
-    "glance",
-    "placement",
-    "nova",
-    "neutron",
-    "cinder",
-    "cinder-volume",
-    "evacuator",
-    "horizon",
-    "heat",
-    "swift-proxy",
-    "gnocchi",
-    "ceilometer",
-    "aodh",
-    "octavia",
-    "trove",
-    "barbican",
-]
-OpenService = Literal[
-    "keystone",
-    "glance",
-    "placement",
-    "nova",
-    "neutron",
-    "cinder",
-    "horizon",
-    "nova-novncproxy",
-    "heat",
-    "swift-proxy",
-    "gnocchi",
-    "aodh",
-    "octavia",
-    "trove",
-    "barbican",
-]
+#: One of halab's services (docs/reference/services.md), or one that an extension brings.
+ServiceName = str
 
 
 class RoleArgs(TypedDict, total=False):
@@ -136,13 +62,13 @@ class NetworksArgs(TypedDict, total=False):
 
     cloud: str
     outer: str
-    open: Sequence[OpenService]
+    open: Sequence[ServiceName]
     egress: bool
     host_link: bool
 
 
 class ClusterArgs(TypedDict, total=False):
-    manages: Sequence[ManagedService]
+    manages: Sequence[ServiceName]
     fencing: Literal["xvm", "none"]
 
 
@@ -219,6 +145,7 @@ class CloudArgs(TypedDict, total=False):
     trial: bool
     settings: Mapping[str, Mapping[str, Any]]
     code: Sequence[str]
+    extensions: Sequence[str]
     images: Mapping[str, ImageArgs]
     differs: Sequence[str]
     roles: RolesArgs

@@ -24,7 +24,7 @@ from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
 from halab.components.recipes.parts import endpoints
-from halab.components.services import PARTS
+from halab.components.services import parts_of
 from halab.components.turns import Turns
 from halab.components.variant import parse
 
@@ -112,7 +112,7 @@ class CloudBase(Lab):
             host.images,
             host.uri,
             host.domain_type,
-            endpoints(topology, PARTS),
+            endpoints(topology, parts_of(topology.stack)),
             str(host.keys.ca),
             opts,
             resource_name=resource_name,

@@ -7,14 +7,14 @@ from halab.components.model.topology import Topology
 from halab.components.own import steps as own
 from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.steps import StepGraph, merge
-from halab.components.services import PARTS
+from halab.components.services import parts_of
 from halab.components.upgrade import install
 from halab.components.upgrade import steps as upgrade
 
 
 def parts(topology: Topology) -> tuple[ServicePart, ...]:
-    """The parts of the services that the stack runs, in the order of `PARTS`."""
-    return tuple(part for service, part in PARTS.items() if topology.running(service))
+    """The parts of the services that the stack runs, in the order of their positions."""
+    return tuple(part for service, part in parts_of(topology.stack).items() if topology.running(service))
 
 
 def managed(topology: Topology) -> tuple[Resource, ...]:

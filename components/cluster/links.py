@@ -12,7 +12,7 @@ from pathlib import Path
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step, configured
-from halab.components.variant import PROXIED, Service
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: Only root can send from it, which is how a receiver knows that a report comes from the sender's guard.
@@ -58,14 +58,14 @@ def _groups(topology: Topology) -> list[tuple[tuple[Node, ...], int]]:
 def guarded(topology: Topology) -> tuple[Node, ...]:
     """The nodes that watch their links to each other, if the profile has a guard and they are enough."""
     clustered = {node for members, _ in _groups(topology) for node in members}
-    serving = {node for service in (*PROXIED, Service.HAPROXY) for node in topology.running(service)}
+    serving = {node for service in (*topology.stack.proxied, Service.HAPROXY) for node in topology.running(service)}
     return tuple(node for node in topology.nodes if node in clustered | serving and _SPARED.isdisjoint(node.services))
 
 
 def dispensable(topology: Topology, node: Node) -> bool:
     """Whether the cloud serves without the node."""
     majorities = all(len(members) >= least for members, least in _groups(topology) if node in members)
-    single = (service for service in (*PROXIED, Service.HAPROXY) if topology.running(service) == (node,))
+    single = (service for service in (*topology.stack.proxied, Service.HAPROXY) if topology.running(service) == (node,))
     return majorities and not any(single)
 
 

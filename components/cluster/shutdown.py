@@ -21,7 +21,8 @@ _UNIT = "halab-drain.service"
 def _unit(topology: Topology, node: Node) -> File:
     """systemd stops units in the reverse of their order."""
     seconds = math.ceil(haproxy.exclusion(topology.timing)) + 1
-    apis = "".join(f" {api.unit}.service" for api in declared(openstack.Api) if api.service in node.services)
+    known = (*declared(openstack.Api), *openstack.apis(topology.stack.brought))
+    apis = "".join(f" {api.unit}.service" for api in known if api.service in node.services)
     text = f"""[Unit]
 Description=Hand this node's clients over before a shutdown
 After=pacemaker.service keepalived.service mariadb.service galera-check.service{apis}

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 
-from halab.components.variant import PROXIED, TIERS, Membership, Role, Service, Stack, VipLayout, VipManager, image
+from halab.components.variant import TIERS, Membership, Role, Service, Stack, VipLayout, VipManager, image
 from halab.components.variant.hosts import LabHost
 from halab.components.variant.model import CORE_IMAGES
 from halab.components.variant.model import TIE_BREAKERS as TIE_BREAKERS
@@ -156,7 +156,8 @@ class Topology:
 
     @cached_property
     def _by_service(self) -> Mapping[Service, tuple[Node, ...]]:
-        return {service: tuple(node for node in self.nodes if service in node.services) for service in Service}
+        services = self.stack.services
+        return {service: tuple(node for node in self.nodes if service in node.services) for service in services}
 
     @cached_property
     def placement(self) -> Mapping[str, str]:
@@ -315,18 +316,18 @@ def _nodes(stack: Stack, cloud: Network, outer: Network) -> Iterable[Node]:
 def _vips(stack: Stack, nodes: tuple[Node, ...], cloud: Network) -> Iterable[Vip]:
     service = Service.KEEPALIVED if stack.vips.manager is VipManager.KEEPALIVED else Service.HAPROXY
     holders = tuple(node.name for node in nodes if service in node.services)
-    offered = tuple(s for s in PROXIED if any(s in node.services for node in nodes))
+    offered = tuple(s for s in stack.proxied if any(s in node.services for node in nodes))
     groups = [("cloud", offered)] if stack.vips.layout is VipLayout.SHARED else [(str(s), (s,)) for s in offered]
-    order = list(Service)
     for name, services in groups:
-        index = order.index(services[0])
+        first = services[0]
+        rank = stack.proxied.index(first)
         yield Vip(
             name=name,
-            ip=cloud.cidr.network_address + _VIP_BLOCK + index,
+            ip=cloud.cidr.network_address + _VIP_BLOCK + first.facts.position,
             services=services,
             nodes=holders,
-            vrid=(digest("vrid", stack.cloud)[0] % 15) * 16 + PROXIED.index(services[0]) + 1,
-            prefers=holders[PROXIED.index(services[0]) % len(holders)] if stack.vips.spread and holders else None,
+            vrid=(digest("vrid", stack.cloud)[0] % 15) * 16 + rank + 1,
+            prefers=holders[rank % len(holders)] if stack.vips.spread and holders else None,
         )
 
 

@@ -13,7 +13,7 @@ from halab.components.model.topology import Topology
 from halab.components.own.programs import as_read, programs
 from halab.components.plan import plan
 from halab.components.recipes.steps import Step
-from halab.components.variant import Role
+from halab.components.variant import Role, Service
 from halab.components.variant.own import FLAT, SECTIONED
 
 #: By stage: patterns of the files that its recipe writes itself on every kind of node.
@@ -23,12 +23,8 @@ BY_RECIPES: Mapping[str, tuple[str, ...]] = {
     "corosync": ("/etc/corosync/authkey", "/etc/pacemaker/authkey", "/etc/cluster/fence_xvm*.key"),
     "hosts": ("/etc/cluster/bmc.*.password",),
     "remote": ("/etc/pacemaker/authkey",),
-    "rabbitmq": ("/var/lib/rabbitmq/.erlang.cookie",),
-    "redis": ("/etc/redis/redis.conf", "/etc/redis/sentinel.conf"),
-    "keystone": ("/root/.ssh/authorized_keys2", "/etc/keystone/fernet-keys/*", "/etc/keystone/credential-keys/*"),
-    "barbican": ("/etc/barbican/barbican.conf.d/kek.conf",),
     "chassis": ("/etc/systemd/system/tunnel.service",),
-    "nova-compute": ("/var/lib/nova/.ssh/*", "/etc/pki/libvirt/*.pem", "/etc/pki/CA/cacert.pem"),
+    **{str(service): service.facts.writes for service in Service if service.facts.writes},
 }
 #: The variables by which a step names further files for its recipe to write.
 _NAMING = ("CERTIFICATE", "PEM", "CA", "CONFIG")

@@ -13,7 +13,7 @@ from halab.components.model.topology import Node, Topology
 from halab.components.recipes.recipe import File
 from halab.components.recipes.steps import Step
 from halab.components.services import galera, haproxy, keepalived, memcached, openstack, rabbitmq, rbd
-from halab.components.variant import Service
+from halab.components.variant import Service, Stack
 from halab.components.variant.own import FLAT, OPENSTACK, SECTIONED, Setting
 
 #: In the order of their restarts: syntax, units, and a pattern for the paths that the service reads.
@@ -56,6 +56,8 @@ class Program:
     peers: tuple[str, ...] = ()
     request: tuple[str, str] = ("", "")
     overrides: str = ""
+    #: The projects of the stack's services. A change of any other Python package restarts it.
+    projects: frozenset[str] = PROJECTS
 
     @property
     def project(self) -> str:
@@ -75,7 +77,7 @@ class Program:
             return f"{own}|{_PLATFORM[self.name][2]}"
         if self.name in _CEPH_CLIENTS:
             own += r"|^settings\.ceph$"
-        names = {project: _HORIZON if project == "horizon" else project for project in sorted(PROJECTS)}
+        names = {project: _HORIZON if project == "horizon" else project for project in sorted(self.projects)}
         mine = names.pop(self.project)
         return rf"{own}|^/etc/({mine})/.|/dist-packages/(?!({'|'.join(names.values())})\b)."
 
@@ -98,6 +100,11 @@ class Program:
             yield from ((file, setting) for file in having or self.files[:1])
 
 
+def projects_of(stack: Stack) -> frozenset[str]:
+    """`PROJECTS`, and the names of the services that the stack's extensions bring."""
+    return PROJECTS | set(map(str, stack.brought))
+
+
 def as_read(files: Iterable[File]) -> Iterator[File]:
     """The files under the paths that their services read. keepalived's recipe makes its file from a template."""
     return (replace(file, path=keepalived.CONFIG) if file.path == keepalived.TEMPLATE else file for file in files)
@@ -113,24 +120,27 @@ def of_each_role(topology: Topology, steps: Mapping[str, Step]) -> Iterator[Prog
 def programs(topology: Topology, steps: Mapping[str, Step], node: Node) -> Iterator[Program]:
     if client := steps.get(f"rbd.configure@{node.name}"):
         yield Program(str(Service.CEPH), tuple(file for file in client.files if file.path == rbd.CONFIG), ())
-    for name in (*_PLATFORM, *_OPENSTACK):
+    for name in (*_PLATFORM, *_OPENSTACK, *map(str, topology.stack.brought)):
         if (configure := steps.get(f"{name}.configure@{node.name}")) is None:
             continue
         entered = (steps.get(f"{name}.{action}@{node.name}") for action in ("enter", "enter-later"))
         placed = [file for step in (configure, *entered) if step for file in as_read(step.files)]
         files = tuple(file for file in placed if _CONFIGURATION.fullmatch(file.path))
         units = tuple(found[1] for file in placed if (found := _UNIT.fullmatch(file.path)))
+        if name in topology.stack.brought:  # Its other files may have any syntax.
+            files = files[:1]
         if name == Service.COMPUTE:  # its step also configures neutron's agent
-            yield Program("neutron-metadata", files[1:], units[1:])
+            yield Program("neutron-metadata", files[1:], units[1:], projects=projects_of(topology.stack))
             files, units = files[:1], units[:1]
         yield Program(
             name,
             files,
             tuple(f"{unit}.service" for unit in _PLATFORM[name][1].split()) if name in _PLATFORM else units,
-            name in node.services and topology.managed(Service(name)),
+            name in node.services and topology.managed(topology.stack.service(name)),
             *_checks(topology, steps, node, name),
             request=_request(topology, steps, node, name),
             overrides=configure.env.get("OVERRIDES", ""),
+            projects=projects_of(topology.stack),
         )
 
 
@@ -139,7 +149,7 @@ def _request(topology: Topology, steps: Mapping[str, Step], node: Node, name: st
         return "", f"{node.ip}/{memcached.PORT}"
     if name == Service.CEPH:
         return "", str(len(topology.running(Service.CEPH)))
-    users = {str(api.service): api.user for api in openstack.apis()}
+    users = {str(api.service): api.user for api in openstack.apis(topology.stack.services)}
     return (users[name], steps[f"{name}.ready"].env["PROBE"]) if name in users else ("", "")
 
 

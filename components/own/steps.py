@@ -15,7 +15,7 @@ from typing import Any
 
 from halab.components.model.topology import Node, Topology
 from halab.components.own import FOLDER
-from halab.components.own.programs import PROJECTS, Program, programs
+from halab.components.own.programs import Program, programs, projects_of
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step, StepGraph, contents, on
 from halab.components.services import haproxy, keystone, openstack, virtualization
@@ -51,17 +51,18 @@ def wanted(topology: Topology, node: Node, running: Iterable[Program]) -> dict[s
     for setting in stack.settings:
         if setting.service == "pacemaker" and node.membership is Membership.FULL:
             add(_CIB, Program("pacemaker", (), ()), "pacemaker", setting)
-    projects = {program.project for program in running} & PROJECTS
+    known = projects_of(stack)
+    projects = {program.project for program in running} & known
 
     def needed(key: str) -> bool:
         kind, name, *_ = key.split(".")
-        return name == node.role if kind == "roles" else name in projects if name in PROJECTS else bool(projects)
+        return name == node.role if kind == "roles" else name in projects if name in known else bool(projects)
 
     release = {
         "folder": str(stack.build.folder),
         "name": stack.release,
         "core": list(CORE),
-        "services": sorted(PROJECTS),
+        "services": sorted(known),
     }
     return {
         **({"release": release} if stack.build.lock and projects & CORE.keys() else {}),

@@ -17,7 +17,7 @@ _AT_ONCE = 'eval "$(cat)"\n'
 
 @cache
 def _text(path: Path) -> str:
-    return path.read_text()
+    return path.read_text(encoding="utf-8-sig")
 
 
 @dataclass(frozen=True, slots=True)

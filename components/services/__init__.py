@@ -1,13 +1,20 @@
-"""The services a cloud is made of: one module and one recipe each, and what each tells the other services."""
+"""The services of a cloud. Each has a folder with all that halab knows of it (docs/guides/add-a-service.md).
+
+The files beside those folders are shared by several services.
+"""
 
 from collections.abc import Mapping
 
 from halab.components.recipes.parts import ServicePart
-from halab.components.services import horizon, openstack, swift
+from halab.components.services import interface
 from halab.components.services.registry import declared
-from halab.components.variant import Service
+from halab.components.variant import Service, Stack
 
-#: Every service's part.
+#: The parts of halab's own services.
 PARTS: Mapping[Service, ServicePart] = {part.service: part for part in declared(ServicePart)}
-#: Every API that a node can run: keystone's catalog in the image has not all of them.
-APIS = (*openstack.apis(), horizon.HORIZON, swift.SWIFT)
+
+
+def parts_of(stack: Stack) -> Mapping[Service, ServicePart]:
+    """The parts of halab's services and of the stack's extensions. An extension's code runs only for its steps."""
+    brought = {one.service: interface.brought_part(one) for one in stack.extensions if one.service}
+    return {**PARTS, **brought}

@@ -18,14 +18,15 @@ from halab.components.services.openstack import CINDER, NEUTRON, NOVA, Api
 RING, SERVERS, VOLUMES = "neutron-ring", "nova-unplaced", "cinder-unplaced"
 
 
-def _program(name: str) -> File:
-    return File(f"/usr/local/lib/halab/{name}", (Path(__file__).parent / "files" / name).read_text())
+def _program(folder: Path, name: str) -> File:
+    return File(f"/usr/local/lib/halab/{name}", (folder / "files" / name).read_text())
 
 
 def _worker(api: Api, unit: str, *arguments: object) -> tuple[File, ...]:
-    program = _program(f"{unit.replace('-', '_')}.py")
+    program = _program(api.service.folder, f"{unit.replace('-', '_')}.py")
+    library = _program(Path(__file__).parent, "service_database.py")
     command = shlex.join(["/usr/bin/python3", "-B", program.path, *map(str, arguments)])
-    return program, _program("service_database.py"), openstack.worker(api, unit, command, kind="exec")
+    return program, library, openstack.worker(api, unit, command, kind="exec")
 
 
 def ring(topology: Topology, config: str) -> tuple[File, ...]:

@@ -84,6 +84,19 @@ TROVE_GUEST = Account(
 )
 
 
+def own_account(service: Service) -> Account:
+    """The account of a service with `queue: true`. It has every right in a virtual host of its own."""
+    return Account(service, str(service))
+
+
+def _accounts(topology: Topology) -> tuple[Account, ...]:
+    """The accounts of the services that the stack runs, in the order of those services."""
+    running = [service for service in topology.stack.services if topology.running(service)]
+    accounts = [account for account in declared(Account) if account.service in running]
+    accounts += [own_account(service) for service in running if service.facts.queue]
+    return tuple(sorted(accounts, key=lambda account: account.service.facts.position))
+
+
 def url(topology: Topology, account: Account) -> str:
     """oslo.messaging's transport_url: every member, none of them behind a proxy."""
     user = f"{account.name}:@{{{account.secret}}}"
@@ -170,7 +183,7 @@ def _definitions(accounts: tuple[Account, ...], members: int) -> str:
 
 def steps(topology: Topology) -> tuple[Step, ...]:
     """`messaging.ready`: the users of the services that the stack has; nothing where none needs one."""
-    accounts = tuple(one for one in declared(Account) if topology.running(one.service))
+    accounts = _accounts(topology)
     if not accounts:
         return ()
     node = topology.running(Service.RABBITMQ)[0]

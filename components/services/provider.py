@@ -57,6 +57,12 @@ def forwarding(topology: Topology, node: Node) -> str:
         brokers = ", ".join(str(one.ip) for one in topology.running(Service.RABBITMQ))
         to = f"oifname $CLOUD ip daddr {{ {brokers} }} tcp dport {messaging.PORT}"
         rules += f'        iifname "{INTERFACE}" {to} accept\n'
+    for service in topology.stack.services:
+        if service.facts.instance_ports and topology.running(service):
+            addresses = ", ".join(str(one.ip) for one in topology.running(service))
+            ports = ", ".join(map(str, service.facts.instance_ports))
+            to = f"oifname $CLOUD ip daddr {{ {addresses} }} meta l4proto {{ tcp, udp }} th dport {{ {ports} }}"
+            rules += f'        iifname "{INTERFACE}" {to} accept\n'
     return rules
 
 

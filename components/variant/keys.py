@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from typing import Any
 
 from halab.components.variant.guests import Guests
@@ -69,6 +69,21 @@ class Key:
     required: bool = False
 
 
+def knowing(brought: Sequence[Service], keys: Iterable[Key]) -> Iterable[Key]:
+    """The keys, with rules that also accept these services of extensions."""
+    by_name = {str(service): service for service in (*Service, *brought)}
+
+    def service(name: str) -> Service:
+        return by_name.get(name) or Service(name)
+
+    for key in keys:
+        if isinstance(key.rule, Choices) and key.rule.kind is Service:
+            key = replace(key, rule=replace(key.rule, words=(*key.rule.words, *brought), kind=service))
+        elif isinstance(key.rule, Settings):
+            key = replace(key, rule=Settings(tuple(brought)))
+        yield key
+
+
 def _uri_hint(text: str) -> str:
     if re.search(r"://[^/@]*:[^/@]*@", text):
         return "without the password: log in with a key or an agent"
@@ -105,6 +120,12 @@ TOP: tuple[Key, ...] = (
     ),
     Key("settings", Settings(), "[your options](../guides/own-change.md), by service", ()),
     Key("code", Texts(_PATH, "a list of paths"), "checkouts or wheels that replace the release's Python packages", ()),
+    Key(
+        "extensions",
+        Texts(_PATH, "a list of folders or installed packages"),
+        "what brings [your own services](../guides/add-a-service.md), checks and faults",
+        (),
+    ),
     Key("images", Guests(), "[real guests](../guides/test-cloud.md#real-guests) for glance", ()),
     Key(
         "differs",

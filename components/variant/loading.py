@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from halab import debug
-from halab.components.variant import document
+from halab.components.variant import document, extension
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.components.variant.model import Stack
 from halab.components.variant.places import meant, places, told
@@ -70,10 +70,10 @@ def load(project: Path, name: str) -> Stack:
         raise StackError("--stack", [Problem((), shown(name), STACK_NAME_RULE + hint)])
     path = stack_file(project, name)
     source = str(path.relative_to(project))
-    return described(name, _bytes(path, source, name), source)
+    return described(name, _bytes(path, source, name), source, project)
 
 
-def described(name: str, data: bytes, source: str) -> Stack:
+def described(name: str, data: bytes, source: str, project: Path | None = None) -> Stack:
     """Read a stack from the bytes of its file. Raises StackError with every mistake in it."""
     found = document.read(data)
     root = found.root if isinstance(found.root, Mapping) else {}
@@ -84,7 +84,7 @@ def described(name: str, data: bytes, source: str) -> Stack:
     before = [*found.problems, *(_stray(key, there, found.lines.get((key,), 0)) for key, there in strays.items())]
     astray = [path for there in strays.values() for path in there]
     try:
-        return read(name, config[CONFIG_KEY], source, found.lines, before, astray)
+        return read(name, config[CONFIG_KEY], source, found.lines, before, astray, project)
     except StackError as error:
         # A section with the wrong indentation is often the cause of the other problems.
         if lookalikes := list(_lookalikes(found)):
@@ -106,11 +106,11 @@ def load_deployed(name: str, file: Path) -> Stack | None:
         return None
     try:
         data = file.read_bytes()
-        stack = recall(name, document.tree(data)["config"][CONFIG_KEY])
+        text = data.decode(errors="replace")
+        stack = recall(name, document.tree(data)["config"][CONFIG_KEY], extension.noted(text))
     except OSError, ValueError, KeyError, TypeError:
         debug.handled()
         return None
-    text = data.decode(errors="replace")
     stack = replace(stack, placed=_noted(text, _PLACED), slots=_noted(text, _SLOTS), default_vcpus=_noted(text, _VCPUS))
     stack = stack.with_history(_noted_builds(text))
     return stack.with_auto(_noted_profile(text)) if stack.roles else None
@@ -140,7 +140,8 @@ def _noted(text: str, heading: str) -> tuple[tuple[str, Any], ...]:
 
 
 def noting_defaults(text: str, stack: Stack) -> str:
-    """Append comments to a stack file's text that record the defaults which the host has chosen for the cloud."""
+    """Append comments to a stack file's text that record the cloud's extensions, and what the host has chosen."""
+    text = extension.noting(text, stack.extensions)
     plain = re.sub(rf"(?m)^({_VCPUS}|{_BUILDS}).*\n", "", _NOTE.sub("", text)).removesuffix("\n")
     if stack.history != (Build(),):
         plain += f"\n{_BUILDS}{json.dumps([astuple(build) for build in stack.history])}"

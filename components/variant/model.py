@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from ipaddress import IPv4Network
 
+from halab.components.variant.extension import Extension
 from halab.components.variant.guests import Guest
 from halab.components.variant.hosts import LabHost, is_remote
 from halab.components.variant.own import Contents, Setting
@@ -131,7 +132,7 @@ def image(role: Role, services: Iterable[Service], *, ceph: bool = False) -> str
 
     `ceph` says whether the stack's storage is Ceph. Glance then needs librbd, which comes with cinder's packages.
     """
-    wanted = frozenset(services)
+    wanted = frozenset(service for service in services if service.is_built_in)
     if ceph and Service.GLANCE in wanted:
         wanted |= {Service.CINDER}
     return next((one for one in IMAGES[role] if wanted <= CARRIES[one]), IMAGES[role][-1])
@@ -152,6 +153,13 @@ HOMES: Mapping[Service, frozenset[Role]] = {
     Service.GATEWAY: frozenset({Role.GATEWAY}),
     **dict.fromkeys(_of("compute-full"), frozenset({Role.COMPUTE})),
 }
+
+
+def homes(service: Service) -> frozenset[Role]:
+    """The roles that can run a service. An extension's can run wherever halab's own APIs can, except on computes."""
+    return HOMES.get(service, _PLATFORM)
+
+
 #: Which roles can belong to a cluster, and how: the packages of members and remote nodes exclude each other, so that
 #: the controllers' image has no pacemaker_remote.
 MEMBERS: Mapping[Membership, frozenset[Role]] = {
@@ -268,6 +276,26 @@ class Stack:
     lock_digest: str = field(default="", compare=False)
     builds: tuple[Build, ...] = ()
     images: tuple[Guest, ...] = ()
+    extensions: tuple[Extension, ...] = ()
+
+    @property
+    def brought(self) -> tuple[Service, ...]:
+        """The services that its extensions bring."""
+        return tuple(extension.service for extension in self.extensions if extension.service)
+
+    @property
+    def services(self) -> tuple[Service, ...]:
+        """Every service that its roles could run: halab's own, and those that its extensions bring."""
+        return (*Service, *self.brought)
+
+    @property
+    def proxied(self) -> tuple[Service, ...]:
+        """Those of its `services` that clients reach through HAProxy."""
+        return (*PROXIED, *self.brought)
+
+    def service(self, name: str) -> Service:
+        """One of its `services`, by name. Raises ValueError for any other name."""
+        return next((service for service in self.brought if service == name), None) or Service(name)
 
     @property
     def history(self) -> tuple[Build, ...]:

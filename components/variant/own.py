@@ -9,17 +9,24 @@ from dataclasses import dataclass
 from typing import Any
 
 from halab.components.variant.problems import Odd, Path, did_you_mean
+from halab.components.variant.service import Service
 from halab.components.variant.values import Wrong
 
 #: The name in `settings` for every service that uses oslo.config.
 OPENSTACK = "openstack"
-#: The services whose options are in sections, and those whose options are not.
-SECTIONED = (
-    *(OPENSTACK, "keystone", "glance", "placement", "nova", "nova-compute", "neutron", "cinder", "cinder-volume"),
-    *("heat", "swift-proxy", "swift-storage", "gnocchi", "ceilometer", "ceilometer-compute", "aodh", "octavia"),
-    *("trove", "barbican", "galera", "haproxy", "corosync", "keepalived", "ceph"),
-)
-FLAT = ("horizon", "rabbitmq", "pacemaker", "memcached")
+
+
+def _with_settings(kind: str) -> list[str]:
+    """The names of the services whose options are of that kind. Those of one project stand together."""
+    projects = list(dict.fromkeys(service.project for service in Service))
+    services = [service for service in Service if service.facts.settings == kind]
+    return [str(service) for service in sorted(services, key=lambda service: projects.index(service.project))]
+
+
+#: The names in `settings` whose options are in sections.
+SECTIONED = (OPENSTACK, *_with_settings("sections"), "corosync")
+#: The names in `settings` whose options have no sections.
+FLAT = (*_with_settings("flat"), "pacemaker")
 #: The services whose options take no list, except the empty list.
 WITHOUT_LISTS = ("corosync", "pacemaker", "rabbitmq", "ceph")
 #: By service, where it is not DEFAULT: a section for a message's example.
@@ -128,6 +135,9 @@ class Contents:
 class Settings:
     """The rule that reads and checks the key `settings`."""
 
+    #: The services of the stack's extensions. Their options have the form of OpenStack's.
+    brought: tuple[str, ...] = ()
+
     def __str__(self) -> str:
         return "a mapping like {keystone: {DEFAULT: {debug: true}}}"
 
@@ -152,7 +162,7 @@ class Settings:
         if not isinstance(value, Mapping | None):
             yield (), value, f"{self} is needed"
             return
-        known = (*SECTIONED, *FLAT)
+        known = (*SECTIONED, *FLAT, *self.brought)
         for service, given in (value or {}).items():
             if service not in known:
                 yield (service,), given, f"unknown key; {did_you_mean(service, known)}known here: {', '.join(known)}"
@@ -175,7 +185,7 @@ def key_path(key: str, value: object) -> Path:
     if path[0] != "settings" or len(path) < 4 or path[1] == "horizon":
         return path
     service, names = path[1], path[2:]
-    if service not in SECTIONED or isinstance(value, Mapping):
+    if service in FLAT or isinstance(value, Mapping):
         return "settings", service, ".".join(names)
     # An oslo section could have any name, and none that halab writes has a dot.
     lengths = range(1, len(names)) if service in ("corosync", "ceph") else ()
@@ -188,7 +198,7 @@ def _section_faults(service: str, sections: object) -> Iterator[_Fault]:
     if not isinstance(sections, Mapping):
         yield (service,), sections, "a mapping of sections, each with its options, is needed"
         return
-    pattern, form = SECTION_NAMES[service]
+    pattern, form = SECTION_NAMES.get(service, SECTION_NAMES[OPENSTACK])
     usual = USUAL_SECTIONS.get(service, "DEFAULT")
     for section, options in sections.items():
         if not isinstance(options, Mapping):
@@ -204,7 +214,7 @@ def _option_faults(path: Path, options: object) -> Iterator[_Fault]:
         yield path, options, "a mapping of options is needed"
         return
     service = path[0]
-    pattern, form = OPTION_NAMES[service]
+    pattern, form = OPTION_NAMES.get(service, _WORD)
     for option, value in options.items():
         here = (*path, option)
         if not re.fullmatch(pattern, option):

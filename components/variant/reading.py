@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from pathlib import Path as Folder
 from typing import Any
 
-from halab.components.variant import model
+from halab.components.variant import extension, model
 from halab.components.variant.checks import CHECKS
-from halab.components.variant.keys import SECTIONS, STACK_NAME, STACK_NAME_RULE, TOP, Key, role_keys
+from halab.components.variant.extension import Extension
+from halab.components.variant.keys import SECTIONS, STACK_NAME, STACK_NAME_RULE, TOP, Key, knowing, role_keys
 from halab.components.variant.places import holds_keys, places, told
 from halab.components.variant.problems import Path, Problem, StackError, is_secret, meets, nearest, shown
 from halab.components.variant.values import Wrong
@@ -18,6 +20,7 @@ CONFIG_KEY = "halab:stack"
 #: Lines of one answer: after these, mending comes first.
 _MOST = 40
 _HERE: Path = ("config", CONFIG_KEY)
+(_EXTENSIONS,) = (key for key in TOP if key.name == "extensions")
 
 
 class _Reading:
@@ -111,7 +114,31 @@ class _Recalling(_Reading):
         return found
 
 
-def _stack(name: str, raw: object, reading: _Reading) -> model.Stack:
+def _extensions(raw: object, project: Folder, reading: _Reading) -> tuple[Extension, ...]:
+    """The extensions in the order of the file, which gives their services their addresses."""
+    if not isinstance(raw, Mapping) or _EXTENSIONS.name not in raw:
+        return ()
+    sources = raw[_EXTENSIONS.name]
+    try:
+        _EXTENSIONS.rule.read(sources)
+        return extension.find(sources, project)
+    except Wrong as wrong:
+        for value, rule in wrong.faults:
+            reading.problem((_EXTENSIONS.name,), value, rule)
+        return ()
+
+
+def named_extensions(raw: object, project: Folder, source: str) -> tuple[Extension, ...]:
+    """The extensions of the mapping under `halab:stack`, whatever its other keys are. Raises StackError."""
+    reading = _Reading({})
+    found = _extensions(raw, project, reading)
+    if reading.problems:
+        raise refusal(source, reading.problems)
+    return found
+
+
+def _stack(name: str, raw: object, reading: _Reading, extensions: tuple[Extension, ...]) -> model.Stack:
+    brought = [one.service for one in extensions if one.service]
     if not STACK_NAME.fullmatch(name):
         reading.problems.append(Problem(("stack",), shown(name), STACK_NAME_RULE))
     top_keys = (*(key.name for key in TOP), "roles", *SECTIONS)
@@ -122,14 +149,13 @@ def _stack(name: str, raw: object, reading: _Reading) -> model.Stack:
         if role in roles:
             path, keys = ("roles", str(role)), role_keys(role)
             given = reading.mapping(path, roles[role], tuple(key.name for key in keys))
-            specs.append(model.RoleSpec(role=role, **reading.values(path, given, keys)))
-    sections = {
-        section: reading.values(
-            (section,), reading.mapping((section,), top.get(section), tuple(key.name for key in keys)), keys
-        )
-        for section, keys in SECTIONS.items()
-    }
-    own = reading.values((), top, TOP)
+            specs.append(model.RoleSpec(role=role, **reading.values(path, given, knowing(brought, keys))))
+    sections = {}
+    for section, keys in SECTIONS.items():
+        given = reading.mapping((section,), top.get(section), tuple(key.name for key in keys))
+        sections[section] = reading.values((section,), given, knowing(brought, keys))
+    own = reading.values((), top, knowing(brought, TOP))
+    own["extensions"] = extensions
     own["variant"] = own["variant"] or model.Variant.COLLAPSED
     own["fork_of"] = own.pop("cloud")
     return model.Stack(
@@ -162,23 +188,28 @@ def read(
     lines: Mapping[Path, int] | None = None,
     before: Sequence[Problem] = (),
     astray: Iterable[Path] = (),
+    project: Folder | None = None,
 ) -> model.Stack:
     """Build the stack. Raises StackError with all problems, in the order of their lines.
 
-    `before` has the problems of the YAML itself. `astray` has the keys that stand outside `halab:stack`.
+    `before` has the problems of the YAML itself. `astray` has the keys that stand outside `halab:stack`. The
+    folders of extensions are looked for in `project`, which is by default the current folder.
     """
     earlier = [replace(one, path=one.path if one.path == _HERE else _below(one.path)) for one in before]
     reading = _Reading(lines or {}, (*(_below(problem.path) for problem in before), *astray))
-    stack = _stack(name, raw, reading)
+    extensions = _extensions(raw, project or Folder(), reading)
+    if reading.problems:  # Without its extension, every mention of a service would be a further problem.
+        raise refusal(source, [*earlier, *reading.problems])
+    stack = _stack(name, raw, reading, extensions)
     _cross_check(stack, reading)
     if problems := [*earlier, *reading.problems]:
         raise refusal(source, problems)
     return stack
 
 
-def recall(name: str, raw: object) -> model.Stack:
+def recall(name: str, raw: object, extensions: tuple[Extension, ...] = ()) -> model.Stack:
     """Build the stack of an existing cloud from the mapping that it was made from, without today's rules."""
-    return _stack(name, raw, _Recalling({}))
+    return _stack(name, raw, _Recalling({}), extensions)
 
 
 def _below(path: Path) -> Path:
@@ -192,6 +223,6 @@ def refusal(source: str, problems: Iterable[Problem]) -> StackError:
     return StackError(source, [*told[:_MOST], *more])
 
 
-def parse(name: str, raw: object, source: str = "stack") -> model.Stack:
+def parse(name: str, raw: object, source: str = "stack", project: Folder | None = None) -> model.Stack:
     """The stack `name` from the mapping under `halab:stack`. Raises StackError with every problem found."""
-    return read(name, raw, source)
+    return read(name, raw, source, project=project)

@@ -11,10 +11,10 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from halab.components.variant import guests, hosts, own
+from halab.components.variant import extension, guests, hosts, own
 from halab.components.variant.keys import SECTIONS, TOP, Key, role_keys
 from halab.components.variant.loading import PULUMI_KEYS
-from halab.components.variant.model import Role
+from halab.components.variant.model import Role, Service
 from halab.components.variant.reading import CONFIG_KEY
 from halab.components.variant.values import Choice, Choices, Cidr, Flag, Rule, Text, Texts, Version, Whole
 
@@ -25,6 +25,8 @@ MODELINE = f"# yaml-language-server: $schema=./{FILE}\n"
 _OCTET = rf"\.{hosts.OCTET}"
 _PRIVATE = rf"(10{_OCTET}|172\.(1[6-9]|2[0-9]|3[01])|192\.168)({_OCTET}){{2}}"
 _SCALAR: Schema = {"type": ["string", "number", "boolean"], "pattern": r"^[^\x00-\x1f\x7f]*$"}
+#: The name of a service that an extension brings.
+_BROUGHT: Schema = {"type": "string", "pattern": f"^{extension.NAME}$"}
 _NULL: Schema = {"type": "null"}
 _NESTED: Schema = {"$ref": "#/definitions/nested"}
 
@@ -37,6 +39,7 @@ def schema() -> Schema:
     roles = _mapping({str(role): _mapping(_keys(role_keys(role))) for role in Role})
     sections = {name: _mapping(_keys(keys)) for name, keys in SECTIONS.items()}
     stack = _mapping({**_keys(TOP), "roles": roles, **sections}, [key.name for key in TOP if key.required])
+    stack |= {"if": {"required": ["extensions"]}, "else": _only_built_in_services()}
     config = _mapping({CONFIG_KEY: stack}, [CONFIG_KEY]) | {"additionalProperties": True}
     nested = {"type": ["array", "object"], "items": _NESTED, "additionalProperties": _NESTED}
     return {
@@ -45,6 +48,19 @@ def schema() -> Schema:
         **_mapping({**{key: {} for key in PULUMI_KEYS}, "config": config}, ["config"]),
         "definitions": {"nested": {"anyOf": [_SCALAR, _NULL, nested | {"properties": {"secure": False}}]}},
     }
+
+
+def _only_built_in_services() -> Schema:
+    """What holds for a stack without extensions: every service that it names is one of halab's."""
+
+    def lists(keys: Iterable[Key]) -> Schema:
+        choices = {key.name: key.rule for key in keys if isinstance(key.rule, Choices)}
+        return {"properties": {name: {"items": {"enum": list(rule.words)}} for name, rule in choices.items()}}
+
+    sections = {name: lists(SECTIONS[name]) for name in ("networks", "cluster")}
+    roles = {"additionalProperties": lists(role_keys(Role.CONTROLLER))}
+    settings = {"propertyNames": {"enum": [*own.SECTIONED, *own.FLAT]}}
+    return {"properties": {"roles": roles, **sections, "settings": settings}}
 
 
 def _mapping(properties: Mapping[str, Schema], required: list[str] | None = None) -> Schema:
@@ -73,6 +89,8 @@ def _rule(rule: Rule | hosts.Fields) -> Schema:
             return {"enum": list(rule.words)}
         case Version():
             return {"enum": [*rule.words, *map(float, rule.words)]}
+        case Choices() if rule.kind is Service:
+            return {"type": "array", "items": {"anyOf": [{"enum": list(rule.words)}, _BROUGHT]}, "uniqueItems": True}
         case Choices():
             return {"type": "array", "items": {"enum": list(rule.words)}, "uniqueItems": True}
         case Text():
@@ -90,7 +108,8 @@ def _rule(rule: Rule | hosts.Fields) -> Schema:
             return _mapping({name: _rule(field) for name, field in fields.items()}, list(rule.required))
         case own.Settings():
             sectioned = {name: _named(own.SECTION_NAMES[name][0], _options(name)) for name in own.SECTIONED}
-            return _mapping(sectioned | {name: _options(name) for name in own.FLAT})
+            known = _mapping(sectioned | {name: _options(name) for name in own.FLAT})
+            return known | {"additionalProperties": sectioned[own.OPENSTACK]}
     raise TypeError(f"{type(rule).__name__} has no schema")
 
 

@@ -1,223 +1,269 @@
-"""The table of all services, with each one's image, packages, memory and needs."""
+"""The services that a node can run. Each is described by the file service.yaml in its folder."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from enum import StrEnum
+from pathlib import Path
+from typing import Any, ClassVar, Literal, Self
 
-_CORE, _FULL = "controller", "controller-full"
+import yaml
+
+#: The name of the file that describes a service.
+MANIFEST = "service.yaml"
+#: Has a folder for each of halab's own services.
+BUILT_IN = Path(__file__).parents[1] / "services"
+#: The requests other than transfers that one node of an API serves at a time.
+REQUESTS = 3
+#: The constants of `Service` that are not simply a service's name in capitals.
+_SHORT_NAMES = {
+    "rabbitmq-tiebreaker": "TIEBREAKER",
+    "cinder-volume": "VOLUME",
+    "cinder-backup": "BACKUP",
+    "nova-compute": "COMPUTE",
+    "nova-novncproxy": "CONSOLE",
+}
 
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """One service's row of the table. It refers to other services by their names in stack files."""
+    """The keys of a service.yaml, apart from `api`. Other services appear by their names in stack files."""
 
     name: str
-    #: The smallest image that has it, and the Debian packages that it adds there, separated by spaces.
-    image: str
-    packages: str
-    #: MiB that it has in use on an idle node (PSS; memcached's and Galera's buffers as they are configured).
-    memory: int
-    #: Pacemaker has a resource for it; a `singleton` is installed on each of its nodes and runs on one.
+    #: Its place in every list of services, which also decides the address of its VIP. It must never change.
+    position: int
+    #: The smallest image that has it. It is empty for an extension's service, whose packages `up` installs.
+    image: str = ""
+    #: Its Debian packages.
+    packages: tuple[str, ...] = ()
+    #: The MiB that it uses on an idle node (PSS; memcached's and Galera's buffers as they are configured).
+    memory: int = 0
+    #: Whether Pacemaker can run it.
     managed: bool = False
+    #: Whether it is installed on each of its nodes, but runs on only one.
     singleton: bool = False
-    #: Clients reach it through HAProxy.
+    #: Whether clients reach it through HAProxy.
     proxied: bool = False
-    #: Computes that serve APIs can run it.
+    #: Whether computes that serve APIs can run it.
     on_computes: bool = False
-    #: Nodes that it needs to outlive one.
+    #: The number of nodes that it needs to survive the loss of one.
     least: int = 1
-    #: The API on whose nodes it has to run: that brings it along, or has the certificate it needs.
+    #: The API on whose nodes it has to run, because that API starts it or has the certificate that it needs.
     beside: str = ""
     #: The service whose place it can take in the `needs` of others.
     replaces: str = ""
-    #: The services that it cannot do without, and why.
+    #: The services that it cannot do without, each with the reason.
     needs: Mapping[str, str] = field(default_factory=dict)
+    #: The smallest set of `halab new --services` that adds it.
+    set: Literal["", "instances", "full"] = ""
+    #: Whether the stack file's `settings` has its options in sections, without sections, or not at all.
+    settings: Literal["", "sections", "flat"] = ""
+    #: Its systemd units, the main one first. An API's are in `Api`.
+    units: tuple[str, ...] = ()
+    #: Whether it gets a user and a virtual host of its own name in RabbitMQ.
+    queue: bool = False
+    #: The files that its recipe writes by itself. The stack file's `files` may not replace them.
+    writes: tuple[str, ...] = ()
+    #: The TCP and UDP ports on its nodes that instances may reach.
+    instance_ports: tuple[int, ...] = ()
 
 
-class Service(StrEnum):
-    """What a node can run. The order is the order of VIP addresses: a new row goes at the end."""
+@dataclass(frozen=True, slots=True)
+class Api:
+    """A service's HTTP API: the section `api` of its service.yaml."""
+
+    service: Service
+    #: The systemd unit that serves it.
+    unit: str
+    #: The system user and group of that unit. It is also the name of the service's user in keystone.
+    user: str
+    #: The port on its nodes and on its VIP.
+    port: int
+    #: The file or module that uwsgi loads.
+    wsgi: str = ""
+    #: Its type in keystone's catalog; empty for one that is not in the catalog.
+    catalog_type: str = ""
+    description: str = ""
+    #: What follows the port in the catalog's URLs.
+    path: str = ""
+    #: The type and path of each further entry in the catalog.
+    more: tuple[tuple[str, str], ...] = ()
+    #: Its databases, each with a user of the same name. By default it has one, named like `user`.
+    databases: tuple[str, ...] = ()
+    #: The units that start and stop with it.
+    workers: tuple[str, ...] = ()
+    #: Whether halab gives it a database, and manages the password of its user in keystone.
+    listed: bool = True
+    #: The uploads and downloads that one node serves at a time. They have threads of their own, so that slow clients
+    #: cannot block other requests.
+    transfers: int = 2
+    #: The path of a cheap request that reads its database. It is the question by which `status` judges the API.
+    listing: str = ""
+    #: The path that its own user requests at the end of its steps, if that user may not request `listing`.
+    gate: str = ""
+
+    @property
+    def threads(self) -> int:
+        """The threads of its process. One is left for HAProxy's check, so that a busy backend does not seem down."""
+        return REQUESTS + self.transfers + 1
+
+    @property
+    def paths(self) -> Mapping[str, str]:
+        """Its paths in the catalog, by type."""
+        return {self.catalog_type: self.path, **dict(self.more)}
+
+    @property
+    def schemas(self) -> Mapping[str, str]:
+        """The name of the secret with each database's password, by database."""
+        return {name: database_secret(name) for name in self.databases or (self.user,)}
+
+    @property
+    def user_secret(self) -> str:
+        """The name of the secret with the password of its user in keystone."""
+        return f"{self.user.upper()}_USER"
+
+    @property
+    def cache_secret(self) -> str:
+        """The name of the secret that encrypts the tokens which its nodes share through memcached."""
+        return f"{self.service.upper().replace('-', '_')}_CACHE"
+
+
+def database_secret(database: str) -> str:
+    """The name of the secret with the password of a database's own user."""
+    return f"{database.upper()}_DB"
+
+
+_built_in: dict[str, Service] = {}
+
+
+class _ListsBuiltIn(type):
+    def __iter__(cls) -> Iterator[Service]:
+        return iter(_built_in.values())
+
+    def __len__(cls) -> int:
+        return len(_built_in)
+
+
+class Service(str, metaclass=_ListsBuiltIn):
+    """A service's name, together with the facts of its service.yaml.
+
+    `Service(name)` and iterating over the class find only halab's own services. `Stack.services` also has those that
+    the stack's extensions bring.
+    """
+
+    # Only the services that the rest of halab builds on are declared. An optional one is known to its folder alone.
+    GALERA: ClassVar[Service]
+    GARBD: ClassVar[Service]
+    RABBITMQ: ClassVar[Service]
+    TIEBREAKER: ClassVar[Service]
+    MEMCACHED: ClassVar[Service]
+    REDIS: ClassVar[Service]
+    HAPROXY: ClassVar[Service]
+    KEEPALIVED: ClassVar[Service]
+    GATEWAY: ClassVar[Service]
+    NFS: ClassVar[Service]
+    CEPH: ClassVar[Service]
+    KEYSTONE: ClassVar[Service]
+    GLANCE: ClassVar[Service]
+    PLACEMENT: ClassVar[Service]
+    NOVA: ClassVar[Service]
+    COMPUTE: ClassVar[Service]
+    CONSOLE: ClassVar[Service]
+    EVACUATOR: ClassVar[Service]
+    NEUTRON: ClassVar[Service]
+    OVN: ClassVar[Service]
+    CINDER: ClassVar[Service]
+    VOLUME: ClassVar[Service]
+    BACKUP: ClassVar[Service]
+    HORIZON: ClassVar[Service]
+    HEAT: ClassVar[Service]
+    SWIFT_PROXY: ClassVar[Service]
+    SWIFT_STORAGE: ClassVar[Service]
+    GNOCCHI: ClassVar[Service]
+    CEILOMETER: ClassVar[Service]
+    CEILOMETER_COMPUTE: ClassVar[Service]
+    AODH: ClassVar[Service]
+    OCTAVIA: ClassVar[Service]
+    TROVE: ClassVar[Service]
+    BARBICAN: ClassVar[Service]
 
     facts: Facts
+    api: Api | None
 
-    def __new__(cls, row: Facts | str) -> Service:
-        assert isinstance(row, Facts), "Service(name) finds a member, and makes none"
-        member = str.__new__(cls, row.name)
-        member._value_, member.facts = row.name, row
-        return member
+    def __new__(cls, name: str) -> Service:
+        """Finds one of halab's own services. Raises ValueError for any other name."""
+        if not isinstance(name, str) or name not in _built_in:
+            raise ValueError(f"{name!r} is not one of halab's services")
+        return _built_in[name]
 
-    GALERA = Facts("galera", _CORE, "mariadb-server galera-4 stunnel4", 185, managed=True, proxied=True)
-    RABBITMQ = Facts("rabbitmq", _CORE, "rabbitmq-server", 80, managed=True)
-    MEMCACHED = Facts("memcached", _CORE, "memcached", 70, managed=True)
-    HAPROXY = Facts("haproxy", _CORE, "haproxy", 28, managed=True, least=2)
-    KEYSTONE = Facts("keystone", _CORE, "keystone", 85, managed=True, proxied=True, on_computes=True)
-    GLANCE = Facts(
-        "glance",
-        _CORE,
-        "glance-api",
-        85,
-        managed=True,
-        proxied=True,
-        on_computes=True,
-        needs={"nfs": "glance keeps its images there"},
-    )
-    PLACEMENT = Facts("placement", _CORE, "placement-api", 85, managed=True, proxied=True, on_computes=True)
-    NFS = Facts("nfs", "storage", "nfs-kernel-server", 0)
-    GATEWAY = Facts("gateway", "gateway", "dnsmasq nftables haproxy", 0)
-    KEEPALIVED = Facts("keepalived", _CORE, "keepalived", 0)
-    REDIS = Facts("redis", _CORE, "redis-server redis-sentinel", 10, least=3)
-    GARBD = Facts("garbd", _CORE, "galera-arbitrator-4", 0)
-    TIEBREAKER = Facts("rabbitmq-tiebreaker", _CORE, "", 80)
-    NOVA = Facts(
-        "nova",
-        _FULL,
-        "nova-api nova-conductor nova-scheduler",
-        470,
-        managed=True,
-        proxied=True,
-        on_computes=True,
-        needs={
-            "placement": "nova schedules instances with it",
-            "glance": "instances boot its images",
-            "neutron": "instances are on its networks",
-            "nova-compute": "instances run there",
-        },
-    )
-    NEUTRON = Facts(
-        "neutron",
-        _FULL,
-        "neutron-api neutron-ovn-maintenance-worker",
-        425,
-        managed=True,
-        proxied=True,
-        on_computes=True,
-        needs={"ovn": "OVN implements its networks"},
-    )
-    CINDER = Facts(
-        "cinder",
-        _FULL,
-        "cinder-api cinder-scheduler",
-        250,
-        managed=True,
-        proxied=True,
-        on_computes=True,
-        needs={"cinder-volume": "it creates the volumes"},
-    )
-    VOLUME = Facts(
-        "cinder-volume",
-        _FULL,
-        "cinder-volume",
-        145,
-        managed=True,
-        singleton=True,
-        on_computes=True,
-        needs={"cinder": "it serves cinder's requests", "nfs": "cinder keeps its volumes there"},
-    )
-    OVN = Facts(
-        "ovn",
-        _FULL,
-        "ovn-central ovn-host",
-        45,
-        on_computes=True,
-        least=3,
-        needs={"neutron": "neutron defines its networks", "gateway": "floating IPs are routed through it"},
-    )
-    COMPUTE = Facts(
-        "nova-compute",
-        "compute-full",
-        "nova-compute nova-compute-kvm neutron-ovn-metadata-agent",
-        470,
-        needs={"nova": "it runs nova's instances"},
-    )
-    EVACUATOR = Facts(
-        "evacuator", _CORE, "", 15, managed=True, singleton=True, needs={"nova-compute": "it moves their instances"}
-    )
-    HORIZON = Facts("horizon", _FULL, "openstack-dashboard", 115, managed=True, proxied=True)
-    CONSOLE = Facts(
-        "nova-novncproxy",
-        _FULL,
-        "nova-consoleproxy",
-        115,
-        proxied=True,
-        on_computes=True,
-        beside="nova",
-        needs={"nova": "it proxies the VNC consoles of nova's instances"},
-    )
-    HEAT = Facts("heat", _FULL, "heat-api heat-engine", 210, managed=True, proxied=True)
-    SWIFT_PROXY = Facts(
-        "swift-proxy",
-        _FULL,
-        "swift-proxy",
-        55,
-        managed=True,
-        proxied=True,
-        needs={"swift-storage": "objects are kept there"},
-    )
-    SWIFT_STORAGE = Facts(
-        "swift-storage",
-        _FULL,
-        "swift-account swift-container swift-object",
-        80,
-        least=3,
-        needs={"swift-proxy": "it stores the proxy's objects"},
-    )
-    BACKUP = Facts(
-        "cinder-backup",
-        _FULL,
-        "cinder-backup python3-zstd",
-        130,
-        on_computes=True,
-        beside="cinder",
-        needs={"cinder": "it backs up cinder's volumes"},
-    )
-    GNOCCHI = Facts(
-        "gnocchi", _FULL, "gnocchi-common", 135, managed=True, proxied=True, needs={"redis": "measures are kept there"}
-    )
-    CEILOMETER = Facts(
-        "ceilometer",
-        _FULL,
-        "ceilometer-common",
-        90,
-        managed=True,
-        needs={"gnocchi": "it stores ceilometer's measures", "glance": "it always measures images"},
-    )
-    CEILOMETER_COMPUTE = Facts(
-        "ceilometer-compute",
-        "compute-full",
-        "ceilometer-agent-compute",
-        90,
-        needs={"ceilometer": "it forwards the measures", "nova-compute": "it measures the instances there"},
-    )
-    AODH = Facts(
-        "aodh",
-        _FULL,
-        "aodh-common",
-        110,
-        managed=True,
-        proxied=True,
-        needs={"ceilometer": "alarms evaluate ceilometer's measures and events"},
-    )
-    OCTAVIA = Facts(
-        "octavia",
-        _FULL,
-        "octavia-common python3-ovn-octavia-provider",
-        130,
-        managed=True,
-        proxied=True,
-        on_computes=True,
-        beside="neutron",
-        needs={"neutron": "load balancers use neutron's networks"},
-    )
-    TROVE = Facts(
-        "trove",
-        _FULL,
-        "trove-common",
-        225,
-        managed=True,
-        proxied=True,
-        on_computes=True,
-        needs={"nova": "databases run in instances", "cinder": "databases are stored on volumes"},
-    )
-    BARBICAN = Facts("barbican", _FULL, "barbican-common", 190, managed=True, proxied=True)
-    CEPH = Facts("ceph", "ceph", "ceph-mon ceph-mgr ceph-osd", 700, least=3, replaces="nfs")
+    @classmethod
+    def described(cls, manifest: Mapping[str, Any]) -> Self:
+        """A new service from the checked content of a service.yaml."""
+        values = {key: _frozen(value) for key, value in manifest.items()}
+        api = values.pop("api", None)
+        service = str.__new__(cls, values["name"])
+        service.facts = Facts(**values)
+        service.api = None
+        if api is not None:
+            api = {key: _frozen(value) for key, value in api.items()}
+            api["more"] = tuple(api.get("more", {}).items())
+            api.setdefault("user", values["name"])
+            service.api = Api(service, **api)
+        return service
+
+    @property
+    def name(self) -> str:
+        """The name of its constant, such as COMPUTE."""
+        return _SHORT_NAMES.get(self) or self.upper().replace("-", "_")
+
+    @property
+    def value(self) -> str:
+        """Its name in stack files, such as nova-compute."""
+        return str(self)
+
+    @property
+    def project(self) -> str:
+        """The OpenStack project or the program that it is a part of, such as nova for nova-compute."""
+        return self.partition("-")[0]
+
+    @property
+    def is_built_in(self) -> bool:
+        return self in _built_in
+
+    @property
+    def folder(self) -> Path:
+        """The folder of one of halab's own services."""
+        return BUILT_IN / self.replace("-", "_")
+
+    @property
+    def units(self) -> tuple[str, ...]:
+        """Its systemd units, the main one first."""
+        return (self.api.unit, *self.api.workers) if self.api else self.facts.units
+
+    def __repr__(self) -> str:
+        return f"<Service.{self.name}: {self.value!r}>"
+
+    def __deepcopy__(self, memo: object) -> Self:
+        return self
+
+
+def api_of(service: Service) -> Api:
+    """The API of a service that is known to have one."""
+    assert service.api is not None, f"{service} has no API"
+    return service.api
+
+
+def _frozen(value: Any) -> Any:
+    return tuple(value) if isinstance(value, list) else value
+
+
+def _read_built_in() -> None:
+    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+    manifests = [yaml.load(file.read_bytes(), loader) for file in BUILT_IN.glob(f"*/{MANIFEST}")]
+    for manifest in sorted(manifests, key=lambda manifest: manifest["position"]):
+        service = Service.described(manifest)
+        _built_in[service.value] = service
+        setattr(Service, service.name, service)
+
+
+_read_built_in()

@@ -135,7 +135,7 @@ def test_a_timer_is_told_to_those_that_keep_it(pair: Pair) -> None:
 
 
 def test_a_recipe_runs_again_where_it_ran(pair: Pair) -> None:
-    pair.append("components/services/memcached.sh", "# another\n")
+    pair.append("components/services/memcached/memcached.sh", "# another\n")
     assert {(what, name.partition(".")[0]) for what, name in pair.up()} == {("update", "memcached")}
 
 

@@ -9,10 +9,9 @@ from pathlib import Path
 
 from halab.components.cluster import fencing
 from halab.components.model.topology import Topology, derive
-from halab.components.services import APIS
 from halab.components.variant import SINGLETONS, Membership, Service, load
 from halab.status.answers import NodeAnswer, Reply
-from halab.status.polling.script import UNITS, mounts
+from halab.status.polling.script import mounts
 
 ROOT = Path(__file__).parents[2]
 GALERA = "wsrep_cluster_size\t3\nwsrep_cluster_status\tPrimary\nwsrep_local_state_comment\tSynced"
@@ -23,7 +22,13 @@ CEPH_STATUS = {
 }
 _CEPH = {"ceph-mon": {"state": "peon"}, "ceph-osd": {"state": "active"}, "ceph-status": CEPH_STATUS}
 OFF, SILENT = NodeAnswer("shut off", problem="shut off"), NodeAnswer("running", problem="no answer within 16 s")
-_REQUESTED = {Service.GALERA, Service.RABBITMQ, Service.TIEBREAKER, Service.MEMCACHED, *(api.service for api in APIS)}
+_REQUESTED = {
+    Service.GALERA,
+    Service.RABBITMQ,
+    Service.TIEBREAKER,
+    Service.MEMCACHED,
+    *(one for one in Service if one.api),
+}
 
 
 def shipped(name: str, folder: Path) -> Topology:
@@ -83,7 +88,7 @@ def healthy(topology: Topology) -> dict[str, NodeAnswer]:
     clusters = [cluster.name for cluster in topology.clusters]
     for node in topology.nodes:
         idle = {service for service in node.services if service in SINGLETONS and node != topology.running(service)[0]}
-        units = "".join(f"{u} {'inactive' if s in idle else 'active'}\n" for s in node.services for u in UNITS[s])
+        units = "".join(f"{u} {'inactive' if s in idle else 'active'}\n" for s in node.services for u in s.units)
         held = [str(vip.ip) for vip in topology.vips if node.name == vip.nodes[:2][-1]]
         said = {"up": "100", "addresses": "\n".join((str(node.ip), *held)), "units": units, "failed": ""}
         if node.membership is Membership.FULL and node.cluster:

@@ -20,15 +20,15 @@ from halab.project import ROOT
 def types(of: Iterable[keys.Key]) -> dict[str, object]:
     found: dict[str, object] = {}
     for key in of:
-        if isinstance(key.rule, Choice | Choices | Version):
-            words: Any = Literal[tuple(map(str, key.rule.words))]
-            found[key.name] = Sequence[words] if isinstance(key.rule, Choices) else words
+        if isinstance(key.rule, Choice | Version):
+            found[key.name] = Literal[tuple(map(str, key.rule.words))]
         else:
             found[key.name] = {
                 Whole: int,
                 Flag: bool,
                 Hosts: Mapping[str, HostArgs],
                 Guests: Mapping[str, ImageArgs],
+                Choices: Sequence[str],
                 Texts: Sequence[str],
                 Settings: Mapping[str, Mapping[str, Any]],
             }.get(type(key.rule), str)

@@ -12,7 +12,7 @@ import pytest
 
 from halab.components.model.topology import derive
 from halab.components.services import keystone, openstack
-from halab.components.services.files.keystone_catalog import MARK, changes, losses
+from halab.components.services.keystone.files.keystone_catalog import MARK, changes, losses
 from halab.components.variant import load
 from tests.pure.support.scale import example
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
-from halab.components.services.files.evacuator import (
+from halab.components.services.evacuator.files.evacuator import (
     AGAIN,
     BACK,
     FINISH,

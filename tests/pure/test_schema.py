@@ -90,7 +90,8 @@ def test_they_agree_on_good_and_bad_values_of_every_key() -> None:
     places |= {("roles", str(role)): role_keys(role) for role in (Role.COMPUTE, Role.GATEWAY)}
     cases = [((*path, key.name), value) for path, keys in places.items() for key in keys for value in tried(key)]
     cases += product([("roles",), *filter(None, places)], ANYTHING)
-    assert [case for case in cases if not agree(having(*case))] == []
+    differing = [case for case in cases if not agree(having(*case))]
+    assert differing == [(("extensions",), ["ab"])], "a schema cannot know which packages are installed"
 
 
 @pytest.mark.parametrize("service", ["keystone", "galera", "haproxy", "corosync", "ceph", "nonesuch", *own.FLAT])

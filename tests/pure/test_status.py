@@ -24,7 +24,7 @@ from halab.status.advice import next_command
 from halab.status.answers import CloudAnswer, Reply
 from halab.status.assessment import clusters, crm
 from halab.status.document import document
-from halab.status.polling.script import UNITS, script, sections
+from halab.status.polling.script import script, sections
 from tests.pure.status_answers import OFF, ROOT, SILENT, change, crm_mon, edit, healthy, reply, shipped
 from tests.pure.support.status import render
 
@@ -63,7 +63,7 @@ def stop(answers: Answers, resource: str, node: str) -> None:
     agent = f'resource_agent="x:{resource}" role="Started"'
     running = f'{agent} active="true" failed="false" blocked="false"><node name="{node}"/>'
     edit(answers, "crm", running, f'{agent} active="false">')
-    edit(answers, "units", f"{UNITS[Service(resource)][0]} active", f"{UNITS[Service(resource)][0]} inactive", node)
+    edit(answers, "units", f"{Service(resource).units[0]} active", f"{Service(resource).units[0]} inactive", node)
 
 
 @pytest.mark.parametrize("name", sorted(path.name.split(".")[1] for path in ROOT.glob("stacks/**/Pulumi.*.yaml")))
@@ -81,7 +81,7 @@ def test_every_shipped_stack_can_be_healthy_failed_and_unknown(name: str, tmp_pa
 
 
 def test_every_service_has_units() -> None:
-    assert set(UNITS) == set(Service)
+    assert [service for service in Service if not service.units] == []
 
 
 def test_a_healthy_cloud_fits_one_screen(topology: Topology, answers: Answers) -> None:
@@ -388,7 +388,7 @@ def test_a_stopped_worker_degrades_its_service_and_fails_it_on_all_nodes(instanc
 
 
 def test_a_worker_that_runs_must_also_report_in(instances: Topology) -> None:
-    reporting = {(unit, node.name): True for node in instances.nodes for s in node.services for unit in UNITS[s]}
+    reporting = {(unit, node.name): True for node in instances.nodes for s in node.services for unit in s.units}
     reporting |= {("cinder-volume", "instances@nfs"): True, ("nova-compute", "a-compute-that-was-removed"): False}
     cloud = CloudAnswer(reporting=reporting, listed=frozenset({"nova", "cinder", "heat", "neutron"}))
     assert status.report(instances, healthy(instances), {}, cloud).healthy

@@ -177,7 +177,7 @@ def reasons(found: apis.Apis, service: str) -> list[Reason | None]:
 
 
 def test_polls_share_one_login_until_keystone_refuses_its_token(cloud: Cloud) -> None:
-    backends = sum(len(cloud.topology.running(api.service)) for api in apis.AUTHENTICATED)
+    backends = sum(len(cloud.topology.running(api.service)) for api in apis.authenticated())
     for token, logins in (("first", 1), ("first", 1), ("after a rotation", 2)):
         cloud.token = token
         assert list(cloud.poll().replies.values()) == [Reply("answers")] * backends
@@ -248,7 +248,7 @@ def test_an_instance_that_no_evacuation_rebuilt_is_named_until_it_runs_or_is_del
 
 
 def test_every_api_has_a_listing_to_request() -> None:
-    assert [api.service for api in apis.AUTHENTICATED if not api.listing.startswith("/")] == []
+    assert [api.service for api in apis.authenticated() if not api.listing.startswith("/")] == []
 
 
 def test_native_nodes_get_seconds_for_a_request_and_emulated_nodes_more_than_a_minute(tmp_path: Path) -> None:

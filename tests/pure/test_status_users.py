@@ -64,7 +64,7 @@ class Cloud:
             await asyncio.Event().wait()
         if body:
             return self._log_in(node, as_member="id" in body["auth"]["scope"]["project"])
-        api = next((api for api in apis.AUTHENTICATED if api.port == port), None)
+        api = next((api for api in apis.authenticated() if api.port == port), None)
         if api is None or (node is None and str(self.topology.vip(api.service).ip) != host):
             raise ConnectionRefusedError(111, "refused")
         if node is None and tls is None:
@@ -134,7 +134,7 @@ def test_h1_endpoints_with_the_wrong_scheme_fail_the_cloud_and_are_named(cloud: 
     assert next_command(cloud.topology, report).startswith("./halab up --repair")
 
 
-@pytest.mark.parametrize("api", apis.AUTHENTICATED, ids=lambda api: api.service)
+@pytest.mark.parametrize("api", apis.authenticated(), ids=lambda api: api.service)
 @pytest.mark.parametrize("part", ["scheme", "host", "port", "path", "missing"])
 def test_h1_any_wrong_part_of_any_endpoint_fails_its_service(cloud: Cloud, api: Api, part: str) -> None:
     port = f":{api.port}"

@@ -31,7 +31,7 @@ _SECRETS = Secrets(bytes(range(32)), datetime(2026, 1, 1, tzinfo=UTC))
 _PLACE = """set -eu
 secret_file() { [ "$1" = CONSOLE_PEM ]; printf %s "$VALUE" | base64 -d >"$2"; }
 put_file() { cat >"$1"; }
-. components/services/files/pem.sh
+. components/services/nova_novncproxy/files/pem.sh
 console_pem
 """
 #: VeNCrypt's subtype: TLS with certificates, and no password (as nova's proxy wants it).

@@ -19,10 +19,11 @@ import pytest
 
 from halab.components.model.secrets import Secrets
 from halab.components.services import evacuator as service
-from halab.components.services.files import evacuator
+from halab.components.services.evacuator.files import evacuator
 from tests.recipe.support.cib import needs_pacemaker
 
 FILES = Path(service.__file__).parent / "files"
+SHARED_FILES = FILES.parents[1] / "files"
 _CIB = """<cib crm_feature_set="3.0.0" validate-with="pacemaker-3.0" admin_epoch="0" epoch="1" num_updates="0">
 <configuration><crm_config/><nodes/><resources>
 <primitive id="compute-1" class="ocf" provider="pacemaker" type="remote"/>
@@ -219,7 +220,7 @@ def test_it_says_what_it_sees_and_ends_when_it_is_told_to(site: Site) -> None:
     done = subprocess.run([*command, "look"], capture_output=True, text=True, timeout=100)
     assert done.stdout.splitlines()[-1] == "2 computes, 1 fenced", done.stderr
     assert site.api.changes == []
-    runtime = {**os.environ, "PYTHONSAFEPATH": "", "RUNTIME_DIRECTORY": str(site.config.parent)}
+    runtime = {**os.environ, "PYTHONPATH": str(SHARED_FILES), "RUNTIME_DIRECTORY": str(site.config.parent)}
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=runtime) as process:
         assert process.stdout is not None
         assert process.stdout.readline().startswith("compute-1: fenced")
@@ -274,7 +275,7 @@ def test_the_cloud_s_first_step_makes_what_is_missing_and_leaves_a_foreign_demo_
         wanted |= {"flavors": [{"name": "tiny"}], "network": {"name": "outer"}, "subnet": {}, "pool": {}}
         wanted |= {"demo": {"name": "demo", "network": "private", "router": "router"}}
         (tmp_path / "wanted.json").write_text(json.dumps(wanted))
-        command = [sys.executable, str(FILES / "cloud_bootstrap.py"), str(tmp_path / "wanted.json"), str(ca)]
+        command = [sys.executable, str(SHARED_FILES / "cloud_bootstrap.py"), str(tmp_path / "wanted.json"), str(ca)]
         done = subprocess.run(command, input="admins\nsecret\ndemos\n", capture_output=True, text=True, timeout=100)
     assert done.returncode == 0, done.stderr
     (path, body), *roles = made

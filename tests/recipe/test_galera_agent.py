@@ -13,7 +13,7 @@ from tests.recipe.stand_in import answering, reserved
 
 #: It mostly waits, so it runs beside the files that compute.
 pytestmark = pytest.mark.early(5)
-WRAPPER = Path(__file__).resolve().parents[2] / "components" / "services" / "files" / "galera.ocf"
+WRAPPER = Path(__file__).resolve().parents[2] / "components" / "services" / "galera" / "files" / "galera.ocf"
 AGENT = "resource.d/heartbeat/galera"
 
 

@@ -124,6 +124,6 @@ def test_two_who_look_at_once_get_a_page_each_and_one_after_the_other(monkeypatc
         module.__dict__.update(stand_ins.get(name, {}))
         monkeypatch.setitem(sys.modules, name, module)
     monkeypatch.setenv("DJANGO_SETTINGS_MODULE", "")
-    application = runpy.run_path(str(PROJECT / "components/services/files/horizon_wsgi.py"))["application"]
+    application = runpy.run_path(str(PROJECT / "components/services/horizon/files/horizon_wsgi.py"))["application"]
     with ThreadPoolExecutor(4) as threads:
         assert list(threads.map(lambda visitor: application({"visitor": visitor}, None), range(8))) == [[1]] * 8

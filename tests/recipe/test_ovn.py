@@ -16,7 +16,7 @@ import pytest
 
 from halab.components.model.secrets import OVN_PEM, Secrets
 
-RECIPE = Path(__file__).resolve().parents[2] / "components" / "services" / "ovn.sh"
+RECIPE = Path(__file__).resolve().parents[2] / "components" / "services" / "ovn" / "ovn.sh"
 SCHEMAS = "/usr/share/ovn"
 DATABASE, SCHEMA = "OVN_Southbound", {"name": "OVN_Southbound", "version": "1.0.0", "tables": {}}
 FIRST, SECOND, THIRD = MEMBERS = ("127.83.0.1", "127.83.0.2", "127.83.0.3")

@@ -9,7 +9,7 @@ import pytest
 
 from halab.project import ROOT
 
-SCRIPT = (ROOT / "components/services/files/rejoin_gateways.sh").read_text()
+SCRIPT = (ROOT / "components/services/ovn/files/rejoin_gateways.sh").read_text()
 #: `choices` has the rows of Gateway_Chassis, and `rescheduled` those after neutron has seen a chassis go.
 FAKES = """
 ovs-vsctl() { echo '"ssl:192.0.2.1:6642"'; }

@@ -22,7 +22,7 @@ from halab.components.variant import Role, Service
 from tests.pure.support.scale import example
 
 PROJECT = Path(__file__).resolve().parents[2]
-_BUILDER = PROJECT / "components" / "services" / "files" / "swift_rings.py"
+_BUILDER = PROJECT / "components" / "services" / "swift" / "files" / "swift_rings.py"
 #: Pythons that may have Swift: its package's, and one beside the tests'.
 _PYTHONS = ("/usr/bin/python3", sys.executable)
 #: A ring as JSON: its devices, and the device of each copy of each partition.

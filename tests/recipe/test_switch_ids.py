@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from halab.components.services.files.switch_ids import joining, misnamed
+from halab.components.services.ovn.files.switch_ids import joining, misnamed
 
 NETWORK = "90698404-937d-48d7-bd23-153d4a663f65"
 

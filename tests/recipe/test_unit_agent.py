@@ -31,7 +31,9 @@ case $1 in
     stop) [ ! -e broken ] || exit 1; echo "$*" >stopped; echo inactive >state ;;
 esac
 """
-both_agents = pytest.mark.parametrize("command", [("sh", AGENT), ("bash", COMPONENTS / "services/files/rabbitmq.ocf")])
+both_agents = pytest.mark.parametrize(
+    "command", [("sh", AGENT), ("bash", COMPONENTS / "services/rabbitmq/files/rabbitmq.ocf")]
+)
 
 
 @dataclass

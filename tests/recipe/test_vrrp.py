@@ -29,7 +29,7 @@ PROJECT = Path(__file__).resolve().parents[2]
 TOPOLOGY = derive(load(PROJECT, "endpoint"))
 NODES = tuple(TOPOLOGY.node(name) for name in TOPOLOGY.vips[0].nodes)
 VIP = TOPOLOGY.vips[0].ip
-CHECK = PROJECT / "components" / "services" / "files" / "haproxy_check.sh"
+CHECK = PROJECT / "components" / "services" / "haproxy" / "files" / "haproxy_check.sh"
 CHANGES = {"interface eth0": "interface cloud0"}
 #: A partition: neither hears the other's advertisements.
 CUT = "table inet cut { chain input { type filter hook input priority 0; ip protocol vrrp drop; }; }\n"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from halab.components.variant.checks.finding import SERVICES, Finding, running
-from halab.components.variant.model import Service, Stack
+from halab.components.variant.model import Stack
 from halab.components.variant.own import OPENSTACK
 from halab.components.variant.releases import DEBIAN
 
@@ -21,5 +21,5 @@ def settings(stack: Stack) -> Iterator[Finding]:
         if name in ("corosync", "pacemaker"):
             if not any(spec.cluster for spec in stack.roles):
                 yield Finding(f"settings.{name}", {}, "no role belongs to a cluster", ("roles.*.cluster",))
-        elif not running(stack, Service(name)):
+        elif not running(stack, stack.service(name)):
             yield Finding(f"settings.{name}", {}, f"no role runs {name}", (SERVICES,))

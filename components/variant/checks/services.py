@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import asdict
 
+from halab.components.variant import model
 from halab.components.variant.checks.finding import SERVICES, Finding, first, key, named, running
 from halab.components.variant.model import HOMES, CacheScope, Evacuation, Membership, Networks, Service, Stack
 
 #: What every cloud needs.
 _NEEDED = (Service.GALERA, Service.RABBITMQ, Service.HAPROXY, Service.KEYSTONE)
-#: A service, one that it cannot do without, and why.
-_DEPENDS = [(service, Service(name), why) for service in Service for name, why in service.facts.needs.items()]
 _BESIDE = {service: Service(service.facts.beside) for service in Service if service.facts.beside}
 
 #: What a trial can have on one node; of redis and swift-storage even that needs three.
@@ -21,10 +20,10 @@ _TRIABLE = frozenset({Service.HAPROXY, Service.OVN})
 def homes(stack: Stack) -> Iterator[Finding]:
     for spec in stack.roles:
         for service in spec.services:
-            if spec.role not in HOMES[service]:
+            if spec.role not in model.homes(service):
                 rule = (
                     f"the image of role {spec.role} does not have this service; it is available to "
-                    f"{named(HOMES[service])}"
+                    f"{named(model.homes(service))}"
                 )
                 yield Finding(key(spec, "services"), str(service), rule, ())
 
@@ -34,7 +33,7 @@ def services(stack: Stack) -> Iterator[Finding]:
         rule = "the roles of the cloud are needed; copy those of stacks/Pulumi.collapsed.yaml"
         yield Finding("roles", None, rule, ("roles",))
         return
-    for service in Service:
+    for service in stack.services:
         specs = running(stack, service)
         if len(specs) > 1:
             roles = " and ".join(spec.role for spec in specs)
@@ -42,7 +41,8 @@ def services(stack: Stack) -> Iterator[Finding]:
         elif service in _NEEDED and not specs:
             rule = f"no role runs it; every cloud needs it: add it to the services of {first(HOMES[service])}"
             yield Finding("roles", str(service), rule, (SERVICES,))
-    for service, needed, why in _DEPENDS:
+    depends = [(one, Service(name), why) for one in stack.services for name, why in one.facts.needs.items()]
+    for service, needed, why in depends:
         for spec in running(stack, service):
             others = [other for other in Service if other.facts.replaces == needed]
             if not any(running(stack, one) for one in (needed, *others)):

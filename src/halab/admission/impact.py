@@ -126,7 +126,7 @@ def too_many(topology: Topology, change: Change) -> list[str]:
     if len(lost) >= swift.COPIES:
         found.append(f"{Service.SWIFT_STORAGE}: {_and(lost)} leave at once, and may hold all copies of an object")
     alone: dict[tuple[str, ...], list[str]] = {}
-    for service in Service:
+    for service in topology.stack.services:
         names = tuple(node.name for node in topology.running(service))
         if service not in _VOTING and len(names) > 1 and set(names) <= set(change.rebuilt):
             alone.setdefault(names, []).append(str(service))

@@ -11,14 +11,11 @@ from halab.components.variant.checks.room import idle
 from halab.components.variant.model import HOMES
 
 CORE, INSTANCES, FULL = "core", "instances", "full"
-_WITH_INSTANCES = """nova nova-novncproxy neutron ovn cinder cinder-volume cinder-backup heat evacuator swift-proxy
-swift-storage barbican nova-compute"""
-_OTHERS = "horizon redis gnocchi ceilometer aodh octavia trove ceilometer-compute"
 #: What each set adds to an architecture.
 SETS: Mapping[str, tuple[Service, ...]] = {
     CORE: (),
-    INSTANCES: tuple(map(Service, _WITH_INSTANCES.split())),
-    FULL: tuple(map(Service, f"{_WITH_INSTANCES} {_OTHERS}".split())),
+    INSTANCES: tuple(service for service in Service if service.facts.set == INSTANCES),
+    FULL: tuple(service for service in Service if service.facts.set in (INSTANCES, FULL)),
 }
 #: A node's memory is its idle use times `_BUSY`, plus MiB for the instances of a compute, rounded up to `_STEP` MiB.
 _BUSY, _GUESTS, _STEP = 1.125, 768, 256

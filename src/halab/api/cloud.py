@@ -239,7 +239,15 @@ class Cloud(AbstractContextManager["Cloud"]):
     @property
     def nodes(self) -> tuple[Node, ...]:
         return tuple(
-            Node(node.name, str(node.role), str(node.ip), tuple(map(str, node.services)), self._use, self._disrupted)
+            Node(
+                node.name,
+                str(node.role),
+                str(node.ip),
+                tuple(map(str, node.services)),
+                self._use,
+                self._disrupted,
+                tuple(unit for service in node.services for unit in service.units),
+            )
             for node in self.topology.nodes
         )
 

@@ -79,6 +79,6 @@ def workspace(stack: str, name: str, changes: Mapping[str, object], project: Pat
     if changes or name != stack or file != own:
         text = DERIVED + text.removeprefix(DERIVED)
     try:
-        return Workspace(project, derive(described(name, text.encode(), stack)), state, text).timed()
+        return Workspace(project, derive(described(name, text.encode(), stack, project)), state, text).timed()
     except StackError as error:
         raise RefusedError("\n".join(f"{stack}: {problem}" for problem in error.problems)) from None

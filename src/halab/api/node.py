@@ -23,6 +23,8 @@ class Node:
     services: tuple[str, ...]
     _connect: Callable[[], Connection] = field(repr=False, compare=False)
     _note_disruption: Callable[[], None] = field(default=lambda: None, repr=False, compare=False)
+    #: The systemd units of its services.
+    units: tuple[str, ...] = field(default=(), repr=False, compare=False)
 
     def __str__(self) -> str:
         return self.name

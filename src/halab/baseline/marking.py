@@ -70,7 +70,8 @@ async def _copy_at_rest(connection: Connection, database: Database) -> Baseline:
     for _ in range(_ATTEMPTS):
         await _await_rest(connection, database)
         baseline = await _copy(connection, database)
-        if not (changed := await database.in_transaction(partial(tables.changes, kept=baseline.tables))):
+        compare = partial(tables.changes, topology=connection.topology, kept=baseline.tables)
+        if not (changed := await database.in_transaction(compare)):
             return baseline
     raise HalabError(f"{listed(sorted(changed)[:3])} changed during each of {_ATTEMPTS} copies; stop the clients first")
 

@@ -46,7 +46,7 @@ class Place:
 def of(topology: Topology) -> list[Place]:
     return [
         Place(store, node.name)
-        for store in declared(Store)
+        for store in declared(Store, topology.stack)
         if store.applies(topology)
         for node in topology.running(store.service)[: 1 if store.is_shared else None]
     ]

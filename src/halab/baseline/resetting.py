@@ -151,8 +151,9 @@ class _Reset:
 
     async def _put_tables_back(self) -> None:
         """After a conflict the comparison finds the tables as they were, and another pass follows."""
+        put_back = partial(tables.put_back, topology=self._connection.topology, kept=self._baseline.tables)
         with debug.ignoring(ConflictError):
-            await self._database.in_transaction(partial(tables.put_back, kept=self._baseline.tables))
+            await self._database.in_transaction(put_back)
 
     async def _start(self, due: set[Worker]) -> None:
         await workers.start(self._connection, due)
@@ -170,7 +171,8 @@ class _Reset:
     async def _differences(self) -> dict[str, str]:
         """By table and by place."""
         baseline = self._baseline
-        changes = asyncio.create_task(self._database.in_transaction(partial(tables.changes, kept=baseline.tables)))
+        compare = partial(tables.changes, topology=self._connection.topology, kept=baseline.tables)
+        changes = asyncio.create_task(self._database.in_transaction(compare))
         states = asyncio.create_task(places.call(self._connection, self._places, "look", baseline.id, baseline.copies))
         await all_of([changes, states])
         found = {table: str(change) for table, change in changes.result().items()}

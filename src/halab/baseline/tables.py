@@ -52,9 +52,9 @@ def read(cursor: Cursor, topology: Topology) -> dict[str, Table]:
     }
 
 
-def changes(cursor: Cursor, kept: Mapping[str, Table], *, lock: bool = False) -> dict[str, Change]:
+def changes(cursor: Cursor, topology: Topology, kept: Mapping[str, Table], *, lock: bool = False) -> dict[str, Change]:
     """For each table that differs. With `lock`, clients wait for those tables until the transaction ends."""
-    bookkeeping = {entry.table: entry for entry in declared(Bookkeeping)}
+    bookkeeping = {entry.table: entry for entry in declared(Bookkeeping, topology.stack)}
     compared = [name for name in kept if name not in bookkeeping or bookkeeping[name].columns]
     found = {}
     for name, checksum in _checksums(cursor, compared).items():
@@ -68,8 +68,8 @@ def changes(cursor: Cursor, kept: Mapping[str, Table], *, lock: bool = False) ->
     return found
 
 
-def put_back(cursor: Cursor, kept: Mapping[str, Table]) -> None:
-    for name, change in changes(cursor, kept, lock=True).items():
+def put_back(cursor: Cursor, topology: Topology, kept: Mapping[str, Table]) -> None:
+    for name, change in changes(cursor, topology, kept, lock=True).items():
         layout = kept[name].layout
         is_row = " AND ".join(f"{_quoted(column)} <=> %s" for column in rows.key_columns(layout))
         for start in range(0, len(change.stale), _BATCH):

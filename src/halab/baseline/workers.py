@@ -27,7 +27,7 @@ _END, _START, _ANSWER, _PAUSE = 60.0, 300.0, 120.0, 0.1
 
 
 def of(topology: Topology) -> list[Worker]:
-    return [worker for worker in declared(Worker) if topology.running(worker.service)]
+    return [worker for worker in declared(Worker, topology.stack) if topology.running(worker.service)]
 
 
 async def under_way(database: Database, topology: Topology) -> dict[Worker, list[str]]:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from halab.components.model.topology import Node, Topology, derive
 from halab.components.recipes.recipe import Recipe
-from halab.components.services import APIS, ceph, galera, ovn
+from halab.components.services import ceph, galera, ovn
 from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.stack.connection import Connection
@@ -20,11 +20,8 @@ from halab.stack.workspace import Workspace
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: Seconds for a node: its database may have to write everything that it has in memory.
 _TIMEOUT = 600.0
-#: In the order in which they are stopped. keepalived gives up its VIPs first. The APIs follow, because a load balancer
-#: retries a refused connection at once, but waits for a VM that is gone. The members of quorums go last.
-_UNITS = {
-    Service.KEEPALIVED: ("keepalived",),
-    **{api.service: (api.unit,) for api in APIS},
+#: The units that are stopped after the APIs, in this order. The members of quorums go last.
+_LATER_UNITS = {
     Service.VOLUME: ("cinder-volume",),
     Service.SWIFT_STORAGE: ("swift-storage",),
     Service.COMPUTE: ("nova-compute", ovn.METADATA_AGENT, "ovn-controller"),
@@ -39,10 +36,16 @@ _UNITS = {
 
 
 def units(topology: Topology, node: Node) -> tuple[str, ...]:
-    """The node's systemd units that halab has to stop, in that order."""
+    """The node's systemd units that halab has to stop, in that order.
+
+    keepalived gives up its VIPs first. The APIs follow, because a load balancer retries a refused connection at once,
+    but waits for a VM that is gone.
+    """
+    apis = {service: (service.api.unit,) for service in node.services if service.api}
+    in_order = {Service.KEEPALIVED: Service.KEEPALIVED.units, **apis, **_LATER_UNITS}
     return tuple(
         unit
-        for service, units in _UNITS.items()
+        for service, units in in_order.items()
         if service in node.services and not topology.managed(service)
         for unit in units
     )

@@ -14,7 +14,7 @@ from halab.components.services import virtualization
 from halab.components.variant.releases import RELEASES
 from halab.fleet.model import DRAINED, Compute, Fleet, Inventory, Provider, Resources, Server
 
-#: Seconds without a report after which nova takes a compute for down (components/services/nova.py).
+#: Seconds without a report after which nova takes a compute for down (components/services/nova/).
 DOWN_AFTER = 120
 MEMORY, VCPU = "MEMORY_MB", "VCPU"
 _NOUNS = {MEMORY: "memory", VCPU: "vCPUs", "DISK_GB": "disk"}

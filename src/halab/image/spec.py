@@ -96,7 +96,7 @@ def entries(text: str) -> tuple[str, ...]:
 
 def own_packages(name: str, sources: Path = SOURCES) -> tuple[str, ...]:
     """Debian packages of an image of NAMES and its services, or of another tree. Raises FileNotFoundError."""
-    of_services = (service.facts.packages.split() for service in Service if service.facts.image == name)
+    of_services = (service.facts.packages for service in Service if service.facts.image == name)
     return (*entries((sources / f"{name}.list").read_text()), *chain.from_iterable(of_services))
 
 

@@ -16,6 +16,7 @@ from halab.components.own.programs import PROJECTS
 from halab.components.own.steps import RECIPE
 from halab.components.plan import plan
 from halab.components.variant import RoleSpec
+from halab.components.variant.extension import base_of as base_of
 from halab.components.variant.own import Bundle, Contents
 from halab.components.variant.problems import shown
 from halab.errors import RefusedError
@@ -53,11 +54,6 @@ def lock_digest(value: str, project: Path) -> str:
             raise InputError(str(error)) from None
 
 
-def base_of(project: Path) -> Path:
-    """Where relative paths start. An installed halab generates its project, with a link to the user's stacks/."""
-    return (project / "stacks").readlink().parent if (project / "shipped").is_symlink() else project
-
-
 @contextmanager
 def _named(key: str, value: str, base: Path) -> Iterator[Path]:
     """Yields the path that the stack file's `key` names. An error in the block becomes a refusal that quotes both."""
@@ -88,10 +84,12 @@ def _code(topology: Topology, base: Path) -> Iterator[Bundle]:
 
 
 def _of_role(topology: Topology, spec: RoleSpec, base: Path) -> Iterator[Bundle]:
-    if spec.packages:
+    of_extensions = [name for service in spec.services if not service.is_built_in for name in service.facts.packages]
+    if spec.packages or of_extensions:
         key = f"roles.{spec.role}.packages"
         files = [value for value in spec.packages if value.endswith(".deb")]
-        entries = {NAMES: Entry(" ".join(value for value in spec.packages if value not in files).encode())}
+        names = [value for value in (*of_extensions, *spec.packages) if value not in files]
+        entries = {NAMES: Entry(" ".join(names).encode())}
         for index, value in enumerate(files):
             with _named(key, value, base) as path:
                 content = bundles.content(path)

@@ -57,7 +57,8 @@ def plan(origin: Workspace, name: str, source: str, *, file: bool) -> tuple[Work
         )
     snapshot, path = command.find(origin, source), stack_file(origin.project, name, examples=False)
     text = ("" if file else DERIVED) + document((snapshot.folder / DESCRIPTION).read_text(), origin)
-    stack = parse(name, yaml.safe_load(text)["config"][CONFIG_KEY], str(path.relative_to(origin.project)))
+    described = yaml.safe_load(text)["config"][CONFIG_KEY]
+    stack = parse(name, described, str(path.relative_to(origin.project)), origin.project)
     if original := load_deployed(origin.stack, snapshot.folder / DESCRIPTION):
         stack = replace(stack.with_auto(original.timers.timing.profile), default_vcpus=original.default_vcpus)
         stack = stack.with_history(original.history)

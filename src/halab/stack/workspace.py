@@ -12,10 +12,12 @@ from halab.backend.hypervisor.paths import Paths, state_folder
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology, derive
 from halab.components.recipes.steps import StepGraph
-from halab.components.variant import StackError, load, load_deployed, stack_file
+from halab.components.variant import CONFIG_KEY, StackError, document, load, load_deployed, stack_file
+from halab.components.variant.extension import Extension
 from halab.components.variant.keys import STACK_NAME
 from halab.components.variant.loading import described, noting_defaults, noting_placement
 from halab.components.variant.placement import slots
+from halab.components.variant.reading import named_extensions
 from halab.components.variant.timers import Profile
 from halab.debug import ignoring
 from halab.embedded.engine.storage.lock import held_above
@@ -50,7 +52,7 @@ class Workspace:
         state = state or state_folder()
         description = state / "stacks" / stack / DESCRIPTION
         text = _derived_text(description) if STACK_NAME.fullmatch(stack) else ""
-        values = described(stack, text.encode(), str(description)) if text else load(project, stack)
+        values = described(stack, text.encode(), str(description), project) if text else load(project, stack)
         return cls(project, derive(values), state, text).timed()
 
     @classmethod
@@ -115,7 +117,7 @@ class Workspace:
             stack = replace(stack, lock_digest=lock_digest(stack.release_lock, project or self.project))
             return replace(self, topology=derive(stack)).timed().with_contents(project)
         deployed_contents = note.noted(self.description)
-        names_files = any(spec.packages or spec.files or spec.script for spec in stack.roles)
+        names_files = stack.brought or any(spec.packages or spec.files or spec.script for spec in stack.roles)
         if stack.contents or not (deployed_contents or names_files or stack.code or stack.settings):
             return self
         from halab.overlay.reading import read  # It imports every service.
@@ -123,6 +125,17 @@ class Workspace:
         changed_roles = deployed_contents.roles if deployed_contents else ()
         contents = read(self.topology, project or self.project, changed_roles)
         return replace(self, topology=replace(self.topology, stack=replace(stack, contents=contents)))
+
+    def extensions(self) -> tuple[Extension, ...]:
+        """The extensions that the stack file names now; for a stack without a file, those of its cloud.
+
+        An imported snapshot names none. Raises StackError for one that cannot be found.
+        """
+        if self.file != self.description:
+            with ignoring(OSError, KeyError, TypeError):
+                described_stack = document.read(self.file.read_bytes()).root["config"][CONFIG_KEY]  # type: ignore[index]
+                return named_extensions(described_stack, self.project, str(self.file.relative_to(self.project)))
+        return tuple(extension for extension in self.topology.stack.extensions if extension.source)
 
     @property
     def stack(self) -> str:

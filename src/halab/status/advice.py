@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from halab.components.model.topology import Topology
-from halab.components.services import APIS
 from halab.components.variant import Service
 from halab.status.model import DIAGNOSED, Reason, Report, Trouble
-from halab.status.polling.script import UNITS, mounts, unit_of
+from halab.status.polling.script import mounts, unit_of
 
 _DEFAULT_STACK = "collapsed"
 _NOT_RUNNING = (Reason.CLUSTER_STOPPED, Reason.RESOURCE_FAILED, Reason.RESOURCE_STOPPED, Reason.UNIT_STOPPED)
@@ -17,14 +16,14 @@ def next_command(topology: Topology, report: Report) -> str:
     if not report.causes:
         return ""
     cause = report.causes[0]
-    command, why = _from_diagnosis(report, cause) or _advice(topology, report, cause)
+    command, why = _from_diagnosis(topology, report, cause) or _advice(topology, report, cause)
     if report.stack != _DEFAULT_STACK:
         head, dashes, tail = command.partition(" -- ")
         command = f"{head} --stack {report.stack}{dashes}{tail}"
     return f"./halab {command} ({why})"
 
 
-def _from_diagnosis(report: Report, cause: Trouble) -> tuple[str, str] | None:
+def _from_diagnosis(topology: Topology, report: Report, cause: Trouble) -> tuple[str, str] | None:
     """Starting a unit again does not help while its files are wrong, or the cause of its error remains."""
     diagnosis = next((diagnosis for diagnosis in report.diagnoses if diagnosis.node == cause.node), None)
     if diagnosis is None or cause.reason not in DIAGNOSED:
@@ -34,7 +33,7 @@ def _from_diagnosis(report: Report, cause: Trouble) -> tuple[str, str] | None:
     if cause.advice or cause.reason in (Reason.FORBIDDEN, Reason.KEYS_DIFFER):
         return None
     for error in diagnosis.errors:
-        if not cause.subject or error.unit == unit_of(cause.subject):
+        if not cause.subject or error.unit == unit_of(cause.subject, topology.stack.services):
             then = "; when they are fixed, up --repair starts it" if cause.reason in _NOT_RUNNING else ""
             return f"logs {cause.node} --unit {error.unit}", f"shows its errors{then}"
     return None
@@ -42,6 +41,7 @@ def _from_diagnosis(report: Report, cause: Trouble) -> tuple[str, str] | None:
 
 def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, str]:
     node, subject = cause.node or topology.nodes[0].name, cause.subject
+    services = topology.stack.services
     if cause.advice:
         return cause.advice.command, cause.advice.why
     on_node = f"ssh {node} --"
@@ -87,11 +87,11 @@ def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, st
         case Reason.KEYS_DIFFER:
             return "verify --only keys", "compares the fernet keys, and prints the command that copies them"
         case Reason.FORBIDDEN:
-            folder = next((f"/etc/{api.user}" for api in APIS if api.service == subject), "/etc")
+            folder = next((f"/etc/{one.api.user}" for one in services if one == subject and one.api), "/etc")
             why = "lists its policy files; if the roles lack reader, see openstack implied role list"
             return f"{on_node} find {folder} -type f -path '*policy*' -ls", why
         case Reason.STORE_READ_ONLY:
-            folder = mounts(topology).get(Service(subject), "/") if subject else "/"
+            folder = mounts(topology).get(topology.stack.service(subject), "/") if subject else "/"
             return f"{on_node} 'findmnt {folder}; ls -ld {folder}'", "shows the mount's options and the folder's owner"
         case Reason.SPLIT:
             return f"{on_node} systemctl restart rabbitmq-server", "it rejoins, and loses what only it has"
@@ -119,6 +119,7 @@ def _advice(topology: Topology, report: Report, cause: Trouble) -> tuple[str, st
             return f"env -- openstack server event list {subject}", "shows the step that failed; a hard reboot may help"
         case Reason.VIP_UNHELD | Reason.VIP_DUPLICATED:
             node = cause.node or topology.running(Service.HAPROXY)[0].name
-    if cause.reason in DIAGNOSED and any(unit_of(subject) in units for units in UNITS.values()):
-        return f"logs {node} --unit {unit_of(subject)}", "shows the unit's log"
+    unit = unit_of(subject, services)
+    if cause.reason in DIAGNOSED and any(unit in service.units for service in services):
+        return f"logs {node} --unit {unit}", "shows the unit's log"
     return f"logs {node}", "shows the node's journal"

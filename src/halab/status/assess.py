@@ -7,7 +7,6 @@ from dataclasses import replace
 
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology
-from halab.components.variant import Service
 from halab.status.answers import CloudAnswer, NodeAnswer
 from halab.status.assessment import (
     clusters,
@@ -51,7 +50,7 @@ def report(
         vips=tuple(proxies.vip_line(vip, answers, cloud) for vip in topology.vips),
         services=tuple(
             services.service_line(topology, service, answers, states, cloud, fleet)
-            for service in Service
+            for service in topology.stack.services
             if topology.running(service)
         ),
         fencing=tuple(line for one, state in known for line in clusters.fence_lines(topology, one, state, proofs)),

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from halab import debug
 from halab.access.console import plain
 from halab.access.masking import Mask
 from halab.components.model.topology import Topology
+from halab.components.variant import Service
 from halab.stack.connection import Connection
 from halab.stack.connection.remote import RemoteError
 from halab.status import errors
@@ -23,21 +24,21 @@ _MERELY_STOPPED = ((Fix.START,), (Fix.RECOVER,))
 _LONGEST_ERROR = 300
 
 
-def suspects(report: Report) -> dict[str, list[str]]:
+def suspects(report: Report, services: Iterable[Service] = Service) -> dict[str, list[str]]:
     """The failing units of each node that answers. The node of the first cause comes first."""
     silent = {node.name for node in report.nodes if node.problem}
     units: dict[str, list[str]] = {cause.node: [] for cause in report.causes}
-    for node, unit in _failing(report):
+    for node, unit in _failing(report, services):
         if node not in silent and unit not in units.setdefault(node, []):
             units[node].append(unit)
     return {node: failing for node, failing in units.items() if failing}
 
 
-def _failing(report: Report) -> Iterator[tuple[str, str]]:
+def _failing(report: Report, services: Iterable[Service]) -> Iterator[tuple[str, str]]:
     for service in report.services:
         for member in service.members:
             if member.reason in DIAGNOSED and not member.only_lacks_peers:
-                yield member.node, member.unit or unit_of(service.service)
+                yield member.node, member.unit or unit_of(service.service, services)
     for node in report.nodes:
         if node.reason in (Reason.CLUSTER_STOPPED, Reason.NODE_OFFLINE):
             yield from ((node.name, unit) for unit in _CLUSTER_UNITS)
@@ -46,7 +47,7 @@ def _failing(report: Report) -> Iterator[tuple[str, str]]:
 
 async def diagnosed(connection: Connection, report: Report, timeout: float) -> Report:
     """The report with a diagnosis of each node that has a failing unit, if it answers within `timeout` seconds."""
-    if not (failing := suspects(report)):
+    if not (failing := suspects(report, connection.topology.stack.services)):
         return report
     topology, plan = connection.topology, connection.workspace.plan
     mask = Mask.of(connection.keys.secrets, plan)

@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 from halab.components.cluster import fencing
 from halab.components.model.topology import Cluster, Node, Topology
-from halab.components.services import APIS
+from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.host.waiting import Wait
 from halab.status.assessment import crm
@@ -41,7 +41,8 @@ IDLE = {"maintenance-mode": "true", "enable-startup-probes": "false"}
 _MAKE_IDLE = "".join(
     f"crm_attribute --type crm_config --name {name} --update {value}\n" for name, value in IDLE.items()
 )
-_API_UNIT_LINKS = " ".join(f"/etc/systemd/system/multi-user.target.wants/{api.unit}.service" for api in APIS)
+_API_UNITS = [service.api.unit for service in Service if service.api]
+_API_UNIT_LINKS = " ".join(f"/etc/systemd/system/multi-user.target.wants/{unit}.service" for unit in _API_UNITS)
 #: Shortens a disposable node's next boot, most of which would be the loading of the APIs. It deletes their links,
 #: because `systemctl disable` takes a minute. A VM syncs only that file system, since an NFS server may be away. A
 #: container leaves the ring instead, or the other members would wait for its token for longer than all else takes.

@@ -15,7 +15,7 @@ from halab.components.model.topology import Cluster, Node, Topology
 from halab.components.plan import managed
 from halab.components.recipes.steps import on
 from halab.components.services import keystone
-from halab.components.services.files import keystone_catalog
+from halab.components.services.keystone.files import keystone_catalog
 from halab.components.variant import Service
 from halab.debug import ignoring
 from halab.embedded.engine.events import Summary

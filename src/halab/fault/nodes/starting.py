@@ -8,10 +8,8 @@ from __future__ import annotations
 import shlex
 
 from halab.api.node import Node
-from halab.components.variant import Service
 from halab.debug import ignoring
 from halab.errors import HalabError
-from halab.status.polling.script import UNITS
 
 _LIST = ("systemctl", "list-units", "--state=activating", "--plain", "--no-legend")
 _TIMEOUT = 5.0
@@ -19,7 +17,7 @@ _TIMEOUT = 5.0
 
 def starting(node: Node) -> str:
     """A line that names the starting units; "" if there are none, or if the node does not answer."""
-    units = [f"{unit}.service" for service in node.services for unit in UNITS.get(Service(service), ())]
+    units = [f"{unit}.service" for unit in node.units]
     with ignoring(HalabError):
         if units and node.power_state().runs:
             listed = node.run(shlex.join((*_LIST, *units)), timeout=_TIMEOUT).stdout.split()

@@ -23,7 +23,7 @@ from halab.backend import selection
 from halab.backend.hypervisor.paths import EMBEDDED
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import derive
-from halab.components.variant import CONFIG_KEY, Stack, Variant, load_deployed, stack_file
+from halab.components.variant import CONFIG_KEY, Stack, Variant, document, extension, load_deployed, stack_file
 from halab.debug import ignoring
 from halab.embedded.engine.errors import PassphraseError, StateError
 from halab.errors import RefusedError
@@ -176,6 +176,9 @@ def _description(offer: Offer, stack: str) -> str:
         changes["hypervisor.domain_type"] = found.kind.value
     if _stack(found.stack, description).networks.host_link:  # A file from elsewhere must not add routes to this host.
         changes["networks.host_link"] = False
+    if "extensions" in document.tree(description.encode())["config"][CONFIG_KEY]:
+        changes["extensions"] = []  # Nor may it choose code that runs here.
+    description = extension.without_code(description)
     for key, value in changes.items():
         description = edit.put(description, ("config", CONFIG_KEY, *key.split(".")), value)
     return DERIVED + description.removeprefix(DERIVED).removeprefix("\ufeff")

@@ -8,7 +8,6 @@ from halab.components.model.topology import Node, Topology
 from halab.components.variant import Service
 from halab.status.answers import CloudAnswer, NodeAnswer
 from halab.status.model import REPAIR, Advice, Health, Member, Reason
-from halab.status.polling.script import UNITS
 
 _EXPORTS = {Service.VOLUME: "/var/lib/cinder/mnt", Service.BACKUP: "/var/lib/cinder/backup"}
 _OWN = (Service.EVACUATOR, Service.CEILOMETER, Service.CEILOMETER_COMPUTE)
@@ -46,7 +45,7 @@ def findings(
         yield _own(service, node, answer)
     elif service in _EXPORTS:
         yield _exports(service, node, answer)
-    for unit in UNITS[service]:
+    for unit in service.units:
         reply = cloud.calls.get((unit, node.name))
         shared = cloud.calls.get((unit, ""))
         for outcome in (reply, shared):

@@ -12,7 +12,7 @@ from halab.fleet.model import Fleet
 from halab.status.answers import UNREACHABLE, CloudAnswer, NodeAnswer, Reply
 from halab.status.assessment import ceph, crm, daemons, network, proxies, scheduling
 from halab.status.model import Health, Member, Reason
-from halab.status.polling.script import PROGRAMS, UNITS, mounts
+from halab.status.polling.script import PROGRAMS, mounts
 
 #: The units that report in, and the service in whose list they do.
 _REPORTING: Mapping[str, Service] = {
@@ -26,7 +26,7 @@ _RUNNING = ("active", "reloading", "refreshing")
 
 def frozen_units(service: Service, answer: NodeAnswer) -> list[str]:
     """The units in which a signal has stopped a process of the service."""
-    own = UNITS.get(service, ())
+    own = service.units
     return [unit for unit, program in answer.pairs("frozen").items() if unit in own or program == PROGRAMS.get(service)]
 
 
@@ -129,7 +129,7 @@ class Evidence:
         cluster, name = self.cluster, self.node.name
         if cluster is None or not self._managed or name in cluster.where(self.service):
             return None
-        if health is Health.FAILED and self._state(UNITS[self.service][0]) in _RUNNING:
+        if health is Health.FAILED and self._state(self.service.units[0]) in _RUNNING:
             return None
         state = "stopped" if health is Health.FAILED else "answers, but Pacemaker has not started it"
         if any((ban.resource, ban.node) == (f"{self.service}-clone", name) for ban in cluster.bans):
@@ -167,7 +167,7 @@ class Evidence:
 
     def _units(self, health: Health) -> Member | None:
         # A resource agent may run the program itself.
-        for unit in UNITS[self.service][self._managed and self.service in PROGRAMS :]:
+        for unit in self.service.units[self._managed and self.service in PROGRAMS :]:
             if (state := self._state(unit)) is None:
                 return self._is(f"systemd does not answer for {unit}", Health.UNKNOWN, Reason.TIMEOUT)
             if state == "activating":
@@ -188,7 +188,7 @@ class Evidence:
         topology, service, node = self.topology, self.service, self.node
         yield from network.findings(topology, service, node, self.answers)
         yield from daemons.findings(topology, service, node, self.answers, self.cloud)
-        for unit in UNITS[service]:
+        for unit in service.units:
             yield scheduling.switched_off(topology, unit, node, self.fleet) or self._silent(unit)
         if service is Service.COMPUTE:
             yield scheduling.unplaceable(topology, node, self.fleet, self.cloud)

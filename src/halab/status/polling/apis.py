@@ -10,8 +10,8 @@ from datetime import UTC, datetime
 from typing import Any
 
 from halab.components.model.topology import Node, Topology
-from halab.components.services import APIS, cloud, horizon, openstack
-from halab.components.services.files.evacuator import FINISH
+from halab.components.services import cloud, openstack
+from halab.components.services.evacuator.files.evacuator import FINISH
 from halab.components.services.openstack import CINDER, HEAT, KEYSTONE, NOVA, PLACEMENT, Api
 from halab.components.variant import Service
 from halab.stack.connection.account import Login
@@ -21,8 +21,6 @@ from halab.status.model import Reason, Trouble
 from halab.status.polling import catalog, clients, users
 from halab.status.polling.session import Session
 
-#: The APIs that take a token.
-AUTHENTICATED = tuple(api for api in APIS if api is not horizon.HORIZON)
 #: The path of each list of workers, and the field and value that mean alive.
 _LISTS: Mapping[Service, tuple[str, str, object]] = {
     Service.NOVA: ("/v2.1/os-services", "state", "up"),
@@ -36,6 +34,11 @@ _CANDIDATES = (
 ).format_map(cloud.SIZE)
 _POOLS, _DEFAULT_TYPE = "/v3/scheduler-stats/get_pools?detail=true", "/v3/types/default"
 _REFUSED = Reply("refuses a valid token (HTTP 401)", Reason.REQUEST_FAILED)
+
+
+def authenticated(services: Iterable[Service] = Service) -> tuple[Api, ...]:
+    """The APIs of these services that take a token."""
+    return tuple(service.api for service in services if service.api and service.api.catalog_type)
 
 
 @dataclass
@@ -69,11 +72,11 @@ class Apis:
     async def poll(self, obstacle: Callable[[Api], Awaitable[str]]) -> None:
         """`obstacle`: the broken dependency of an API, or "". A request would only hang, and hold a thread there."""
         if why := await obstacle(KEYSTONE):
-            self._skip(AUTHENTICATED, why)
+            self._skip(authenticated(self.topology.stack.services), why)
             return
         earlier = self.session.token
         if (admin := await self._keystone()) is None:
-            self._skip(AUTHENTICATED, "keystone issues no token")
+            self._skip(authenticated(self.topology.stack.services), "keystone issues no token")
             return
         just_issued = {} if admin is earlier else {self.session.issuer: admin}
         user = users.User(self._not_failed(KEYSTONE), self.login(), self.timeout, just_issued) if self.client else None
@@ -91,7 +94,7 @@ class Apis:
                 await self._check_backends(api, admin, user)
             await self._ask_further(api, admin, user)
 
-        await asyncio.gather(*(check(api) for api in AUTHENTICATED if self._members(api)))
+        await asyncio.gather(*(check(api) for api in authenticated(self.topology.stack.services) if self._members(api)))
 
     async def _ask_further(self, api: Api, admin: Token, user: users.User | None) -> None:
         """The questions for the backends that have not failed."""

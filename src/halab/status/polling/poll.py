@@ -12,12 +12,12 @@ from statistics import median_low
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Node, Topology, Vip
 from halab.components.services import (
-    PARTS,
     galera,
     horizon,
     memcached,
     messaging,
     nova_novncproxy,
+    parts_of,
     rabbitmq,
     redis,
     swift_storage,
@@ -28,7 +28,7 @@ from halab.stack.connection.remote import Remote, RemoteError
 from halab.stack.keys import Keys
 from halab.status.answers import CloudAnswer, NodeAnswer, Reply
 from halab.status.polling import brokers, calls, clients
-from halab.status.polling.apis import AUTHENTICATED, Apis
+from halab.status.polling.apis import Apis, authenticated
 from halab.status.polling.script import script, sections
 
 #: Seconds for a request, and those added for each API backend: they share the host's processors.
@@ -46,7 +46,7 @@ _BROKERS = (Service.RABBITMQ, Service.TIEBREAKER)
 
 def request_timeout(topology: Topology, kind: NodeKind) -> float:
     """Seconds after which a request counts as unanswered."""
-    backends = sum(len(topology.running(api.service)) for api in AUTHENTICATED)
+    backends = sum(len(topology.running(api.service)) for api in authenticated(topology.stack.services))
     return (_REQUEST + _EACH_BACKEND * backends) * kind.paced(1, emulated=_EMULATED)
 
 
@@ -217,7 +217,7 @@ class Poll:
         return None
 
     async def _through_vip(self, service: Service) -> Reply:
-        make = PARTS[service].listener
+        make = parts_of(self.topology.stack)[service].listener
         assert make is not None, "a service on a VIP has a listener"
         host, listener = str(self.topology.vip(service).ip), make(self.topology)
         if service is Service.GALERA:

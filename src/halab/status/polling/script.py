@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 from halab.components.cluster import fencing
 from halab.components.model.topology import Cluster, Node, Topology
-from halab.components.services import APIS, ceph, glance, nova_compute, ovn
+from halab.components.services import glance, nova_compute, ovn
 from halab.components.variant import Membership, Service
 from halab.components.variant.releases import CORE
 from halab.fleet import records
@@ -16,42 +16,18 @@ from halab.status.assessment import neutron, stuck
 
 #: gather.sh calls the functions of the others.
 _SCRIPTS = tuple(Path(__file__).with_name(name) for name in ("daemons.sh", "next_loss.sh", "gather.sh"))
-#: The systemd units of each service.
-UNITS: Mapping[Service, tuple[str, ...]] = {
-    Service.GALERA: ("mariadb", "galera-check"),
-    Service.RABBITMQ: ("rabbitmq-server",),
-    Service.TIEBREAKER: ("rabbitmq-server",),
-    Service.NFS: ("nfs-server",),
-    Service.GATEWAY: ("dnsmasq", "nftables"),
-    Service.MEMCACHED: ("memcached",),
-    Service.HAPROXY: ("haproxy",),
-    Service.KEEPALIVED: ("keepalived",),
-    Service.REDIS: ("redis-server", "redis-sentinel"),
-    Service.GARBD: ("garb",),
-    Service.OVN: ("ovn-databases", "ovn-northd", "ovn-controller"),
-    Service.COMPUTE: ("nova-compute", ovn.METADATA_AGENT, "ovn-controller"),
-    Service.CONSOLE: ("nova-novncproxy",),
-    Service.VOLUME: ("cinder-volume",),
-    Service.BACKUP: ("cinder-backup",),
-    Service.EVACUATOR: ("evacuator",),
-    Service.SWIFT_STORAGE: ("swift-storage", "swift-upkeep", "swift-rsync"),
-    Service.CEILOMETER: ("ceilometer",),
-    Service.CEILOMETER_COMPUTE: ("ceilometer-compute",),
-    Service.CEPH: (ceph.MONITOR, ceph.OSD, ceph.MANAGER),
-    **{api.service: (api.unit, *api.workers) for api in APIS},
-}
 #: The programs that a resource agent may start outside their unit.
 PROGRAMS: Mapping[Service, str] = {Service.GALERA: "mariadbd", Service.RABBITMQ: "beam.smp"}
 
 
-def unit_of(subject: str) -> str:
-    """The main unit of a service. Any other subject of a trouble is a unit already."""
-    return next((units[0] for service, units in UNITS.items() if service == subject), subject)
+def unit_of(subject: str, services: Iterable[Service] = Service) -> str:
+    """The main unit of one of these services. Any other subject of a trouble is a unit already."""
+    return next((service.units[0] for service in services if service == subject), subject)
 
 
 def core_units(service: Service) -> tuple[str, ...]:
     """Those of a service's units that run the stack's release of OpenStack."""
-    return tuple(unit for unit in UNITS.get(service, ()) if unit.partition("-")[0] in CORE)
+    return tuple(unit for unit in service.units if unit.partition("-")[0] in CORE)
 
 
 def mounts(topology: Topology) -> Mapping[Service, str]:
@@ -86,7 +62,7 @@ def script(topology: Topology, node: Node, timeout: float, *, gently: bool = Fal
     values = {
         "MEMBER": "yes" if node.membership is Membership.FULL else "no",
         "SERVICES": " ".join(node.services),
-        "UNITS": " ".join(unit for service in node.services for unit in UNITS.get(service, ())),
+        "UNITS": " ".join(unit for service in node.services for unit in service.units),
         "CORE": " ".join(unit for service in node.services for unit in core_units(service)),
         "MOUNTS": " ".join(folder for service, folder in mounts(topology).items() if service in node.services),
         "TIMEOUT": f"{timeout:.0f}",

@@ -63,7 +63,7 @@ def objection(line: str, settings: Iterable[Setting] = ()) -> str:
 
 def users(node: Node) -> list[str]:
     """The services' users to check on a node. Its image also has the packages of services that it does not run."""
-    with_api = {api.user for api in apis() if api.service in node.services}
+    with_api = {api.user for api in apis(node.services) if api.service.is_built_in}
     return sorted(with_api.union(*(_READ.get(service, set()) for service in node.services)))
 
 

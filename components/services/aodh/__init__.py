@@ -1,0 +1,42 @@
+"""Aodh: alarms about what gnocchi has measured, and about what the services tell. Its nodes share the work through the
+database: of several that would evaluate an alarm, the one does that writes it down first."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.recipe import Recipe
+from halab.components.services import messaging, openstack
+from halab.components.services.openstack import AODH
+
+RECIPE = Recipe(Path(__file__).with_name("aodh.sh"), openstack.SHARED)
+CONFIG = "/etc/aodh/aodh.conf"
+
+
+def config(topology: Topology, node: Node) -> str:
+    """aodh.conf."""
+    return openstack.ini(
+        {
+            "DEFAULT": {"use_stderr": "true", "transport_url": messaging.url(topology, messaging.AODH)},
+            "api": {"auth_mode": "keystone"},
+            "database": openstack.database(topology, AODH.user),
+            "keystone_authtoken": openstack.authtoken(topology, AODH, node),
+            "oslo_messaging_rabbit": messaging.options(topology),
+            "oslo_middleware": {"enable_proxy_headers_parsing": "true"},
+            "service_credentials": {**openstack.credentials(topology, AODH), "interface": "internalURL"},
+        }
+    )
+
+
+PART = openstack.part(
+    AODH,
+    RECIPE,
+    CONFIG,
+    config,
+    place=2,
+    start_after=("messaging.ready",),
+    ready_after=("gnocchi.ready",),
+    environment=(messaging.process(AODH.unit),),
+    secrets=frozenset({messaging.AODH.secret}),
+)

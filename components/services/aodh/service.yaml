@@ -1,0 +1,18 @@
+name: aodh
+position: 29
+image: controller-full
+packages: [aodh-common]
+memory: 110
+managed: true
+proxied: true
+needs:
+  ceilometer: alarms evaluate ceilometer's measures and events
+set: full
+settings: sections
+api:
+  unit: aodh
+  port: 8042
+  wsgi: /usr/local/lib/halab/aodh_api.py
+  catalog_type: alarming
+  description: OpenStack Alarming
+  listing: /v2/alarms?limit=1

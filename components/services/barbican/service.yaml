@@ -1,0 +1,20 @@
+name: barbican
+position: 32
+image: controller-full
+packages: [barbican-common]
+memory: 190
+managed: true
+proxied: true
+set: instances
+settings: sections
+api:
+  unit: barbican-api
+  port: 9311
+  wsgi: /usr/bin/barbican-wsgi-api
+  catalog_type: key-manager
+  description: OpenStack Key Manager
+  listing: /v1/secrets?limit=1
+  gate: /v1/
+  workers: [barbican-worker]
+queue: true
+writes: [/etc/barbican/barbican.conf.d/kek.conf]

@@ -1,0 +1,73 @@
+"""The steps that give an extension's service what the images have for halab's own: packages and a keystone user."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from halab.components.model.secrets import CA_PEM
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.recipe import File, Recipe
+from halab.components.recipes.steps import Step, on
+from halab.components.services import cloud, keystone, openstack
+from halab.components.services.openstack import KEYSTONE, Api
+
+_FILES = Path(__file__).parent / "files"
+#: The shell files with the actions of these steps.
+SHARED = (cloud.BOOTSTRAP, _FILES / "brought.sh")
+_INSTALLER = "/usr/local/lib/halab/python/place_packages.py"
+
+
+def completed(topology: Topology, api: Api, steps: Sequence[Step]) -> tuple[Step, ...]:
+    """The service's own steps, with `install` before each `configure`, and `account` before its gate."""
+    (gate,) = (step for step in steps if step.is_gate)
+    recipe = gate.recipe
+    account = _account(topology, api, recipe, gate.node)
+    result = [_install(topology, api, recipe, node) for node in topology.running(api.service)]
+    for step in steps:
+        if step.action == "configure":
+            step = replace(step, after=step.after | {on(recipe, "install", step.node)})
+        elif step is gate:
+            step = replace(step, after=step.after | {account.name})
+        result.append(step)
+    return (*result, account)
+
+
+def _install(topology: Topology, api: Api, recipe: Recipe, node: Node) -> Step:
+    """The packages come with those of the node's role, so the step runs again when that bundle changes."""
+    env = {"OWNER": api.user, "INSTALLER": ""}
+    files: tuple[File, ...] = ()
+    bundles = topology.stack.contents.bundles if topology.stack.contents else ()
+    for bundle in bundles:
+        if bundle.key == f"roles.{node.role}.packages":
+            env |= {"INSTALLER": _INSTALLER, "PACKAGES": bundle.digest}
+            files = (File(_INSTALLER, (_FILES / "place_packages.py").read_text()),)
+    after = frozenset({f"machine.secrets@{node.name}"})
+    return Step(
+        on(recipe, "install", node.name), node.name, recipe, "install_service", env, files, after=after, timeout=3600
+    )
+
+
+def _account(topology: Topology, api: Api, recipe: Recipe, node: str) -> Step:
+    path = f"/etc/halab/{api.user}-account.json"
+    wanted = {
+        "keystone": openstack.endpoint(topology, KEYSTONE),
+        "login": {"user": keystone.HALAB.name, "project": keystone.PROJECT},
+        "users": [api.user],
+        # The first lets it check other users' tokens. With the second, its gate can list what its own project has.
+        "roles": {api.user: ["service", "reader"]},
+    }
+    passwords = (keystone.HALAB.secret, api.user_secret)
+    return Step(
+        name=on(recipe, "account", node),
+        node=node,
+        recipe=recipe,
+        action="account",
+        env={"CA_FILE": openstack.CA_FILE, "WANTED": path, "PASSWORDS": " ".join(passwords)},
+        files=(cloud.PROGRAM, File(path, json.dumps(wanted, indent=2))),
+        secrets=frozenset({CA_PEM, *passwords}),
+        after=frozenset({on(recipe, "configure", node), "keystone.ready"}),
+        timeout=900,
+    )

@@ -1,0 +1,12 @@
+name: ceilometer
+position: 27
+image: controller-full
+packages: [ceilometer-common]
+memory: 90
+managed: true
+needs:
+  gnocchi: it stores ceilometer's measures
+  glance: it always measures images
+set: full
+settings: sections
+units: [ceilometer]

@@ -1,0 +1,18 @@
+name: gnocchi
+position: 26
+image: controller-full
+packages: [gnocchi-common]
+memory: 135
+managed: true
+proxied: true
+needs:
+  redis: measures are kept there
+set: full
+settings: sections
+api:
+  unit: gnocchi
+  port: 8041
+  wsgi: /usr/local/lib/halab/gnocchi_api.py
+  catalog_type: metric
+  description: OpenStack Metric
+  listing: /v1/metric?limit=1

@@ -1,0 +1,9 @@
+name: haproxy
+position: 3
+image: controller
+packages: [haproxy]
+memory: 28
+managed: true
+least: 2
+settings: sections
+units: [haproxy]

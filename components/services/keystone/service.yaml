@@ -1,0 +1,20 @@
+name: keystone
+position: 4
+image: controller
+packages: [keystone]
+memory: 85
+managed: true
+proxied: true
+on_computes: true
+settings: sections
+api:
+  unit: keystone
+  port: 5000
+  wsgi: /usr/local/lib/halab/keystone_api.py
+  catalog_type: identity
+  description: OpenStack Identity
+  listing: /v3/domains?name=Default
+writes:
+  - /root/.ssh/authorized_keys2
+  - /etc/keystone/fernet-keys/*
+  - /etc/keystone/credential-keys/*

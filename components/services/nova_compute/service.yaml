@@ -1,0 +1,14 @@
+name: nova-compute
+position: 18
+image: compute-full
+packages: [nova-compute, nova-compute-kvm, neutron-ovn-metadata-agent]
+memory: 470
+needs:
+  nova: it runs nova's instances
+set: instances
+settings: sections
+units: [nova-compute, neutron-ovn-metadata-agent, ovn-controller]
+writes:
+  - /var/lib/nova/.ssh/*
+  - /etc/pki/libvirt/*.pem
+  - /etc/pki/CA/cacert.pem

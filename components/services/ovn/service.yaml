@@ -1,0 +1,12 @@
+name: ovn
+position: 17
+image: controller-full
+packages: [ovn-central, ovn-host]
+memory: 45
+on_computes: true
+least: 3
+needs:
+  neutron: neutron defines its networks
+  gateway: floating IPs are routed through it
+set: instances
+units: [ovn-databases, ovn-northd, ovn-controller]

@@ -1,0 +1,5 @@
+name: rabbitmq-tiebreaker
+position: 12
+image: controller
+memory: 80
+units: [rabbitmq-server]

@@ -1,0 +1,11 @@
+name: redis
+position: 10
+image: controller
+packages: [redis-server, redis-sentinel]
+memory: 10
+least: 3
+set: full
+units: [redis-server, redis-sentinel]
+writes:
+  - /etc/redis/redis.conf
+  - /etc/redis/sentinel.conf

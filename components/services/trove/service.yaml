@@ -1,0 +1,22 @@
+name: trove
+position: 31
+image: controller-full
+packages: [trove-common]
+memory: 225
+managed: true
+proxied: true
+on_computes: true
+needs:
+  nova: databases run in instances
+  cinder: databases are stored on volumes
+set: full
+settings: sections
+api:
+  unit: trove-api
+  port: 8779
+  wsgi: /usr/local/lib/halab/trove_api.py
+  catalog_type: database
+  description: OpenStack Database
+  path: /v1.0/%(project_id)s
+  listing: /v1.0/%(project_id)s/datastores
+  workers: [trove-taskmanager]
