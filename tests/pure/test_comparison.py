@@ -302,7 +302,7 @@ def test_a_fault_with_a_limitation_is_accepted_and_listed_with_it(
     monkeypatch.setattr(hypervisors, "expected_kind", lambda workspace: NodeKind.CONTAINERS)
     workspace = Workspace(ROOT, example("full"), tmp_path)
     limitation = experiment.applicable(workspace, name).limitation(NodeKind.CONTAINERS)
-    (row,) = (row for row in command.listing(workspace) if row["name"] == name)
+    (row,) = (row for row in command.listing(workspace, FAULTS) if row["name"] == name)
     assert (row["applies"], row["why_not"], row["limitation"]) == (True, "", limitation)
     assert f"inconclusive here: {limitation}" in printed(display_fault.listing(workspace.topology, NodeKind.CONTAINERS))
 

@@ -20,7 +20,7 @@ from halab.fault.explore.plan import Plan, planned
 from halab.fault.explore.schedule import Harm, Role, Schedule, Step
 from halab.fault.explore.space import MOMENTS, Agenda, continuations
 from tests.pure.standins.hypervisor import StandIn
-from tests.pure.support.faults import stand_in
+from tests.pure.support.faults import EXAMPLE, stand_in, with_extensions
 
 
 @pytest.fixture
@@ -95,6 +95,22 @@ def test_a_written_test_takes_the_steps_of_its_trial(stack: str, state: Path, no
         notes.clear()
         run_written(plan, cloud)
         assert notes == played
+        notes.clear()
+
+
+def test_a_written_test_injects_the_fault_of_an_extension_as_its_trial_did(state: Path, notes: list[object]) -> None:
+    cloud = with_extensions(state, EXAMPLE)
+    single = Agenda(cloud.topology, (), 0, named=["glance-hang"]).take()
+    assert single is not None
+    for schedule in (single, *continuations(single, [("galera-donor", True)])):
+        plan = planned(schedule, cloud.topology, NodeKind.CONTAINERS, 15)
+        victims = playing.prepare(cloud, plan)
+        playing.play(playing.scenario(cloud, victims, 7), plan, victims)
+        played = notes.copy()
+        notes.clear()
+        run_written(plan, cloud)
+        assert notes == played
+        assert played[1] == ("inject", "glance-api on controller-3 stopped by SIGSTOP")
         notes.clear()
 
 

@@ -33,6 +33,7 @@ from halab.fault.verdict import Checker, judge
 from halab.fault.watch import watched
 from halab.stack.workspace import Workspace
 from halab.verify.report import Finding
+from tests.pure.support.faults import stand_in
 
 MEMBERS = ("controller-1", "controller-2", "controller-3")
 UNKNOWN, FAILED = Outcome.UNKNOWN, Outcome.FAILED
@@ -409,9 +410,12 @@ def test_a_named_fault_ends_with_the_health_check_that_goes_a_user_s_way(trouble
     assert (served.ok, served.evidence) == (not trouble, trouble)
 
 
-def test_the_standard_report_begins_with_what_failed_and_judges_lost_service_only_if_asked() -> None:
+def test_the_standard_report_begins_with_what_failed_and_judges_lost_service_only_if_asked(state: Path) -> None:
     planted = history(events(Kind.INJECT, Kind.TIMEOUT))
-    run = SimpleNamespace(history=planted, victims={"a", "b"}, check=lambda *checks: judge(planted, checks))
+    cloud = stand_in("collapsed", state)
+    run = SimpleNamespace(
+        cloud=cloud, history=planted, victims={"a", "b"}, check=lambda *checks: judge(planted, checks)
+    )
     plain, limited = standard.report(run), standard.report(run, outage=15)
     states = [verdict.state for verdict in plain.verdicts]
     assert states == sorted(states, key=["fail", "unknown", "pass"].index)

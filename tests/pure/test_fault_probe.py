@@ -22,9 +22,11 @@ import urllib3
 
 from halab.backend.kinds import NodeKind
 from halab.components.model.secrets import Secrets
+from halab.components.model.topology import Topology
+from halab.errors import RefusedError
 from halab.fault import FailedError, StoppedError, Workload
 from halab.fault.nodes import observers
-from halab.fault.workloads import ApiRequests, Keystone, Logins, Pings, Tokens, api
+from halab.fault.workloads import ApiRequests, Keystone, Logins, Pings, ServiceClient, Tokens, api
 from halab.fault.workloads.api import Endpoint
 from halab.fault.workloads.ping import echo, replies
 from halab.fault.workloads.pool import Pool
@@ -34,17 +36,21 @@ CLOUD: Any = SimpleNamespace(connection=SimpleNamespace(kind=NodeKind.EMULATED))
 #: Made now: their certificates are checked by the clock.
 SECRETS = Secrets(bytes(32), datetime.now(UTC))
 NAME = "keystone.test.halab"
+ANSWER = {"token": {"project": {"id": "its-id"}}}
 
 
 class Server(http.server.BaseHTTPRequestHandler):
     """/v3, and tokens: the first for the right password, others for that token."""
 
     asked: list[list[str]]
+    #: The path and the token of the latest GET.
+    fetched: tuple[str, str]
     status, issued = 200, 201
 
     def log_message(self, *_: object) -> None: ...
 
     def do_GET(self) -> None:
+        type(self).fetched = (self.path, self.headers["X-Auth-Token"])
         self._answer(self.status)
 
     def do_POST(self) -> None:
@@ -62,9 +68,10 @@ class Server(http.server.BaseHTTPRequestHandler):
     def _answer(self, status: int, token: str = "") -> None:
         self.send_response(status)
         self.send_header("X-Subject-Token", token)
-        self.send_header("Content-Length", "2")
+        body = json.dumps(ANSWER).encode()
+        self.send_header("Content-Length", str(len(body)))
         self.end_headers()
-        self.wfile.write(b"{}")
+        self.wfile.write(body)
 
 
 @pytest.fixture
@@ -104,6 +111,28 @@ def test_a_get_over_tls_succeeds_and_another_status_fails(server: Any, files: tu
     server[1].status = 503
     with pytest.raises(FailedError, match="status 503"):
         requests.invoke(2)
+
+
+def test_a_service_s_client_sends_the_token_and_tells_a_refusal_from_an_error_that_may_have_had_an_effect(
+    server: Any, files: tuple[Path, Path], collapsed: Topology, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shared = keystone(server[0].server_port, files[1])
+    monkeypatch.setattr(Endpoint, "of", lambda cloud, api: {"glance": shared.endpoint}[api.service])
+    cloud: Any = SimpleNamespace(connection=CLOUD.connection, topology=collapsed, name="collapsed")
+    client = ServiceClient(shared)
+    client.service = "heat"
+    with pytest.raises(RefusedError, match="service: 'heat': collapsed has the APIs keystone, glance, placement"):
+        client.setup(cloud)
+    client.service = "glance"
+    client.setup(cloud)
+    assert client.request("GET", "/v2/%(project_id)s/images") == ANSWER
+    assert server[1].fetched == ("/v2/its-id/images", "first")
+    server[1].status = 409
+    with pytest.raises(FailedError, match="status 409"):
+        client.request("GET", "/v2/images")
+    server[1].status = 504
+    with pytest.raises(RuntimeError, match="status 504"):
+        client.request("GET", "/v2/images")
 
 
 def test_a_server_with_another_name_is_rejected(server: Any, files: tuple[Path, Path]) -> None:

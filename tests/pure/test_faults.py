@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import io
 import json
 import random
 import re
@@ -12,12 +11,11 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
-from halab import HalabError, Node, RefusedError, children
+from halab import HalabError, Node, RefusedError
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import derive
 from halab.components.variant import Service, load
@@ -32,41 +30,22 @@ from halab.fault import (
     faults,
     workloads,
 )
-from halab.fault import runner as runners
 from halab.fault import scenario as scenarios
 from halab.fault.catalog import FAULTS, core, find
 from halab.fault.history import Kind
-from halab.fault.nodes import observers, shares
+from halab.fault.nodes import shares
 from halab.fault.targets import Targets, active_backend, bystander, galera_writer, vip_owner
 from halab.stack.connection import undo
 from halab.stack.connection.remote import RemoteError
 from tests.pure.standins.hypervisor import StandIn
-from tests.pure.support.faults import stand_in
+from tests.pure.support.faults import quicken_scenarios, stand_in
 from tests.pure.support.policy import changed
 from tests.pure.support.stacks import PROJECT, STACKS
-
-#: How much faster than the wall clock a scenario's time passes.
-SPEED = 20
 
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    """No guard process, no raw socket, and short waits."""
-
-    def stopwatch() -> Callable[[], float]:
-        clock = runners.stopwatch()
-        return lambda: SPEED * clock()
-
-    monkeypatch.setattr(children, "start", lambda *_, **__: SimpleNamespace(wait=int, stdin=io.BytesIO()))
-    monkeypatch.setattr(observers, "os", SimpleNamespace(geteuid=lambda: 1000))
-    monkeypatch.setattr(observers.PowerStates, "interval", 0.02)
-    monkeypatch.setattr(observers.PowerStates, "timeout", 1e4)
-    monkeypatch.setattr(scenarios, "stopwatch", stopwatch)
-    monkeypatch.setattr(scenarios, "next_command", lambda *_: "./halab recover")
-    for name, seconds in (("_TICK", 0.005), ("_BASELINE", 0.1), ("_CHECKS", 0.1), ("_BOOT", 0.1), ("_SEEN", 0)):
-        monkeypatch.setattr(scenarios, name, seconds)
-    monkeypatch.setattr(scenarios, "slowest_detector", lambda topology: topology.timing.detection(3))
-    monkeypatch.setattr(experiment, "_LEAST", 0.1)
+    quicken_scenarios(monkeypatch)
 
 
 @pytest.fixture(params=[*STACKS, "instances"])

@@ -148,9 +148,11 @@ def watch(
 
     If the command leaves nodes off, frozen or cut by ./halab node, the watch undoes that after 10 to 60 s."""
     found = options.deployed(stack)
+    from halab.fault import additions
     from halab.fault.watch import goals, watched
 
-    entry = watched(command, name, goals(goal or (), found.topology))
+    added = additions.of(found)
+    entry = watched(command, name, goals(goal or (), found.topology, added), added)
     from halab.fault.command import watch
     from halab.fault.experiment import Options
 

@@ -26,8 +26,8 @@ from halab.compare.figures import Figures
 from halab.compare.report import pair_page
 from halab.components.variant.problems import shown
 from halab.errors import DONE, FAILED, HalabError, RefusedError
+from halab.fault import additions, experiment, result
 from halab.fault import display as fault_display
-from halab.fault import experiment, result
 from halab.fault.catalog import FAULTS, find
 from halab.fault.catalog.entry import Entry
 from halab.fault.report.command import require_report_file
@@ -60,20 +60,23 @@ def run(
     Raises RefusedError, before any fault runs, for an unknown fault or a damaged file of figures.
     """
     console = text.console(error=as_json)
+    added = {workspace.stack: _added_faults(workspace, console, needed=carry_out) for workspace in workspaces}
+    known = {entry.name: entry for entries in (FAULTS, *added.values()) for entry in entries}
     for name in campaign.faults:
-        find(name, "--fault")
+        find(name, "--fault", list(known.values()))
     docs = (workspaces[0].project / "stacks").resolve().with_name("docs")
     kept = _kept(docs / "comparison.json")
     before = _baseline(against) if against else None
     if written:
         owner.require_writable(docs / "comparison.json")
         for stack in (workspace.topology.stack for workspace in workspaces):
-            if stack.settings or stack.code or any(role.packages or role.files or role.script for role in stack.roles):
+            changes_roles = any(role.packages or role.files or role.script for role in stack.roles)
+            if stack.settings or stack.code or stack.extensions or changes_roles:
                 raise RefusedError(f"--write: {stack.name} has your own changes; only stock clouds are published")
     problems = _all(workspaces, campaign, console) if carry_out else []
     if before:
         problems += baseline.regressions(_found(workspaces, Figures()).faults, before)
-    found = _found(workspaces, kept)
+    found = _found(workspaces, kept, added)
     if written:
         _write(docs, _found(workspaces, kept, plain=True), kept, written, console)
     return _show(found, problems, console, as_json)
@@ -92,10 +95,14 @@ def run_pair(
     console = text.console(error=as_json)
     if report:
         require_report_file(report, "--report")
+    if carry_out:  # A broken extension is refused before any cloud is built.
+        additions.of(first)
+        additions.of(second)
     stored = {run.fault for run in result.read_all(first.state, [first.stack, second.stack])}
     for name in campaign.faults:
         for workspace in (first, second) if carry_out or name not in stored else ():
-            if why := find(name, "--fault").why_not(workspace.topology, hypervisors.expected_kind(workspace)):
+            entry = find(name, "--fault", additions.of(workspace).catalog)
+            if why := entry.why_not(workspace.topology, hypervisors.expected_kind(workspace)):
                 raise RefusedError(f"--fault: {name!r}: does not apply to stack {workspace.stack}: {why}")
     problems = _all([first, second], replace(campaign, per_role=True), console) if carry_out else []
     sides = _side(first), _side(second)
@@ -108,6 +115,15 @@ def run_pair(
         samples = list(pair.samples(*sides, campaign.faults))
         write_report(report, pair_page(compared, samples, lambda line: first_mask.text(second_mask.text(line))))
     return _show(compared, problems, console, as_json, report)
+
+
+def _added_faults(workspace: Workspace, console: Console, *, needed: bool) -> Sequence[Entry]:
+    """The faults of the stack's extensions. Stored results can be shown without them, unless they are `needed`."""
+    if not workspace.topology.stack.extensions:
+        return ()
+    if needed:
+        return additions.of(workspace).faults
+    return additions.if_usable(workspace, lambda line: console.print(Text(line, "yellow"), soft_wrap=True)).faults
 
 
 def _side(workspace: Workspace) -> pair.Side:
@@ -163,22 +179,32 @@ def _current(workspace: Workspace) -> list[Result]:
     return [run for run in runs if run.stack_digest in ("", digest)]
 
 
-def _found(workspaces: Sequence[Workspace], kept: Figures, *, plain: bool = False) -> Comparison:
-    """`plain`: only the runs that may be published."""
+def _found(
+    workspaces: Sequence[Workspace],
+    kept: Figures,
+    added: Mapping[str, Sequence[Entry]] | None = None,
+    *,
+    plain: bool = False,
+) -> Comparison:
+    """`added`: the faults of each stack's extensions. `plain`: only the runs that may be published."""
     times = {workspace.stack: found for workspace in workspaces if (found := _whole_up(workspace))}
     if plain:
         results = [run for workspace in workspaces for run in _current(workspace) if not run.changes]
     else:
         results = result.read_all(workspaces[0].state, [workspace.stack for workspace in workspaces])
-    return _compare(workspaces, results, times, kept)
+    return _compare(workspaces, results, times, kept, added)
 
 
 def _compare(
-    workspaces: Sequence[Workspace], results: Sequence[Result], times: Mapping[str, Mapping[str, Any]], kept: Figures
+    workspaces: Sequence[Workspace],
+    results: Sequence[Result],
+    times: Mapping[str, Mapping[str, Any]],
+    kept: Figures,
+    added: Mapping[str, Sequence[Entry]] | None = None,
 ) -> Comparison:
     topologies = {workspace.stack: workspace.topology for workspace in workspaces}
     steps = {workspace.stack: len(workspace.plan.steps) for workspace in workspaces}
-    return comparison.compare(topologies, results, steps, times, kept)
+    return comparison.compare(topologies, results, steps, times, kept, added)
 
 
 def _whole_up(workspace: Workspace) -> Mapping[str, Any] | None:
@@ -286,7 +312,7 @@ def _measure(cloud: Cloud, entry: Entry, options: experiment.Options, reporter: 
 def _comparable(workspace: Workspace, faults: Sequence[str], console: Console) -> Iterator[Entry]:
     """The chosen faults that apply to the stack, without those whose results would enter no comparison."""
     kind = hypervisors.expected_kind(workspace)
-    for entry in FAULTS:
+    for entry in additions.of(workspace).catalog:
         if (faults and entry.name not in faults) or entry.why_not(workspace.topology, kind):
             continue
         if limitation := entry.limitation(kind):

@@ -12,6 +12,7 @@ from typing import Any
 from halab.compare.figures import HEALTHY, LOST, OUTAGE, Cost, Figures, RoleFigures, Series
 from halab.components.model.topology import Topology
 from halab.fault.catalog import FAULTS
+from halab.fault.catalog.entry import Entry, Goals
 from halab.fault.result import LONGEST, SPAN, Result
 
 #: Ends the name of a series whose cloud had the user's own settings, code or files.
@@ -93,15 +94,17 @@ def compare(
     steps: Mapping[str, int],
     times: Mapping[str, Mapping[str, Any]],
     kept: Figures,
+    added: Mapping[str, Sequence[Entry]] | None = None,
 ) -> Comparison:
     """`steps` and `times` give each stack's number of steps and the times of its last complete `up`.
 
-    The `kept` figures are used where this machine has none, or only older ones.
+    The `kept` figures are used where this machine has none, or only older ones. `added` has, by stack, the
+    faults of its extensions.
     """
     faults = {name: _faults(topology, results, kept.faults.get(name, {})) for name, topology in topologies.items()}
     ups = {name: _cost(topology, steps[name], times.get(name)) for name, topology in topologies.items()}
     costs = (max(cost, kept.ups.get(name, cost), key=lambda up: up.built) for name, cost in ups.items())
-    return Comparison(tuple(topologies), tuple(_rows(topologies, faults)), tuple(costs), faults)
+    return Comparison(tuple(topologies), tuple(_rows(topologies, faults, added or {})), tuple(costs), faults)
 
 
 def to_keep(comparison: Comparison, kept: Figures) -> Figures:
@@ -188,14 +191,26 @@ def _summary(runs: Sequence[Result], measure: str, of: Callable[[list[float]], f
     return None if None in measured else round(of([seconds or 0.0 for seconds in measured]), 3)
 
 
-def _rows(topologies: Mapping[str, Topology], faults: Mapping[str, Mapping[str, Series]]) -> Iterator[Row]:
-    """The catalog's faults in its order, then the user's own."""
-    catalog = {fault.name: fault for fault in FAULTS}
-    for name in dict.fromkeys([*catalog, *(name for series in faults.values() for name in series)]):
-        fault = catalog.get(fault_of(name))
-        lacking = [fault.lacking(topology) if fault else "" for topology in topologies.values()]
-        goals = [fault.goals(topology) if fault else {} for topology in topologies.values()]
+def _rows(
+    topologies: Mapping[str, Topology], faults: Mapping[str, Mapping[str, Series]], added: Mapping[str, Sequence[Entry]]
+) -> Iterator[Row]:
+    """halab's faults in the catalog's order, then the extensions', then those of which only results are known."""
+    catalogs = {stack: {entry.name: entry for entry in (*FAULTS, *added.get(stack, ()))} for stack in topologies}
+    described = [name for catalog in catalogs.values() for name in catalog]
+    measured = [name for series in faults.values() for name in series]
+    for name in dict.fromkeys(described + measured):
         series = [faults[stack].get(name) for stack in topologies]
+        lacking: list[str] = []
+        goals: list[Goals] = []
+        for stack, topology in topologies.items():
+            entry = catalogs[stack].get(fault_of(name))
+            goals.append(entry.goals(topology) if entry else {})
+            if entry:
+                lacking.append(entry.lacking(topology))
+            elif fault_of(name) in described and name not in faults[stack]:
+                lacking.append("it lacks the extension with this fault")
+            else:
+                lacking.append("")
         named = (measure for seconds in (*goals, *(runs.seconds for runs in series if runs)) for measure in seconds)
         measures = [*dict.fromkeys(measure for measure in named if measure != HEALTHY), HEALTHY]
         for measure in () if all(lacking) else measures:

@@ -20,8 +20,8 @@ from halab.dashboard import feed
 from halab.dashboard.site import HOSTS, Site
 from halab.dashboard.watched import Watched
 from halab.errors import DONE, HalabError, RefusedError
+from halab.fault import additions, experiment
 from halab.fault import command as fault
-from halab.fault import experiment
 from halab.stack.workspace import Workspace
 from halab.up.views import graph
 
@@ -30,13 +30,16 @@ _RETRY = 3.0
 
 
 def run(workspace: Workspace, port: int) -> int:
-    """Serves until Ctrl-C. `port`: 0 for any free port. Raises RefusedError for a port that is taken."""
+    """Serves until Ctrl-C. `port` is 0 for any free port.
+
+    Raises RefusedError for a port that is taken, and for a broken extension.
+    """
+    board = Board(workspace)
     try:
         listener = socket.create_server((HOSTS[0], port))
     except OSError as error:
         raise RefusedError(f"--port: {port}: {error.strerror}; omit it to get a free port") from None
     secret = secrets.token_urlsafe()
-    board = Board(workspace)
     site = Site(secret, board.state, board.drawing, board.inject)
     server = make_server(HOSTS[0], port, site, threaded=True, request_handler=_Silent, fd=listener.fileno())
     with listener, board:
@@ -91,6 +94,7 @@ class Board:
         self._workspace, self._watched, self._drawing = workspace, Watched(), ""
         self._lock, self._ended = threading.Lock(), threading.Event()
         self._injected: Injected | None = None
+        self._faults = additions.of(workspace).catalog
 
     def __enter__(self) -> Board:
         # It changes nothing, so the process need not wait for it.
@@ -108,6 +112,7 @@ class Board:
             try:
                 # It may have been taken down and brought up from another description.
                 self._workspace = self._workspace.as_deployed()
+                self._faults = additions.if_usable(self._workspace).catalog
                 self._drawing = _draw(self._workspace)
                 feed.follow(self._workspace, lambda line: self._watched.take(line, time.monotonic()), self._ended)
             except (HalabError, StackError) as error:
@@ -127,7 +132,7 @@ class Board:
             "nodes": len(workspace.topology.nodes),
             "containers": workspace.paths.has_containers,
             "drawing": str(hash(self._drawing)),
-            "faults": fault.listing(workspace),
+            "faults": fault.listing(workspace, self._faults),
             "injected": injected.document() if injected else None,
         }
 

@@ -22,8 +22,7 @@ from halab.api.cloud import Cloud
 from halab.debug import ignoring
 from halab.embedded.engine.storage.lock import held
 from halab.errors import DONE, HalabError, RefusedError
-from halab.fault import Operation, Workload, workloads
-from halab.fault.catalog import FAULTS
+from halab.fault import Operation, Workload, additions, workloads
 from halab.fault.runner import Runner
 from halab.fault.targets import Targets
 from halab.stack.connection import running
@@ -86,7 +85,7 @@ def observe(cloud: Cloud) -> dict[str, Any]:
     """One health check, and for a healthy cloud what each fault would do now."""
     measuring = held(cloud.workspace.fault_lock)
     report, targets, hits = cloud.status(gently=measuring), Targets(cloud), {}
-    for entry in FAULTS if report.healthy else ():
+    for entry in additions.if_usable(cloud.workspace).catalog if report.healthy else ():
         if not entry.why_not(cloud.topology, cloud.connection.kind):
             with ignoring(HalabError):
                 hits[entry.name] = str(entry.plan(targets, random.Random()))

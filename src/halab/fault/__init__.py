@@ -3,6 +3,7 @@
 from halab.fault import checkers, faults, standard, targets, workloads
 from halab.fault.history import Event, History, NodeEvent, NotReachedError, Operation, Outcome, RequestOutcome, Track
 from halab.fault.injection import Fault, Injection
+from halab.fault.named import NamedFault
 from halab.fault.runner import FailedError, StoppedError, Workload
 from halab.fault.scenario import Scenario
 from halab.fault.verdict import Report, Verdict
@@ -13,6 +14,7 @@ __all__ = [
     "Fault",
     "History",
     "Injection",
+    "NamedFault",
     "NodeEvent",
     "NotReachedError",
     "Operation",

@@ -11,7 +11,7 @@ from rich.text import Text
 
 from halab.api.cloud import Cloud
 from halab.errors import DONE, FAILED, HalabError
-from halab.fault import catalog, display, experiment, result
+from halab.fault import additions, display, experiment, result
 from halab.fault.catalog.entry import Entry
 from halab.fault.experiment import Options
 from halab.screen import text
@@ -21,15 +21,16 @@ from halab.stack.workspace import Workspace
 
 
 def show(workspace: Workspace, *, as_json: bool) -> int:
+    faults = additions.of(workspace).catalog
     if as_json:
-        print(json.dumps({"stack": workspace.stack, "faults": listing(workspace)}, indent=1))
+        print(json.dumps({"stack": workspace.stack, "faults": listing(workspace, faults)}, indent=1))
     else:
-        text.console().print(display.listing(workspace.topology, hypervisors.expected_kind(workspace)))
+        text.console().print(display.listing(workspace.topology, hypervisors.expected_kind(workspace), faults))
     return DONE
 
 
-def listing(workspace: Workspace) -> list[dict[str, object]]:
-    """Every fault, for programs."""
+def listing(workspace: Workspace, faults: Sequence[Entry]) -> list[dict[str, object]]:
+    """The faults, each with what it means for this stack, for programs."""
     topology, kind = workspace.topology, hypervisors.expected_kind(workspace)
     return [
         {
@@ -43,7 +44,7 @@ def listing(workspace: Workspace) -> list[dict[str, object]]:
             "goal_source": fault.goal_source,
             "goal_text": display.goal_text(fault, topology),
         }
-        for fault in catalog.FAULTS
+        for fault in faults
     ]
 
 

@@ -23,10 +23,10 @@ from halab.screen.text import duration
 _WORTH_EXPLAINING = 0.5
 
 
-def listing(topology: Topology, kind: NodeKind) -> RenderableType:
+def listing(topology: Topology, kind: NodeKind, faults: Sequence[Entry] = FAULTS) -> RenderableType:
     """Every fault, what it does, what is expected, and its goals for this topology."""
     found = table("fault", "does", "expects", "goals")
-    for fault in FAULTS:
+    for fault in faults:
         lacking = fault.why_not(topology, kind)
         goals = goal_text(fault, topology)
         if lacking:
@@ -44,7 +44,7 @@ def goal_text(fault: Entry, topology: Topology) -> str:
     goals = fault.goals(topology)
     by_seconds = groupby(goals, goals.__getitem__)
     text = "; ".join(f"{', '.join(map(label, names))} ≤ {seconds:.0f} s" for seconds, names in by_seconds)
-    return f"{text} ({fault.goal_source})"
+    return f"{text or 'none'} ({fault.goal_source})"
 
 
 def outcome(result: Result, files: Sequence[str] = ()) -> RenderableType:

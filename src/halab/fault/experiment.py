@@ -15,7 +15,7 @@ from halab.api.cloud import Cloud
 from halab.components.variant import Service
 from halab.components.variant.problems import shown
 from halab.errors import HalabError, RefusedError
-from halab.fault import catalog, checkers, display, faults, hosts, result, standard, workloads
+from halab.fault import additions, catalog, checkers, display, faults, hosts, result, standard, workloads
 from halab.fault.catalog.entry import Entry
 from halab.fault.history import History, Kind
 from halab.fault.injection import Fault
@@ -50,7 +50,7 @@ class Options:
 
 def applicable(workspace: Workspace, name: str, node: str = "") -> Entry:
     """Raises RefusedError for a fault that does not exist, does not apply to the stack, or cannot hit that node."""
-    entry = catalog.find(name)
+    entry = catalog.find(name, among=additions.of(workspace).catalog)
     if lacking := entry.why_not(workspace.topology, hypervisors.expected_kind(workspace)):
         raise RefusedError(f"NAME: {name!r}: does not apply to stack {workspace.stack}: {lacking}")
     if node and node not in (victims := entry.victims(workspace.topology)):
@@ -91,6 +91,7 @@ def _run(
     cloud: Cloud, entry: Entry, options: Options, canary: workloads.Canary | None, say: Callable[[str], None]
 ) -> Result:
     began, targets = now(), Targets(cloud, options.node, canary)
+    added_checkers = additions.of(cloud.workspace).checkers
     prepare(cloud)
     if canary:
         separate(cloud, canary)
@@ -108,7 +109,8 @@ def _run(
     with Scenario(cloud, load, seed=options.seed, progress=commentary, cancel=options.cancel) as scenario:
         observed = play(scenario, entry, fault, options.timeout)
     history = scenario.history
-    judged = judge(history, standard.checks(load, tuple(held), may_fence=entry.may_fence)).verdicts
+    own_checkers = standard.checks(load, tuple(held), may_fence=entry.may_fence)
+    judged = judge(history, [*own_checkers, *added_checkers]).verdicts
     healthy = [standard.serves_users(cloud)] if history.of(Kind.RECOVERED) else []
     report = Report((*judged, *observed, *standard.verified(cloud), *healthy))
     if history.of(Kind.RECOVERED):

@@ -322,12 +322,12 @@ class MoveVip(Fault):
     """Take a service's VIP from a node that keeps running: Pacemaker bans it there, or keepalived stops."""
 
     def __init__(self, node: Node, service: str = Service.GALERA) -> None:
-        self._service = Service(service)
+        self._service = service
         super().__init__(_several(node), f"the VIP of {service} moved away from {node}")
 
     def inject(self, injection: Injection) -> None:
         topology, (node,) = injection.cloud.topology, self.nodes
-        vip = topology.vip(self._service)
+        vip = topology.vip(topology.stack.service(self._service))
         if topology.stack.vips.manager is VipManager.KEEPALIVED:
             _call(injection, node, ["stop_unit", "keepalived"], ["start_unit", "keepalived"])
         else:

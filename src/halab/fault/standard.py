@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
@@ -9,16 +10,18 @@ from halab.api.cloud import Cloud
 from halab.api.node import Node
 from halab.components.variant import Service
 from halab.debug import ignoring
-from halab.errors import HalabError
-from halab.fault import checkers, result, workloads
+from halab.errors import HalabError, RefusedError
+from halab.fault import additions, catalog, checkers, result, workloads
 from halab.fault.history import Kind
+from halab.fault.injection import Fault
 from halab.fault.runner import Workload
 from halab.fault.scenario import Scenario
+from halab.fault.targets import Targets
 from halab.fault.verdict import Checker, Concern, Report, Verdict
 from halab.status import failures
 from halab.verify.report import Topic
 
-__all__ = ["clients", "operate", "report"]
+__all__ = ["clients", "named_fault", "operate", "report"]
 
 #: Seconds between two attempts at `recover`, and for a cloud to be healthy after its failure records were cleared.
 _RECOVER, _CLEARED = 10.0, 60.0
@@ -32,7 +35,10 @@ _CONCERN_OF_TOPIC = {Topic.DATABASE: Concern.DATABASE, Topic.MESSAGING: Concern.
 
 
 def clients(cloud: Cloud, victims: Iterable[Node] = (), canary: workloads.Canary | None = None) -> dict[str, Workload]:
-    """The probes of `halab fault run`. Those of messaging run on a survivor, and use a victim's RabbitMQ."""
+    """The probes of `halab fault run`, with those of the stack's extensions.
+
+    The probes of messaging run on a survivor, and use a victim's RabbitMQ.
+    """
     keystone, counter = workloads.Keystone.of(cloud), workloads.SqlCounter()
     members = {member.name for member in cloud.topology.voters(Service.RABBITMQ)}
     victims = tuple(victims)
@@ -54,7 +60,17 @@ def clients(cloud: Cloud, victims: Iterable[Node] = (), canary: workloads.Canary
         load |= {"instance": workloads.CanaryRequests(canary), "hosts": workloads.CanaryHosts(canary)}
         load |= {"peer": workloads.PeerPings(canary)} if canary.peer else {}
         load |= {"disk": workloads.CanaryWrites(canary)} if canary.volume else {}
+    for name, make in additions.of(cloud.workspace).probes.items():
+        load[name] = make(keystone)
     return load
+
+
+def named_fault(cloud: Cloud, name: str) -> Fault:
+    """The fault that `halab fault run NAME` would inject now. It may be halab's, or an extension's."""
+    entry = catalog.find(name, "name", additions.of(cloud.workspace).catalog)
+    if lacking := entry.why_not(cloud.topology, cloud.connection.kind):
+        raise RefusedError(f"name: {name!r}: does not apply to stack {cloud.name}: {lacking}")
+    return entry.plan(Targets(cloud), random.Random())
 
 
 def checks(
@@ -104,6 +120,7 @@ def report(run: Scenario, *, outage: float | None = None, majority: bool = True)
     """
     history = run.history
     chosen = checks(history.tracks, sorted(run.victims), may_stop=not majority)
+    chosen += additions.of(run.cloud.workspace).checkers
     if outage is not None:
         probes = [name for name, track in history.tracks.items() if track.probe]
         for probe in probes:

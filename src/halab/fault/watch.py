@@ -16,7 +16,7 @@ from halab.components.variant import Service
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.components.variant.problems import did_you_mean, shown
 from halab.errors import HalabError, RefusedError
-from halab.fault.catalog import FAULTS
+from halab.fault.additions import NONE, PROBES, Additions
 from halab.fault.catalog.entry import Entry
 from halab.fault.injection import Fault, Injection
 from halab.fault.result import SPAN, label
@@ -26,7 +26,6 @@ from halab.fault.workloads.resources import lifecycles
 from halab.stack.connection import undo
 
 UNNAMED = "watch"
-PROBES = ("ping", "api", "token", "login", "listing", "project", "database", "message", "rpc")
 #: Seconds for which what `halab node` has left stays in place, and for how much longer while a probe fails.
 _LEAST, _LONGER = 10.0, 50.0
 
@@ -60,13 +59,17 @@ class _Command(Fault):
             time.sleep(_LEAST)
 
 
-def watched(command: Sequence[str], name: str = UNNAMED, goals: dict[str, float] | None = None) -> Entry:
+def watched(
+    command: Sequence[str], name: str = UNNAMED, goals: dict[str, float] | None = None, added: Additions = NONE
+) -> Entry:
     """The command as a fault without victims. Raises RefusedError."""
     if not command:
         raise RefusedError("COMMAND: none given; for example: ./halab fault watch -- ./halab node off controller-2")
     if not STACK_NAME.fullmatch(name):
         raise RefusedError(f"--name: {shown(name)}: {STACK_NAME_RULE}")
-    if any(entry.name == name for entry in FAULTS):
+    if any(entry.name == name for entry in added.faults):
+        raise RefusedError(f"--name: {shown(name)}: a fault of an extension has that name; choose another")
+    if any(entry.name == name for entry in added.catalog):
         raise RefusedError(f"--name: {shown(name)}: one of halab's faults has that name; choose another")
     return Entry(
         name,
@@ -78,7 +81,7 @@ def watched(command: Sequence[str], name: str = UNNAMED, goals: dict[str, float]
     )
 
 
-def goals(arguments: Sequence[str], topology: Topology) -> dict[str, float]:
+def goals(arguments: Sequence[str], topology: Topology, added: Additions = NONE) -> dict[str, float]:
     """The values of `--goal`, by the keys of a result. Raises RefusedError."""
     of_instances = (
         "instance",
@@ -86,7 +89,7 @@ def goals(arguments: Sequence[str], topology: Topology) -> dict[str, float]:
         *(["disk"] if writes(topology) else []),
         *lifecycles(topology),
     )
-    probes = (*PROBES, *(of_instances if topology.running(Service.COMPUTE) else ()))
+    probes = (*PROBES, *(of_instances if topology.running(Service.COMPUTE) else ()), *added.probes)
     listed = {label(measure): measure for measure in (*probes, "well")}
     known, found = listed | {probe + SPAN: probe + SPAN for probe in probes}, {}
     for argument in arguments:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from halab.api.node import Node
 from halab.components.model.topology import Topology
 from halab.components.services import ceph, messaging, openstack, rbd
-from halab.components.variant import PROXIED, Membership, Role, Service
+from halab.components.variant import Membership, Role, Service
 from halab.errors import RefusedError
 from halab.fault import faults, hosts
 from halab.fault.catalog import data_plane, half_dead
@@ -30,7 +30,8 @@ def core(topology: Topology) -> list[str]:
 def control_plane(topology: Topology) -> list[str]:
     """The nodes with a clustered service or an API."""
     clustered = core(topology)
-    return [node.name for node in topology.nodes if node.name in clustered or set(PROXIED) & set(node.services)]
+    apis = set(topology.stack.proxied)
+    return [node.name for node in topology.nodes if node.name in clustered or apis & set(node.services)]
 
 
 def _lose_node(targets: Targets, chance: random.Random) -> Fault:
@@ -464,9 +465,9 @@ FAULTS = (
 )
 
 
-def find(name: str, key: str = "NAME") -> Entry:
-    """Raises RefusedError, which names the option `key`."""
-    for entry in FAULTS:
+def find(name: str, key: str = "NAME", among: Sequence[Entry] = FAULTS) -> Entry:
+    """The fault of that name. Raises RefusedError, which names the option `key`."""
+    for entry in among:
         if entry.name == name:
             return entry
-    raise RefusedError(f"{key}: {name!r}: no such fault; there are {', '.join(entry.name for entry in FAULTS)}")
+    raise RefusedError(f"{key}: {name!r}: no such fault; there are {', '.join(entry.name for entry in among)}")

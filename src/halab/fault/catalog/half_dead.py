@@ -12,13 +12,14 @@ from halab.components.model.topology import Topology
 from halab.components.services import galera, memcached, openstack, ovn, rabbitmq, redis
 from halab.components.variant import Service
 from halab.fault import faults
-from halab.fault.catalog.entry import BRIEF, Entry
+from halab.fault.catalog.entry import BRIEF, Entry, Goals
 from halab.fault.injection import Fault
 from halab.fault.targets import Targets, coordinator, ring
 
 _PROBES = ("ping", "api", "token", "login", "listing", "database", "message", "rpc")
 #: A probe may lose twice the seconds that the loss of a whole node may cost it.
-_GOALS = {**dict.fromkeys(_PROBES, 10.0), "well": 180.0}
+_LOST = 10.0
+_GOALS = {**dict.fromkeys(_PROBES, _LOST), "well": 180.0}
 _COROSYNC_PORT = 5405
 
 
@@ -211,7 +212,7 @@ def _lacking(member: Member, kind: Kind, topology: Topology) -> str:
     return "" if len(member.nodes(topology)) >= kind.needs else f"its {member.name} has one member"
 
 
-def _entry(member: Member, kind: Kind) -> Entry:
+def _entry(member: Member, kind: Kind, goals: Goals = _GOALS) -> Entry:
     def plan(targets: Targets, chance: random.Random) -> Fault:
         return kind.inject(member, targets)
 
@@ -220,10 +221,26 @@ def _entry(member: Member, kind: Kind) -> Entry:
         f"for {BRIEF:.0f} s, {kind.does.format(member=member.described)}",
         "the cloud treats the member as dead, and the others serve; nothing acknowledged is lost",
         plan,
-        lambda topology: _GOALS,
+        lambda topology: goals,
         lasts=BRIEF,
         lacking=partial(_lacking, member, kind),
     )
+
+
+def of_api(api: openstack.Api, probe: str) -> list[Entry]:
+    """The faults of an API that an extension brings, which are those of keystone. `probe` measures that API."""
+    service = api.service
+    member = Member(
+        str(service),
+        f"one {service}",
+        _running(service),
+        _bystander(service),
+        KINDS,
+        unit=api.unit,
+        ports=(api.port,),
+        clustered=False,
+    )
+    return [_entry(member, kind, {probe: _LOST, **_GOALS}) for kind in KINDS]
 
 
 FAULTS = tuple(_entry(member, kind) for member in MEMBERS for kind in member.kinds)

@@ -14,7 +14,8 @@ from halab import debug
 from halab.admission import admission
 from halab.api.cloud import Cloud
 from halab.errors import DONE, FAILED, HalabError
-from halab.fault import result
+from halab.fault import additions, result
+from halab.fault.additions import Additions
 from halab.fault.explore import changes, telling
 from halab.fault.explore.journal import Journal
 from halab.fault.explore.laboratory import Laboratory
@@ -89,12 +90,14 @@ def explore(workspace: Workspace, options: Options, *, as_json: bool) -> int:
     topology = workspace.topology
     users_changes = changes.of(topology.stack)
     changed_parts = {part for change in users_changes for part in change.parts}
-    agenda = Agenda(topology, changed_parts, options.seed, root=os.geteuid() == 0)
+    added = additions.of(workspace)
+    named = [entry.name for entry in added.faults if not entry.lacking(topology)]
+    agenda = Agenda(topology, changed_parts, options.seed, root=os.geteuid() == 0, named=named)
     with Cloud(workspace) as cloud, admission.under_fault(workspace):
         reporter.say(f"exploring {workspace.stack} for {text.duration(options.seconds)}; seed {options.seed}")
         laboratory = Laboratory(cloud, users_changes, options.seed, options.outage, reporter)
         laboratory.restore()
-        journal = Journal(_journal_file(workspace, options))
+        journal = Journal(_journal_file(workspace, options, added))
         if journal.trials:
             reporter.say(f"      going on after {text.counted(len(journal.trials), 'earlier trial')}")
         kind = cloud.connection.kind
@@ -112,9 +115,11 @@ def explore(workspace: Workspace, options: Options, *, as_json: bool) -> int:
     return FAILED if search.findings else DONE
 
 
-def _journal_file(workspace: Workspace, options: Options) -> Path:
-    """The file of this exploration's trials. Another stack file, image, seed or `--outage` gives another file."""
+def _journal_file(workspace: Workspace, options: Options, added: Additions) -> Path:
+    """The file of this exploration's trials. Another stack file, image, faults.py, seed or `--outage` gives another."""
     identity = f"{golden.known_key(workspace)} {options.seed} {options.outage}"
+    for file in added.files:
+        identity += f" {hashlib.sha256(file.read_bytes()).hexdigest()}"
     name = f"explore-{hashlib.sha256(identity.encode()).hexdigest()[:12]}.trials"
     return result.folder(workspace.state, workspace.stack) / name
 

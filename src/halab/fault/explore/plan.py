@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology
 from halab.components.variant import Service
-from halab.fault.explore.schedule import COMPUTE, MEMBERS, NODE, Schedule, needs_canary, spares_majority
+from halab.fault.explore.schedule import COMPUTE, MEMBERS, NODE, Harm, Schedule, Step, needs_canary, spares_majority
 from halab.fault.scenario import slowest_detector
 
 #: Seconds for a recovery while every cluster keeps its majority, beyond those of the slowest failure detector.
@@ -40,7 +40,7 @@ def planned(schedule: Schedule, topology: Topology, kind: NodeKind, outage: int)
     slowness = kind.paced(1, emulated=_EMULATED)
     recovery = _RECOVERY if majority and not needs_canary(schedule) else _RESTART
     detection = math.ceil(slowest_detector(topology))
-    keeps_serving = majority and all(_is_redundant(step.part, topology) for step in schedule)
+    keeps_serving = majority and all(_is_redundant(step, topology) for step in schedule)
     return Plan(
         schedule=schedule,
         recovery=detection + slowness * recovery,
@@ -50,11 +50,11 @@ def planned(schedule: Schedule, topology: Topology, kind: NodeKind, outage: int)
     )
 
 
-def _is_redundant(part: str, topology: Topology) -> bool:
-    """Whether other nodes can take over when that part fails on one node."""
-    if part == COMPUTE:
+def _is_redundant(step: Step, topology: Topology) -> bool:
+    """Whether other nodes can take over when the step's part fails on one node."""
+    if step.part == COMPUTE:
         return False  # An instance runs on one compute.
-    if part in (NODE, "corosync"):
-        # A node without corosync is fenced, and any service may have had its only member there.
+    if step.part in (NODE, "corosync") or step.harm is Harm.NAMED:
+        # Each of these can cost a whole node, on which any service may have had its only member.
         return all(len(member.nodes(topology)) != 1 for member in MEMBERS.values())
-    return len(MEMBERS[part].nodes(topology)) != 1
+    return len(MEMBERS[step.part].nodes(topology)) != 1

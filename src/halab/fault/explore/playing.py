@@ -9,7 +9,7 @@ from halab.api.cloud import Cloud
 from halab.api.node import Node
 from halab.fault import faults, standard, targets, workloads
 from halab.fault.explore.plan import Plan
-from halab.fault.explore.schedule import AFTERMATH, PATIENCE, Role, Step, is_last_of_its_block, needs_canary
+from halab.fault.explore.schedule import AFTERMATH, PATIENCE, Harm, Role, Step, is_last_of_its_block, needs_canary
 from halab.fault.injection import Fault
 from halab.fault.scenario import Scenario
 from halab.fault.verdict import Report
@@ -22,7 +22,9 @@ def prepare(cloud: Cloud, plan: Plan) -> dict[Step, list[Node]]:
     """
     victims = {}
     for step in plan.schedule:
-        if step.role is not Role.REPORTER:
+        if step.harm is Harm.NAMED:
+            victims[step] = list(standard.named_fault(cloud, step.part).nodes)
+        elif step.role is not Role.REPORTER:
             find = getattr(targets, step.target.name)
             chosen = find(cloud, *step.target.arguments)
             victims[step] = list(chosen) if step.hits_several else [chosen]
@@ -54,7 +56,7 @@ def play(run: Scenario, plan: Plan, victims: dict[Step, list[Node]]) -> Report:
                 event = run.wait_event(step.event, timeout=PATIENCE)
                 if step.role is Role.REPORTER:
                     nodes = [run.cloud.node(event.node)]
-            in_place.enter_context(run.inject(_fault(step, nodes)))
+            in_place.enter_context(run.inject(_fault(run.cloud, step, nodes)))
             if is_last_of_its_block(plan.schedule, index):
                 run.sleep(step.seconds)
                 in_place.close()
@@ -65,7 +67,10 @@ def play(run: Scenario, plan: Plan, victims: dict[Step, list[Node]]) -> Report:
     return standard.report(run, outage=plan.outage, majority=plan.majority)
 
 
-def _fault(step: Step, nodes: list[Node]) -> Fault:
+def _fault(cloud: Cloud, step: Step, nodes: list[Node]) -> Fault:
+    if step.harm is Harm.NAMED:
+        # Such a step is always a schedule's first, so the cloud is still healthy enough to tell its roles.
+        return standard.named_fault(cloud, step.part)
     call = step.fault
     make: Callable[..., Fault] = getattr(faults, call.name)
     if step.role is Role.PAIR:

@@ -1,7 +1,8 @@
 """A schedule of faults, as data. Pure.
 
 A step names its fault and its victims as calls of `halab.fault.faults` and `halab.fault.targets`. A trial makes those
-calls, and a written test spells them out, so the two cannot differ.
+calls, and a written test spells them out, so the two cannot differ. A fault of an extension has no such calls: both
+get it from `standard.named_fault`.
 """
 
 from __future__ import annotations
@@ -72,6 +73,8 @@ class Harm(StrEnum):
     SLOW = auto()
     LARGE_FRAMES = "large-frames"
     TUNNEL_CUT = "tunnel-cut"
+    #: A fault of an extension, whose name is the step's `part`.
+    NAMED = auto()
 
 
 class Role(StrEnum):
@@ -95,6 +98,8 @@ class Role(StrEnum):
     PAIR = auto()
     MAJORITY = auto()
     ALL = auto()
+    #: The victims that a fault of an extension chooses by itself.
+    CHOSEN = auto()
 
 
 #: These are over as soon as they have happened.
@@ -145,7 +150,7 @@ class Call:
 class Step:
     """One fault of a schedule."""
 
-    #: What it harms: NODE, COMPUTE or a key of MEMBERS.
+    #: What it harms: NODE, COMPUTE or a key of MEMBERS. For Harm.NAMED it is the fault's name.
     part: str
     harm: Harm
     role: Role
@@ -188,6 +193,8 @@ class Step:
         return Call(_TARGETS_IN_A_SERVICE[self.role], (service,))
 
     def __str__(self) -> str:
+        if self.harm is Harm.NAMED:
+            return f"inject {self.part}"
         action = _HARM_WORDS[self.harm].format(program=_PROGRAMS.get(self.part), victims=_ROLE_WORDS[self.role])
         return f"at {self.event}, {action}" if self.event else action
 
@@ -237,7 +244,7 @@ def spares_majority(schedule: Schedule) -> bool:
     """Whether every cluster surely keeps its majority: all steps hit the same node, or one link is cut."""
     if len(schedule) == 1:
         return schedule[0].role not in (Role.MAJORITY, Role.ALL)
-    if any(step.hits_several or step.role is Role.REPORTER for step in schedule):
+    if any(step.hits_several or step.role in (Role.REPORTER, Role.CHOSEN) for step in schedule):
         return False
     return all(step.target == schedule[0].target for step in schedule)
 

@@ -141,12 +141,18 @@ def _harms_at_a_moment(part: str) -> list[Harm]:
 class Agenda:
     """Gives the schedules in an order that the seed and the outcomes so far determine.
 
-    The plain faults of the `changed` parts come first, a part after the other. Then three lists take turns: the other
-    faults of those parts and of whole nodes, the longer schedules, and the faults of the remaining parts.
+    The plain faults of the changed parts and the faults of extensions come first, in turns. Then three lists take
+    turns: the other faults of the changed parts and of whole nodes, the longer schedules, and the faults of the
+    remaining parts.
     """
 
-    def __init__(self, topology: Topology, changed: Collection[str], seed: int, *, root: bool = True) -> None:
-        """`changed`: the parts on which the user's changes act. Without `root`, faults that need it are left out."""
+    def __init__(
+        self, topology: Topology, changed: Collection[str], seed: int, *, root: bool = True, named: Iterable[str] = ()
+    ) -> None:
+        """`changed`: the parts on which the user's changes act. Without `root`, faults that need it are left out.
+
+        `named`: the faults that the stack's extensions add.
+        """
         self._random = random.Random(seed)
         self._changed = changed
         self._is_root = root
@@ -167,6 +173,7 @@ class Agenda:
                 of_nodes = plain + others
             else:
                 far.append(plain + others)
+        first.append([Step(name, Harm.NAMED, Role.CHOSEN) for name in named])
         self._first = _in_turn(first)
         self._near = _in_turn([*near, of_nodes])
         self._far = _in_turn(far)

@@ -13,6 +13,7 @@ from halab.fault.explore.schedule import (
     AFTERMATH,
     PATIENCE,
     Call,
+    Harm,
     Role,
     Schedule,
     Step,
@@ -58,6 +59,10 @@ def _body(plan: Plan, seed: int) -> Iterator[str]:
     steps_by_variable = {_variable(step): step for step in plan.schedule if step.role is not Role.REPORTER}
     victims = []
     for variable, step in steps_by_variable.items():
+        if step.harm is Harm.NAMED:
+            yield f"{variable} = standard.named_fault(cloud, {_literal(step.part)})"
+            victims.append(f"*{variable}.nodes")
+            continue
         yield f"{variable} = targets.{_call(step.target, 'cloud')}"
         victims.append(f"*{variable}" if step.hits_several else variable)
     arguments = ["cloud", f"[{', '.join(victims)}]"]
@@ -112,7 +117,9 @@ def _injection(step: Step) -> Iterator[str]:
 
 
 def _variable(step: Step) -> str:
-    """The name of the test's variable for that step's victims."""
+    """The name of the test's variable for that step's victims, or for the whole fault if an extension makes it."""
+    if step.harm is Harm.NAMED:
+        return "fault"
     if step.role is Role.REPORTER or not step.target.arguments:
         return str(step.role)
     service = str(step.target.arguments[0]).replace("-", "_")
@@ -123,6 +130,8 @@ def _variable(step: Step) -> str:
 
 def _fault(step: Step) -> str:
     """The expression for a step's fault."""
+    if step.harm is Harm.NAMED:
+        return _variable(step)
     if step.role is Role.PAIR:
         return f"faults.{_call(step.fault, '*' + _variable(step))}"
     if step.hits_several:

@@ -1,6 +1,6 @@
 """The clients that come with halab. Subclass `Workload` for your own."""
 
-from halab.fault.workloads.api import ApiListings, ApiRequests, Keystone, Listings, Logins, Tokens
+from halab.fault.workloads.api import ApiListings, ApiRequests, Keystone, Listings, Logins, ServiceClient, Tokens
 from halab.fault.workloads.canary import Canary, CanaryHosts, CanaryRequests, CanaryWrites, canary
 from halab.fault.workloads.messages import Messages
 from halab.fault.workloads.peer import PeerPings
@@ -27,6 +27,7 @@ __all__ = [
     "ProjectUpdates",
     "RpcCalls",
     "Servers",
+    "ServiceClient",
     "SqlCounter",
     "SqlInserts",
     "SqlReads",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import ssl
 import threading
 import time
@@ -14,6 +15,7 @@ import urllib3
 from halab.api.cloud import Cloud
 from halab.components.services import openstack
 from halab.components.variant import Service
+from halab.errors import RefusedError
 from halab.fault.runner import FailedError, Pace, StoppedError, Workload, reason
 from halab.stack.connection import account
 from halab.stack.connection.account import Login
@@ -25,6 +27,7 @@ CONNECT = 2.0
 _LOGIN = 120.0
 #: Seconds between two attempts to renew it.
 _RETRY = 10.0
+_PROJECT_ID = "%(project_id)s"
 
 
 class Endpoint:
@@ -71,6 +74,7 @@ class Keystone:
         self.endpoint, self.account = endpoint, login
         self._token, self._refused, self._renewing = "", False, threading.Lock()
         self._due = self._tried = float("-inf")
+        self._accepted_login = b""
 
     @classmethod
     def of(cls, cloud: Cloud) -> Keystone:
@@ -80,7 +84,8 @@ class Keystone:
         if not self._refused:
             response = self.endpoint.request(TOKENS, timeout, body=self.account.request())
             if response.status != 401:
-                return accepted(response).headers[TOKEN_HEADER]
+                self._accepted_login = accepted(response).data
+                return response.headers[TOKEN_HEADER]
             self._refused = True
         raise StoppedError(f"keystone refused the password of {self.account.user} (401), so no more logins are tried")
 
@@ -95,6 +100,12 @@ class Keystone:
         if not self._token:
             raise FailedError("no login has succeeded yet")
         return self._token
+
+    def in_project(self, path: str) -> str:
+        """The path with the id of the account's project in place of `%(project_id)s`. Call it after `token`."""
+        if _PROJECT_ID not in path:
+            return path
+        return path.replace(_PROJECT_ID, json.loads(self._accepted_login)["token"]["project"]["id"])
 
     def checked(self, response: urllib3.BaseHTTPResponse) -> None:
         """Raises FailedError unless a request with the token succeeded; a rejected token is renewed."""
@@ -125,6 +136,11 @@ class KeystoneClient(Workload):
 
     def setup(self, cloud: Cloud) -> None:
         self._keystone, self._timeout = self._shared or Keystone.of(cloud), self.pace(cloud).timeout
+
+
+def share_login(client: KeystoneClient, keystone: Keystone) -> None:
+    """Have a client that was made without a `keystone` use this one. Call it before the client's `setup`."""
+    client._shared = keystone
 
 
 class ApiRequests(KeystoneClient):
@@ -190,4 +206,40 @@ class ApiListings(KeystoneClient):
 
     def invoke(self, n: int) -> None:
         token = self._keystone.token()
-        self._keystone.checked(self._endpoint.request(self._api.listing, self._timeout, token=token))
+        path = self._keystone.in_project(self._api.listing)
+        self._keystone.checked(self._endpoint.request(path, self._timeout, token=token))
+
+
+class ServiceClient(KeystoneClient):
+    """The base of a probe that uses one service's API at its VIP, with the token of halab's account.
+
+    Set `service` to the service's name, and call `request` in `invoke`. A `setup` of your own must call this one first.
+    """
+
+    #: The service's name in stack files.
+    service: str = ""
+    interval, fast_interval, timeout, usual = 1.0, 0.5, 5.0, 0.5
+
+    def setup(self, cloud: Cloud) -> None:
+        super().setup(cloud)
+        topology = cloud.topology
+        apis = {str(one): one.api for one in topology.stack.proxied if one.api and topology.running(one)}
+        if self.service not in apis:
+            raise RefusedError(f"service: {self.service!r}: {cloud.name} has the APIs {', '.join(apis)}")
+        self._endpoint = Endpoint.of(cloud, apis[self.service])
+        self.needs = (*self.needs, self.service)
+
+    def request(self, method: str, path: str, body: Any = None, *, timeout: float | None = None) -> Any:
+        """Send `body` as JSON, and return the answer's JSON, or None if it is empty.
+
+        `path` follows the port, and may contain `%(project_id)s`. After a status below 500 that is no success, the
+        request counts as failed. After one of 500 or more it may have had its effect, so its outcome is unknown. Give a
+        longer `timeout` to slow requests outside of `invoke`.
+        """
+        token = self._keystone.token()
+        path = self._keystone.in_project(path)
+        response = self._endpoint.request(path, timeout or self._timeout, body=body, token=token, method=method)
+        if response.status >= 500:
+            raise RuntimeError(f"status {response.status}")
+        self._keystone.checked(response)
+        return response.json() if response.data else None
