@@ -9,6 +9,7 @@ from typing import Any
 
 from halab.components import extensions
 from halab.components.variant import Service, Stack
+from halab.components.variant.service import BUILT_IN
 
 #: These declare something for several services.
 _SHARED_MODULES = ("messaging",)
@@ -28,10 +29,20 @@ def declared[T](kind: type[T], stack: Stack | None = None) -> tuple[T, ...]:
 
 
 @cache
+def modules(name: str) -> tuple[ModuleType, ...]:
+    """The modules of this name in the folders of halab's services, by folder. `name` may have wildcards.
+
+    Such a module belongs to the layer that asks for it here, and may import what that layer may.
+    """
+    files = sorted(BUILT_IN.glob(f"*/{name}.py"))
+    return tuple(import_module(f"{__package__}.{file.parent.name}.{file.stem}") for file in files)
+
+
+@cache
 def _built_in() -> tuple[Any, ...]:
     names = sorted((*(service.folder.name for service in Service), *_SHARED_MODULES))
-    modules = [import_module(f"{__package__}.{name}") for name in names]
-    by_identity = {id(value): value for module in modules for value in _constants(module)}
+    packages = [import_module(f"{__package__}.{name}") for name in names]
+    by_identity = {id(value): value for module in packages for value in _constants(module)}
     return tuple(sorted(by_identity.values(), key=lambda value: value.service.facts.position))
 
 

@@ -97,6 +97,8 @@ class Api:
     #: The uploads and downloads that one node serves at a time. They have threads of their own, so that slow clients
     #: cannot block other requests.
     transfers: int = 2
+    #: What the checks' client puts before every path, such as /v2.1. An extension's checks give the full path.
+    version: str = ""
     #: The path of a cheap request that reads its database. It is the question by which `status` judges the API.
     listing: str = ""
     #: The path that its own user requests at the end of its steps, if that user may not request `listing`.

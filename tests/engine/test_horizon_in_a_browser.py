@@ -24,9 +24,9 @@ import pytest
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology
 from halab.components.services import horizon
+from halab.components.services.horizon.checks import seen
 from halab.verify import Context, Finding
 from halab.verify.browser import PROGRAM
-from halab.verify.checks.dashboard import seen
 from tests.recipe.support.horizon import with_horizon
 
 pytestmark = [
@@ -77,7 +77,7 @@ def topology(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Topolo
         monkeypatch.setattr(horizon, "PORT", server.server_port)
         here = SimpleNamespace(ip=IPv4Address("127.0.0.1"), name="horizon")
         monkeypatch.setattr(Topology, "vip", lambda topology, service: here)
-        monkeypatch.setattr("halab.verify.checks.dashboard.get_token", AsyncMock(return_value="a token"))
+        monkeypatch.setattr("halab.components.services.horizon.checks.get_token", AsyncMock(return_value="a token"))
         yield found
         server.shutdown()
 

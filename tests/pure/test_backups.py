@@ -15,9 +15,9 @@ from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology
 from halab.components.plan import plan
 from halab.components.services import cinder_backup, cinder_volume, nova_compute
+from halab.components.services.cinder_backup import checks as backups
 from halab.components.variant import Service
 from halab.verify import Finding
-from halab.verify.checks import backups
 from tests.pure.apis import Apis
 from tests.pure.support.scale import example
 

@@ -12,10 +12,10 @@ import pytest
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology
 from halab.components.plan import plan
+from halab.components.services.octavia import checks
 from halab.components.services.openstack import NEUTRON, OCTAVIA
 from halab.components.variant import Service
 from halab.verify import Finding
-from halab.verify.checks import instances
 from halab.verify.client import Refused, User
 from halab.verify.context import Response
 from tests.pure.apis import Apis
@@ -72,7 +72,7 @@ def ask(cloud: Topology, secrets: Secrets, monkeypatch: pytest.MonkeyPatch) -> A
     async def balanced(context: Balancer) -> Finding:
         user = User(context, "t")
         try:
-            return await instances.balanced(user, "server", "mine")
+            return (await checks.balanced(user, "server", "mine"))[0]
         finally:
             assert not await user.cleanup()
             assert not context.there

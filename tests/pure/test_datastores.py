@@ -14,9 +14,9 @@ from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology
 from halab.components.services import gateway, messaging
 from halab.components.services.openstack import GLANCE, TROVE
+from halab.components.services.trove import checks as datastores
 from halab.components.variant import Service
 from halab.verify import Finding
-from halab.verify.checks import datastores
 from tests.pure.apis import Apis
 from tests.pure.support.scale import example
 

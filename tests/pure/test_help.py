@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from halab.cli.app import GROUPS, command_tree, run
-from halab.verify.checks import CHECKS, subject
 
 
 def help_of(capsys: pytest.CaptureFixture[str], *command: str) -> str:
@@ -31,8 +30,3 @@ def test_the_help_says_where_data_is_lost(capsys: pytest.CaptureFixture[str]) ->
 def test_arguments_show_no_python_type_and_no_double_brackets(capsys: pytest.CaptureFixture[str], command: str) -> None:
     text = help_of(capsys, *command.split())
     assert [noise for noise in ("<list", "<str>", "<path>", "<bool>", "[[") if noise in text] == []
-
-
-def test_the_help_of_verify_lists_every_subject(capsys: pytest.CaptureFixture[str]) -> None:
-    listed = help_of(capsys, "verify").partition("The subjects of --only are")[2].partition(".")[0]
-    assert [subject(check) for check in CHECKS if subject(check) not in listed] == []

@@ -12,7 +12,8 @@ from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology, derive
 from halab.components.variant import CONFIG_KEY, StackError, load, parse
 from halab.status.limits import limits
-from halab.verify.checks import CHECKS, design
+from halab.verify import subjects
+from halab.verify.checks import design
 
 PROJECT = Path(__file__).resolve().parents[2]
 
@@ -60,4 +61,4 @@ def test_verify_tells_each_with_its_source_and_the_manual_names_it(name: str) ->
     page = (PROJECT / "docs" / "reference" / "architectures.md").read_text()
     assert [one.by_design for one in found] == [one.source for one in limits(Asked.topology)]
     assert all(one.name in page for one in limits(Asked.topology))
-    assert design.design in CHECKS
+    assert design.design in subjects.built_in()["design"]

@@ -17,10 +17,10 @@ from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
 from halab.components.services import messaging, openstack
+from halab.components.services.heat import checks as orchestration
 from halab.components.variant import CONFIG_KEY, Service, Variant, parse
 from halab.errors import HalabError
 from halab.verify import Context, Finding
-from halab.verify.checks import orchestration
 from halab.verify.context import Response
 from tests.pure.support.scale import PROJECT, example
 

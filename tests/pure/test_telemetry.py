@@ -17,10 +17,10 @@ from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
 from halab.components.services import messaging
+from halab.components.services.ceilometer import checks as telemetry
 from halab.components.services.openstack import AODH, GLANCE, GNOCCHI, KEYSTONE
 from halab.components.variant import CONFIG_KEY, Service, Variant, parse
 from halab.verify import Finding
-from halab.verify.checks import telemetry
 from tests.pure.apis import Apis
 from tests.pure.support.scale import PROJECT, example
 

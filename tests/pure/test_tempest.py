@@ -18,7 +18,6 @@ from halab.components.variant.own import Settings
 from halab.errors import RefusedError
 from halab.stack.connection.account import Login
 from halab.verify import command
-from halab.verify.checks import CHECKS
 from halab.verify.report import Finding, Report, Status, TempestResult
 from halab.verify.tempest import cleanup, config, results
 from halab.verify.tempest.config import Guest, Observed
@@ -96,16 +95,16 @@ def test_the_names_of_all_endpoints_lead_to_their_addresses(collapsed: Topology)
 @pytest.mark.parametrize(
     ("arguments", "checks", "tests"),
     [
-        (((), False), CHECKS, None),
-        (((), True), CHECKS, Selection("smoke")),
-        (((), "api"), CHECKS, Selection("smoke", "api")),
-        ((("tempest",), False), (), Selection("smoke")),
-        (((), False, "interop"), CHECKS, Selection("interop")),
+        (((), False), None, None),
+        (((), True), None, Selection("smoke")),
+        (((), "api"), None, Selection("smoke", "api")),
+        ((("tempest",), False), [], Selection("smoke")),
+        (((), False, "interop"), None, Selection("interop")),
     ],
 )
 def test_the_options_select_checks_and_tests(arguments: Any, checks: Any, tests: Selection | None) -> None:
     found = command.select(*arguments)
-    assert (list(found[0]), found[1]) == (list(checks), tests)
+    assert found == (checks, tests)
 
 
 @pytest.mark.parametrize(

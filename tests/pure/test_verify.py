@@ -21,7 +21,7 @@ from halab.components.variant import load
 from halab.components.variant.own import Settings
 from halab.errors import RefusedError
 from halab.screen.progress import Callback, Progress
-from halab.verify import Context, Finding, Report, checks, run
+from halab.verify import Context, Finding, Report, run, subjects
 from halab.verify.checks.cluster import fencing
 from halab.verify.checks.guide import checklists
 from halab.verify.command import show
@@ -218,8 +218,7 @@ def test_checks_that_create_resources_come_last_and_take_turns_with_the_longest_
         return question
 
     a, b, c, looks = map(asking, ["a", "b", "c", "looks"])
-    monkeypatch.setattr(checks, "CREATING", (a, b, c))
-    monkeypatch.setattr(checks, "LONGEST", c)
+    monkeypatch.setattr(subjects, "built_in", lambda: {"health": (looks,), "other": (a, b), "instances": (c,)})
     monkeypatch.setattr(os, "sched_getaffinity", lambda _: range(cores))
     report = asyncio.run(
         run(
@@ -230,16 +229,20 @@ def test_checks_that_create_resources_come_last_and_take_turns_with_the_longest_
     assert [finding.check for finding in report.findings] == ["a", "looks", "b", "c"]
 
 
-def test_a_subject_alone_can_be_asked_about_and_an_unknown_one_is_refused_by_name() -> None:
-    assert [question.__name__ for question in checks.about(["gateway"])] == ["ports", "names", "uplink"]
-    assert checks.about([]) == checks.CHECKS
+def test_a_subject_alone_can_be_asked_about_and_an_unknown_one_is_refused_by_name(topology: Topology) -> None:
+    assert [question.__name__ for question in subjects.checks_of(topology, ["gateway"])] == ["ports", "names", "uplink"]
+    assert list(subjects.built_in()) == [
+        *("health", "cluster", "database", "replication", "messaging", "coordination", "apis", "keys", "objects"),
+        *("dashboard", "gateway", "backups", "barbican", "datastores", "instances", "orchestration", "telemetry"),
+        *("secrecy", "guide", "design"),
+    ]
     with pytest.raises(RefusedError, match="--only: 'gatway': did you mean gateway"):
-        checks.about(["gatway"])
+        subjects.checks_of(topology, ["gatway"])
 
 
 @pytest.mark.parametrize("subject", ["addresses", "cluster"])
-def test_the_subjects_that_the_health_model_covers_select_it(subject: str) -> None:
-    assert checks.subject(checks.about([subject])[0]) == "health"
+def test_the_subjects_that_the_health_model_covers_select_it(topology: Topology, subject: str) -> None:
+    assert subjects.checks_of(topology, [subject])[0] in subjects.built_in()["health"]
 
 
 def test_who_interrupts_a_question_does_not_wait_for_its_answer() -> None:

@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from functools import cache
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -14,33 +15,25 @@ import pytest
 
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology, derive
+from halab.components.services.barbican import checks as barbican
+from halab.components.services.ceilometer import checks as telemetry
+from halab.components.services.cinder_backup import checks as backups
+from halab.components.services.galera import checks as database
+from halab.components.services.galera import replication_checks as replication
+from halab.components.services.gateway import checks as gateway
+from halab.components.services.heat import checks as orchestration
+from halab.components.services.horizon import checks as dashboard
 from halab.components.services.keystone import ADMIN, MEMBER_PROJECT
+from halab.components.services.keystone import checks as keys
+from halab.components.services.rabbitmq import checks as messaging
+from halab.components.services.redis import checks as coordination
+from halab.components.services.swift import checks as objects
+from halab.components.services.trove import checks as datastores
 from halab.components.variant import load
 from halab.status.model import Health, Member, Reason
 from halab.status.model import Report as HealthReport
-from halab.verify import LOGIN, Context, Finding, Report
-from halab.verify.checks import (
-    CHECKS,
-    apis,
-    backups,
-    barbican,
-    cluster,
-    coordination,
-    dashboard,
-    database,
-    datastores,
-    gateway,
-    guide,
-    health,
-    instances,
-    keys,
-    messaging,
-    objects,
-    orchestration,
-    replication,
-    secrecy,
-    telemetry,
-)
+from halab.verify import LOGIN, Context, Finding, Report, subjects
+from halab.verify.checks import apis, cluster, guide, health, instances, secrecy
 from halab.verify.context import Check
 from halab.verify.tempest.results import AREAS
 from halab.verify.tempest.run import Run
@@ -286,7 +279,8 @@ def test_every_check_of_a_stack_passes_on_a_healthy_cloud_and_has_a_failing_case
 
 
 def test_every_question_has_a_failing_case_even_if_no_stack_asks_it() -> None:
-    assert {one.__name__ for one in set(CHECKS) - {one.question for one in CASES}} == {"design"}
+    every_check = set(chain(*subjects.built_in().values()))
+    assert {one.__name__ for one in every_check - {one.question for one in CASES}} == {"design"}
 
 
 def test_a_new_check_without_a_failing_case_is_noticed() -> None:

@@ -17,9 +17,9 @@ import pytest
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology
 from halab.components.services import horizon
+from halab.components.services.horizon.checks import login
 from halab.components.variant import Service
 from halab.verify import Context, Finding
-from halab.verify.checks.dashboard import login
 from halab.verify.context import Response
 from tests.recipe.support.horizon import with_horizon
 

@@ -15,9 +15,9 @@ import pytest
 
 from halab.components.model.secrets import Secrets
 from halab.components.services.openstack import KEYSTONE
+from halab.components.services.swift import checks as objects
 from halab.components.variant import Service
 from halab.verify import Context, Finding
-from halab.verify.checks import objects
 from halab.verify.context import Response
 from tests.pure.support.scale import example
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from halab.verify.checks import database
+from halab.components.services.galera import checks as database
 
 SESSIONS = "system user\t\nroot\tlocalhost\nglance\t10.0.0.64:4100\nkeystone\t10.0.0.64:41000"
 

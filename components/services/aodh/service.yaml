@@ -15,4 +15,5 @@ api:
   wsgi: /usr/local/lib/halab/aodh_api.py
   catalog_type: alarming
   description: OpenStack Alarming
+  version: /v2
   listing: /v2/alarms?limit=1

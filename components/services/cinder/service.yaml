@@ -17,5 +17,6 @@ api:
   catalog_type: block-storage
   description: OpenStack Block Storage
   path: /v3
+  version: /v3
   listing: /v3/volumes?limit=1
   workers: [cinder-scheduler]

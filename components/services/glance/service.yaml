@@ -15,5 +15,6 @@ api:
   wsgi: /usr/bin/glance-wsgi-api
   catalog_type: image
   description: OpenStack Image
+  version: /v2
   listing: /v2/images?limit=1
   transfers: 12

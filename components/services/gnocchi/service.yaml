@@ -15,4 +15,5 @@ api:
   wsgi: /usr/local/lib/halab/gnocchi_api.py
   catalog_type: metric
   description: OpenStack Metric
+  version: /v1
   listing: /v1/metric?limit=1

@@ -16,5 +16,6 @@ api:
   path: /v1/%(project_id)s
   more:
     cloudformation: /cfn/v1
+  version: /v1
   listing: /v1/%(project_id)s/stacks?limit=1
   workers: [heat-engine]

@@ -13,6 +13,7 @@ api:
   wsgi: /usr/local/lib/halab/keystone_api.py
   catalog_type: identity
   description: OpenStack Identity
+  version: /v3
   listing: /v3/domains?name=Default
 writes:
   - /root/.ssh/authorized_keys2

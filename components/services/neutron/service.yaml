@@ -16,5 +16,6 @@ api:
   wsgi: /usr/local/lib/halab/neutron_api.py
   catalog_type: network
   description: OpenStack Networking
+  version: /v2.0
   listing: /v2.0/networks?limit=1
   workers: [neutron-ovn-maintenance-worker, neutron-periodic-workers]

@@ -20,6 +20,7 @@ api:
   catalog_type: compute
   description: OpenStack Compute
   path: /v2.1
+  version: /v2.1
   listing: /v2.1/flavors?limit=1
   databases: [nova_api, nova_cell0, nova]
   workers: [nova-metadata, nova-conductor, nova-scheduler]

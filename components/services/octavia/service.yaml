@@ -17,4 +17,5 @@ api:
   wsgi: /usr/local/lib/halab/octavia_api.py
   catalog_type: load-balancer
   description: OpenStack Load Balancing
+  version: /v2.0/lbaas
   listing: /v2.0/lbaas/loadbalancers?limit=1

@@ -16,6 +16,7 @@ api:
   catalog_type: object-store
   description: OpenStack Object Storage
   path: /v1/AUTH_%(project_id)s
+  version: /v1
   listing: /v1/AUTH_%(project_id)s?format=json
   listed: false
   transfers: 12

@@ -18,5 +18,6 @@ api:
   catalog_type: database
   description: OpenStack Database
   path: /v1.0/%(project_id)s
+  version: /v1.0
   listing: /v1.0/%(project_id)s/datastores
   workers: [trove-taskmanager]

@@ -21,8 +21,8 @@ one of them takes all writes; a queue through each RabbitMQ; the same keys on ev
 every backend; the gateway's ports; an instance with a volume where the stack runs instances; and no secret in the
 clear.
 
-The subjects of --only are addresses, apis, backups, barbican, cluster, coordination, dashboard, database, datastores,
-design, gateway, guide, health, instances, keys, messaging, objects, orchestration, replication, secrecy and telemetry.
+--only takes a subject such as health, apis, database, messaging or instances, or the name of an extension. An unknown
+subject is answered with the list of all.
 
 With --tempest it then runs tempest's smoke tests. Its suite interop has the tests that the interoperability guideline
 2020.06 requires, and fails if one is skipped. --only tempest leaves the checks out."""

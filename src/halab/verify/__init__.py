@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
+from halab.verify import subjects
 from halab.verify.context import Check, Context
 from halab.verify.report import Finding, Report, Topic, reason
 
@@ -81,17 +82,18 @@ async def run(
 
     The report keeps the order of the checks. Never raises for a broken cloud.
     """
-    from halab.verify.checks import CHECKS, CREATING, LONGEST
-
-    asked, logins = tuple(checks if checks is not None else CHECKS), context.logins
+    asked = subjects.checks_of(context.topology) if checks is None else checks
+    logins = context.logins
     state = _Run(context, on_finding)
 
     def cause_known() -> bool:
         return bool(logins.rejection) or state.failed(Topic.HEALTH)
 
-    await state.together([check for check in asked if check not in CREATING], len(asked), cause_known)
+    creating = [check for check in asked if subjects.creates_resources(check)]
+    observing = [check for check in asked if check not in creating]
+    await state.together(observing, len(asked), cause_known)
     if not logins.rejection and not state.failed(Topic.AVAILABILITY):
-        creating = sorted((check for check in asked if check in CREATING), key=lambda check: check is not LONGEST)
+        creating.sort(key=subjects.is_longest, reverse=True)
         at_once = context.kind.paced(max(2, len(os.sched_getaffinity(0))), emulated=1)
         await state.together(creating, at_once, lambda: bool(logins.rejection))
     for _ in range(_RETRIES):

@@ -10,8 +10,8 @@ from typing import Any
 from halab.components.model.topology import Node
 from halab.components.services import openstack
 from halab.components.services.openstack import Api
-from halab.components.services.swift import SWIFT
 from halab.components.variant import Service
+from halab.components.variant.service import api_of
 from halab.host.waiting import Wait
 from halab.stack.connection.keystone import TOKEN_HEADER, Issuer, log_in_as_member
 from halab.verify.context import Context, Response
@@ -20,19 +20,6 @@ from halab.verify.context import Context, Response
 _TASK = 600.0
 #: Seconds between two polls. A poll that takes less than `_CHEAP` is repeated four times as often.
 _PAUSE, _CHEAP = 0.75, 0.05
-_VERSIONS = {
-    openstack.NOVA: "/v2.1",
-    openstack.NEUTRON: "/v2.0",
-    openstack.CINDER: "/v3",
-    openstack.GLANCE: "/v2",
-    openstack.OCTAVIA: "/v2.0/lbaas",
-    openstack.HEAT: "/v1",
-    openstack.GNOCCHI: "/v1",
-    openstack.AODH: "/v2",
-    openstack.TROVE: "/v1.0",
-    openstack.KEYSTONE: "/v3",
-    SWIFT: "/v1",
-}
 
 
 async def get_token(context: Context, node: Node | None) -> str:
@@ -77,11 +64,12 @@ class User:
 
     context: Context
     token: str = ""
-    undo: list[tuple[Api, str, str, Any]] = field(default_factory=list)
+    undo: list[tuple[Api | Service, str, str, Any]] = field(default_factory=list)
     headers: Mapping[str, str] = field(default_factory=dict)
 
-    async def request(self, api: Api, method: str, path: str, body: Any = None) -> Response:
+    async def request(self, api: Api | Service, method: str, path: str, body: Any = None) -> Response:
         """One request through the API's VIP. Raises Refused if keystone gives no token."""
+        api = _api(api)
         answer = await self._send(api, method, path, body) if self.token else None
         if answer is None or answer.status == 401:
             # A token is good for an hour, and an emulated cloud's tasks may take longer.
@@ -95,23 +83,25 @@ class User:
     async def _send(self, api: Api, method: str, path: str, body: Any) -> Response:
         topology = self.context.topology
         vip, name = topology.vip(api.service), topology.endpoint_host(api.service)
-        path, headers = _VERSIONS.get(api, "") + path, {**self.headers, "X-Auth-Token": self.token}
+        path = api.version + path
+        headers = {**self.headers, "X-Auth-Token": self.token}
         return await self.context.http(method, str(vip.ip), api.port, path, body=body, headers=headers, tls_name=name)
 
-    async def request_json(self, api: Api, method: str, path: str, body: Any = None) -> Any:
+    async def request_json(self, api: Api | Service, method: str, path: str, body: Any = None) -> Any:
         """The JSON of a successful response. Raises Refused for any other."""
         answer = await self.request(api, method, path, body)
         if answer.status >= 300:
-            raise Refused(f"{api.user} answered {answer.status} to {method} {path}: {answer.body[:200].decode()}")
+            body = answer.body[:200].decode(errors="replace")
+            raise Refused(f"{_api(api).user} answered {answer.status} to {method} {path}: {body}")
         return answer.json() if answer.body else None
 
-    async def create(self, api: Api, kind: str, **values: Any) -> Any:
+    async def create(self, api: Api | Service, kind: str, **values: Any) -> Any:
         """Create a resource of a kind such as "network"."""
         made = (await self.request_json(api, "POST", f"/{kind.replace('_', '-')}s", {kind: values}))[kind]
         self.undo.append((api, "DELETE", f"/{kind.replace('_', '-')}s/{made['id']}", None))
         return made
 
-    async def list_all(self, api: Api, path: str, kind: str = "") -> list[Any]:
+    async def list_all(self, api: Api | Service, path: str, kind: str = "") -> list[Any]:
         """All pages of a list. `kind`: its key in the response, if that is not the last word of its path."""
         path, _, query = path.partition("?")
         kind, found = kind or path.rpartition("/")[2], []
@@ -122,16 +112,16 @@ class User:
             if not page[kind] or not (query := _next(page, kind).partition("?")[2]):
                 return found
 
-    async def id_of(self, api: Api, kind: str, name: str) -> str:
+    async def id_of(self, api: Api | Service, kind: str, name: str) -> str:
         """The id of one of the cloud's shared resources (components/services/cloud.py)."""
         # Nova has no such filter for flavors.
-        query = "" if api is openstack.NOVA else f"?name={name}"
+        query = "" if _api(api) is openstack.NOVA else f"?name={name}"
         for found in await self.list_all(api, f"/{kind}s{query}"):
             if found["name"] == name:
                 return str(found["id"])
-        raise Refused(f"{api.user} has no {kind} named {name}; ./halab up --fresh builds a cloud that has")
+        raise Refused(f"{_api(api).user} has no {kind} named {name}; ./halab up --fresh builds a cloud that has")
 
-    async def wait_for_status(self, api: Api, kind: str, id_: str, wanted: str, timeout: float) -> None:
+    async def wait_for_status(self, api: Api | Service, kind: str, id_: str, wanted: str, timeout: float) -> None:
         """Raises Refused if the resource fails, or after `timeout` seconds."""
 
         async def reached() -> bool:
@@ -150,7 +140,8 @@ class User:
         """
         removals: list[tuple[Api, asyncio.Task[str]]] = []
         while self.undo:
-            api, method, path, body = self.undo.pop()
+            owner, method, path, body = self.undo.pop()
+            api = _api(owner)
             overtaken = openstack.NEUTRON if api in (openstack.NOVA, openstack.CINDER) else None
             earlier = [task for other, task in removals if other is not overtaken]
             removals.append((api, asyncio.create_task(self._remove_after(earlier, api, method, path, body))))
@@ -182,6 +173,10 @@ class User:
             return answer.status == 404 or (api is openstack.NEUTRON and answer.status < 300)
 
         await until(gone, f"{path} to be gone", _TASK)
+
+
+def _api(named: Api | Service) -> Api:
+    return api_of(named) if isinstance(named, Service) else named
 
 
 def _next(page: Any, kind: str) -> str:

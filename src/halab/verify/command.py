@@ -17,9 +17,8 @@ from halab.stack.connection import Connection, account
 from halab.stack.record import now
 from halab.status import waiting
 from halab.verify import Context, Finding, Report, speed
-from halab.verify.checks import CHECKS, about
-from halab.verify.context import Check
 from halab.verify.report import Status, TempestResult
+from halab.verify.subjects import checks_of
 from halab.verify.tempest import results
 from halab.verify.tempest.run import Run
 from halab.verify.tempest.selection import SMOKE, Selection
@@ -32,22 +31,22 @@ SETTLING = 100.0
 TEMPEST = "tempest"
 
 
-def select(only: Sequence[str], tests: bool | str, suite: str = "") -> tuple[Sequence[Check], Selection | None]:
-    """The checks of these subjects, or all, and tempest's tests: `tests` is true or a pattern. Raises RefusedError."""
-    subjects = [subject for subject in only if subject != TEMPEST]
-    checks = about(subjects) if subjects or not only else ()
+def select(only: Sequence[str], tests: bool | str, suite: str = "") -> tuple[Sequence[str] | None, Selection | None]:
+    """The subjects to check, or None for all, and tempest's tests. `tests` is true or a regex. Raises RefusedError."""
+    subjects = [subject for subject in only if subject != TEMPEST] if only else None
     wanted = tests or suite or TEMPEST in only
-    return checks, Selection(suite or SMOKE, tests if isinstance(tests, str) else "") if wanted else None
+    return subjects, Selection(suite or SMOKE, tests if isinstance(tests, str) else "") if wanted else None
 
 
 def run(
     connection: Connection,
     reporter: Reporter,
-    checks: Sequence[Check] = CHECKS,
+    subjects: Sequence[str] | None = None,
     tests: Selection | None = None,
     settling: float = 0.0,
 ) -> Report:
-    """`tests`: tempest's tests, which run after the checks."""
+    """Run the checks of these subjects, or all, and then tempest's `tests`. Raises RefusedError and ExtensionError."""
+    checks = checks_of(connection.topology, subjects)
     workspace, tree = connection.workspace, image.tree("tempest", reporter.console) if tests else None
     slow = connection.kind.needs_kvm and connection.wait(speed.is_slow(connection.topology, connection.remote))
     found = context(connection, settling, slow=slow)
@@ -58,7 +57,7 @@ def run(
             judged = _tempest(found, connection, reporter, tests, tree)
         report = replace(judged, findings=(*report.findings, *judged.findings))
     # The cloud may have been taken down meanwhile.
-    if workspace.record() is not None and (len(checks) == len(CHECKS) or not report.ok):
+    if workspace.record() is not None and (subjects is None or not report.ok):
         workspace.note(verified=now() if report.ok else "")
     reporter.say(f"verify: {report.summary}", "success" if report.ok else "error")
     for command in report.next_commands:

@@ -18,12 +18,20 @@ from halab.backend.kinds import NodeKind
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology
 from halab.components.services import gateway as gateway_service
+from halab.components.services.ceilometer import checks as telemetry
+from halab.components.services.ceilometer_compute import checks as traffic
+from halab.components.services.cinder_backup import checks as backups
+from halab.components.services.heat import checks as orchestration
+from halab.components.services.horizon import checks as dashboard
 from halab.components.services.keystone import ADMIN
+from halab.components.services.octavia import checks as balancing
+from halab.components.services.swift import checks as objects
+from halab.components.services.trove import checks as datastores
 from halab.components.variant import Service
 from halab.status import model
 from halab.verify import Context, Report, client
 from halab.verify.browser import BrowserError
-from halab.verify.checks import backups, dashboard, datastores, instances, objects, orchestration, telemetry
+from halab.verify.checks import instances
 from halab.verify.context import Check, Response
 from halab.verify.report import Status, TempestResult
 from halab.verify.tempest import results
@@ -195,7 +203,7 @@ def context(cloud: Cloud, secrets: Secrets, folder: Path, patch: pytest.MonkeyPa
     patch.setattr("halab.verify.tempest.run._serving", lambda *_: nullcontext(""))
     patch.setattr(client, "_PAUSE", 0.0)
     patch.setattr(objects, "_LATE", 0.0)
-    for module in (backups, datastores, instances, orchestration, telemetry):
+    for module in (backups, datastores, instances, orchestration, telemetry, balancing, traffic):
         patch.setattr(module, "_TASK", 0.0)
     patch.setattr(client, "_TASK", 0.2)
     (folder / "ca.pem").write_text(secrets.ca_pem)

@@ -10,7 +10,7 @@ from typing import Any
 from halab import debug
 from halab.components.services import cloud, gateway, nova_novncproxy, openstack, provider
 from halab.components.variant import Service
-from halab.verify import volumes
+from halab.verify import subjects, volumes
 from halab.verify.checks.vnc import screen
 from halab.verify.client import Refused, User, until
 from halab.verify.context import Context, script
@@ -20,7 +20,6 @@ from halab.verify.report import Finding, all_of, cleaned_up
 _BOOT, _TASK = 1800.0, 600.0
 _PING = 'ping -q -c 3 -i 0.2 -W 10 -I "$source" "$address" | grep transmitted || true\n'
 _NOVA, _NEUTRON, _CINDER, _GLANCE = openstack.NOVA, openstack.NEUTRON, openstack.CINDER, openstack.GLANCE
-_OCTAVIA, _GNOCCHI = openstack.OCTAVIA, openstack.GNOCCHI
 
 
 async def boot(user: User, name: str, **values: Any) -> tuple[str, str]:
@@ -137,56 +136,6 @@ async def _moved(user: User, server: str, address: str, boot_id: str) -> Finding
     return Finding("nova: an instance is live-migrated", answer == boot_id, evidence)
 
 
-async def balanced(user: User, server: str, boot_id: str) -> Finding:
-    """Check that the server answers through the floating IP of a load balancer."""
-    (port,) = await user.list_all(_NEUTRON, f"/ports?device_id={server}")
-    (place,) = port["fixed_ips"]
-    member = {"address": place["ip_address"], "protocol_port": 80}
-    # A pool that is created together with its load balancer needs a name.
-    pool = {"name": "verify", "protocol": "TCP", "lb_algorithm": "SOURCE_IP_PORT", "members": [member]}
-    listener = {"protocol": "TCP", "protocol_port": 80, "default_pool": pool}
-    wanted = {"vip_subnet_id": place["subnet_id"], "listeners": [listener]}
-    made = (await user.request_json(_OCTAVIA, "POST", "/loadbalancers", {"loadbalancer": wanted}))["loadbalancer"]
-    path = f"/loadbalancers/{made['id']}"
-    user.undo.append((_OCTAVIA, "DELETE", f"{path}?cascade=true", None))
-
-    async def active() -> bool:
-        status = (await user.request_json(_OCTAVIA, "GET", path))["loadbalancer"]["provisioning_status"]
-        if status == "ERROR":
-            raise Refused(f"the load balancer failed: {path}")
-        return bool(status == "ACTIVE")
-
-    await until(active, "the load balancer to be ACTIVE", _TASK)
-    outer = await user.id_of(_NEUTRON, "network", cloud.OUTER)
-    floating = await user.create(_NEUTRON, "floatingip", floating_network_id=outer, port_id=made["vip_port_id"])
-    address = floating["floating_ip_address"]
-    answer = await until(lambda: says(user.context, address, "/boot-id"), f"an HTTP answer from {address}", _TASK)
-    evidence = f"{address} → {made['vip_address']} → {place['ip_address']}: boot id {answer}"
-    return Finding("octavia: an instance answers through a load balancer", answer == boot_id, evidence)
-
-
-async def _counted(user: User, server: str) -> Finding:
-    """Check that gnocchi has the bytes which the instance has received and sent."""
-
-    async def count(interface: Any, way: str) -> float:
-        metric = interface["metrics"].get(f"network.{way}.bytes")
-        measures = await user.request_json(_GNOCCHI, "GET", f"/metric/{metric}/measures?refresh=true") if metric else []
-        return float(measures[-1][2]) if measures else 0.0
-
-    async def counts() -> list[float]:
-        query = {"=": {"instance_id": server}}
-        interfaces = await user.request_json(_GNOCCHI, "POST", "/search/resource/instance_network_interface", query)
-        found = [await count(interface, way) for interface in interfaces for way in ("incoming", "outgoing")]
-        return found if all(found) else []
-
-    check = "ceilometer and gnocchi: an instance's traffic is counted"
-    try:
-        received, sent, *_ = await until(counts, f"gnocchi to have the traffic of instance {server}", _TASK)
-    except Refused as error:
-        return Finding(check, False, str(error))
-    return Finding(check, True, f"{received:.0f} bytes received, {sent:.0f} sent")
-
-
 async def _side_by_side(checks: Sequence[Awaitable[Finding]], found: list[Finding]) -> None:
     """Adds the findings in the order of their checks, also if one of these raises."""
     results = await asyncio.gather(*checks, return_exceptions=True)
@@ -213,10 +162,8 @@ async def instance(context: Context) -> list[Finding]:
             checks.append(_stored(user, server, volume, address, booted))
         await _side_by_side(checks, found)
         boot_id = booted.result()
-        if context.topology.running(Service.OCTAVIA):
-            found.append(await balanced(user, server, boot_id))
-        if context.topology.running(Service.CEILOMETER_COMPUTE):
-            found.append(await _counted(user, server))
+        for check in subjects.instance_checks():
+            found += await check(user, server, boot_id)
         if len(context.topology.running(Service.COMPUTE)) > 1:
             found.append(await _moved(user, server, address, boot_id))
     except Refused as error:

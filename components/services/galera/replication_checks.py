@@ -100,4 +100,5 @@ async def schemas(context: Context) -> list[Finding]:
     ]
 
 
+SUBJECT = "replication"
 CHECKS = (accounts, schemas)

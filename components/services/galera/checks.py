@@ -135,4 +135,5 @@ async def one_writer(context: Context) -> list[Finding]:
     return [finding(False, f"{evidence}; the VIP leads to {writer}", advice=advice)]
 
 
+SUBJECT = "database"
 CHECKS = (component, row, one_writer)

@@ -122,4 +122,5 @@ async def seen(context: Context) -> list[Finding]:
     return [Finding(check, True, f"{context.account.user} sees {title!r} in {Path(PROGRAM).name}")]
 
 
+SUBJECT = "dashboard"
 CHECKS = (login, seen)

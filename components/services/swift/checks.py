@@ -68,4 +68,5 @@ async def stored(context: Context) -> list[Finding]:
     ]
 
 
+SUBJECT = "objects"
 CHECKS = (stored,)

@@ -76,4 +76,5 @@ async def metric(context: Context) -> list[Finding]:
     return [*found, cleaned_up("telemetry: the test image and alarm are removed", left)]
 
 
+SUBJECT = "telemetry"
 CHECKS = (metric,)

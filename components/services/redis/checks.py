@@ -41,4 +41,5 @@ async def sentinels(context: Context) -> list[Finding]:
     return [all_of("redis: all sentinels agree on the master", problems, evidence)]
 
 
+SUBJECT = "coordination"
 CHECKS = (sentinels,)

@@ -49,4 +49,5 @@ async def backup(context: Context) -> list[Finding]:
     return [found, cleaned_up("cinder: the test volumes and backup are removed", left)]
 
 
+SUBJECT = "backups"
 CHECKS = (backup,)

@@ -51,4 +51,5 @@ async def repositories(context: Context) -> list[Finding]:
     return list(await asyncio.gather(_repository(context, "fernet"), _repository(context, "credential")))
 
 
+SUBJECT = "keys"
 CHECKS = (repositories,)

@@ -85,4 +85,5 @@ async def datastore(context: Context) -> list[Finding]:
     return [all_of("trove: a datastore is registered, offered, and removed", problems, evidence)]
 
 
+SUBJECT = "datastores"
 CHECKS = (workers, datastore)

@@ -117,4 +117,5 @@ async def stack(context: Context) -> list[Finding]:
     return [found, Finding("heat: a stack is deleted", True, name)]
 
 
+SUBJECT = "orchestration"
 CHECKS = (engines, stack)
