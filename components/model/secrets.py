@@ -22,11 +22,11 @@ lazy from cryptography.hazmat.primitives import hashes, serialization
 lazy from cryptography.hazmat.primitives.asymmetric import ec, ed25519
 lazy from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-#: The key with which heat encrypts its users' credentials. It needs 32 characters, which is 24 bytes in base64.
-HEAT_KEY = "HEAT_KEY"
+from halab.components.variant import Service
+
 #: The secrets that are random bytes, each with its length.
 KEYS = {
-    HEAT_KEY: 24,
+    **{name: length for service in Service for name, length in service.facts.keys.items()},
     "COROSYNC_AUTHKEY": 256,
     "PACEMAKER_AUTHKEY": 4096,
     "FENCE_KEY": 512,

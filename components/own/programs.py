@@ -31,9 +31,11 @@ _OPENSTACK = tuple(name for name in (*SECTIONED, *FLAT) if name not in (*_PLATFO
 PROJECTS = frozenset(name.partition("-")[0] for name in _OPENSTACK)
 #: The programs that read ceph.conf as clients. cinder's units include its backup service.
 _CEPH_CLIENTS = ("glance", "cinder", "cinder-volume", "nova-compute")
-_HORIZON = "horizon|openstack[-_]dashboard|openstack_auth"
+_SYNTAXES = {service.project: service.facts.syntax for service in Service if service.facts.settings}
+_PYTHON_NAMES = {service.project: service.facts.python_names for service in Service if service.facts.python_names}
+_FIXED_FILES = "|".join(re.escape(name) for service in Service for name in service.facts.fixed_files)
 _CONFIGURATION = re.compile(
-    r"/etc/(?!systemd/|sysctl|libvirt/|modules)(?!.*/(rabbitmq-env|swift|rsyncd|internal-client|trove-guestagent)\.conf)"
+    rf"/etc/(?!systemd/|sysctl|libvirt/|modules)(?!.*/({_FIXED_FILES}))"
     r".*(\.conf|\.cfg|99-halab\.cnf|_conf\.ini|local_settings\.py)"
 )
 _UNIT = re.compile(r"/etc/systemd/system/([^/]+\.service)")
@@ -67,7 +69,7 @@ class Program:
     def syntax(self) -> str:
         if self.name in _PLATFORM:
             return _PLATFORM[self.name][0]
-        return {"swift": "swift", "horizon": "python"}.get(self.project, "oslo")
+        return _SYNTAXES.get(self.project, "oslo")
 
     @property
     def reads(self) -> str:
@@ -77,7 +79,7 @@ class Program:
             return f"{own}|{_PLATFORM[self.name][2]}"
         if self.name in _CEPH_CLIENTS:
             own += r"|^settings\.ceph$"
-        names = {project: _HORIZON if project == "horizon" else project for project in sorted(self.projects)}
+        names = {project: _PYTHON_NAMES.get(project, project) for project in sorted(self.projects)}
         mine = names.pop(self.project)
         return rf"{own}|^/etc/({mine})/.|/dist-packages/(?!({'|'.join(names.values())})\b)."
 

@@ -6,7 +6,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
-from halab.components.model.topology import Topology
+from halab.components.model.topology import Node, Topology
+from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step
 from halab.components.variant import Service
 
@@ -90,6 +91,16 @@ class ServicePart:
     beside: Callable[[Topology], Listener] | None = None
     #: The sections that it adds to the configuration of other services.
     clients: Callable[[Topology], Mapping[Service, Mapping[str, dict[str, str]]]] = lambda topology: {}
+
+
+@dataclass(frozen=True, slots=True)
+class Companion:
+    """A service on computes that has only the step `configure`. nova-compute's start and unit start it as well."""
+
+    service: Service
+    recipe: Recipe
+    #: Its files on a node, including its unit.
+    files: Callable[[Topology, Node], tuple[File, ...]]
 
 
 def endpoints(topology: Topology, parts: Mapping[Service, ServicePart]) -> dict[str, str]:

@@ -14,6 +14,12 @@ _PROGRAMS = Path(__file__).parents[1] / "stores"
 _COPIES = "/var/lib/halab/baselines"
 
 
+def _source(service: Service, program: str) -> str:
+    """The text of a program that several services share, or else of one in the service's files/."""
+    shared = _PROGRAMS / f"{program}.py"
+    return (shared if shared.is_file() else service.folder / "files" / shared.name).read_text()
+
+
 def _always(topology: Topology) -> bool:
     return True
 
@@ -38,7 +44,7 @@ class Store:
     service: Service
     #: What messages call it.
     name: str
-    #: The name of a program in components/stores, and what it is told.
+    #: The name of its program (components/stores says what that must have), and what the program is told.
     program: str
     options: Mapping[str, object] = field(default_factory=dict)
     #: Whether all nodes reach the same data, so that the first one is enough.
@@ -53,7 +59,7 @@ class Store:
 
     @property
     def source(self) -> str:
-        return (_PROGRAMS / f"{self.program}.py").read_text()
+        return _source(self.service, self.program)
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,12 +67,12 @@ class Reaction:
     """What a service does by itself when data has changed. A mark and a reset wait for its end on each node."""
 
     service: Service
-    #: The name of a program in components/stores.
+    #: The name of a program in the service's files/.
     program: str
 
     @property
     def source(self) -> str:
-        return (_PROGRAMS / f"{self.program}.py").read_text()
+        return _source(self.service, self.program)
 
 
 @dataclass(frozen=True, slots=True)

@@ -22,20 +22,22 @@ _EXPIRY = 3_600_000
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """A RabbitMQ user and the virtual host that it works in.
-
-    `configure`, `write`, `read`: patterns of the queues and exchanges with which it may do so (rabbitmqctl(8),
-    set_permissions). `left`: a pattern of queues that nobody comes back to once their reader has ended. `other`: the
-    user's name, where the service's is another's.
-    """
+    """A RabbitMQ user and the virtual host that it works in. A service declares one as a constant of its module."""
 
     service: Service
     host: str
+    #: Patterns of the queues and exchanges that it may configure, write to and read (rabbitmqctl(8), set_permissions).
     configure: str = ".*"
     write: str = ".*"
     read: str = ".*"
+    #: A pattern of the queues that nobody comes back to once their reader has ended.
     left: str = ""
+    #: The user's name, if it is not the service's.
     other: str = ""
+    #: Whether the other services send their notifications as this user.
+    notifies: bool = False
+    #: Whether its clients run in instances, which the gateway then lets through to RabbitMQ.
+    in_instances: bool = False
 
     @property
     def name(self) -> str:
@@ -58,30 +60,6 @@ COMPUTE = Account(
 )
 NEUTRON = Account(Service.NEUTRON, "neutron")
 CINDER = Account(Service.CINDER, "cinder")
-#: An engine has another name after each start, and two queues of that name.
-HEAT = Account(Service.HEAT, "heat", left="^(engine_worker|heat-engine-listener)\\.")
-CEILOMETER = Account(Service.CEILOMETER, "ceilometer")
-#: Who tells ceilometer something adds to its queues and reads none. (To read an exchange: to have it fill a queue.)
-NOTIFIER = Account(
-    Service.CEILOMETER,
-    "ceilometer",
-    configure="^(nova|neutron|cinder|glance|ceilometer|notifications\\..*)$",
-    write="^(nova|neutron|cinder|glance|ceilometer|notifications\\..*)$",
-    read="^(nova|neutron|cinder|glance|ceilometer)$",
-    other="notifier",
-)
-#: It hears from ceilometer what the services tell.
-AODH = Account(Service.AODH, "ceilometer")
-TROVE = Account(Service.TROVE, "trove")
-#: The agents in databases' instances read their own queues, and tell the conductor.
-TROVE_GUEST = Account(
-    Service.TROVE,
-    "trove",
-    configure="^(openstack|guestagent\\..*)$",
-    write="^(openstack|guestagent\\..*|reply_.*|amq\\.default)$",
-    read="^(openstack|guestagent\\..*)$",
-    other="trove-guest",
-)
 
 
 def own_account(service: Service) -> Account:
@@ -123,16 +101,27 @@ def options(topology: Topology) -> dict[str, str]:
     }
 
 
+def _notifying(topology: Topology) -> Account | None:
+    notifying = (account for account in declared(Account) if account.notifies)
+    return next((account for account in notifying if topology.running(account.service)), None)
+
+
 def notifications(topology: Topology) -> dict[str, str]:
-    """The section oslo_messaging_notifications of who tells what happens: only ceilometer listens, and nobody waits."""
-    if not topology.running(Service.CEILOMETER):
+    """The section oslo_messaging_notifications. Nothing is sent unless a service listens, and no sender waits long."""
+    account = _notifying(topology)
+    if account is None:
         return {"driver": "noop"}
-    return {"driver": "messagingv2", "transport_url": url(topology, NOTIFIER), "retry": "2"}
+    return {"driver": "messagingv2", "transport_url": url(topology, account), "retry": "2"}
 
 
 def notifier(topology: Topology) -> frozenset[str]:
     """The secrets that `notifications` names."""
-    return frozenset({NOTIFIER.secret} if topology.running(Service.CEILOMETER) else ())
+    account = _notifying(topology)
+    return frozenset({account.secret} if account else ())
+
+
+def is_used_by_instances(topology: Topology) -> bool:
+    return any(account.in_instances for account in _accounts(topology))
 
 
 def process(name: str) -> str:

@@ -46,14 +46,14 @@ def nodes(topology: Topology) -> tuple[Node, ...]:
 def forwarding(topology: Topology, node: Node) -> str:
     """What nftables lets through the gateway between outside and floating IPs; "" elsewhere.
 
-    Instances guard themselves, by their security groups. Those of trove speak with it through RabbitMQ.
+    Instances are guarded by their security groups. They also reach the services that have clients in them.
     """
     if node not in nodes(topology):
         return ""
     rules = (
         f'        iifname $OUTER oifname "{INTERFACE}" accept\n        iifname "{INTERFACE}" oifname $OUTER accept\n'
     )
-    if topology.running(Service.TROVE):
+    if messaging.is_used_by_instances(topology):
         brokers = ", ".join(str(one.ip) for one in topology.running(Service.RABBITMQ))
         to = f"oifname $CLOUD ip daddr {{ {brokers} }} tcp dport {messaging.PORT}"
         rules += f'        iifname "{INTERFACE}" {to} accept\n'

@@ -39,14 +39,22 @@ def modules(name: str) -> tuple[ModuleType, ...]:
 
 
 @cache
+def module(service: Service, name: str) -> ModuleType | None:
+    """One service's module of this name, like `modules`. None if it has none, or if an extension brings the service."""
+    if not service.is_built_in or not (service.folder / f"{name}.py").is_file():
+        return None
+    return import_module(f"{__package__}.{service.folder.name}.{name}")
+
+
+@cache
 def _built_in() -> tuple[Any, ...]:
     names = sorted((*(service.folder.name for service in Service), *_SHARED_MODULES))
     packages = [import_module(f"{__package__}.{name}") for name in names]
-    by_identity = {id(value): value for module in packages for value in _constants(module)}
+    by_identity = {id(value): value for package in packages for value in _constants(package)}
     return tuple(sorted(by_identity.values(), key=lambda value: value.service.facts.position))
 
 
-def _constants(module: ModuleType) -> list[Any]:
+def _constants(package: ModuleType) -> list[Any]:
     """The module's public values that belong to a service."""
-    public = (value for name, value in vars(module).items() if not name.startswith("_"))
+    public = (value for name, value in vars(package).items() if not name.startswith("_"))
     return [value for value in public if isinstance(getattr(value, "service", None), Service)]

@@ -1,5 +1,7 @@
 """Programs that run on nodes for `halab reset`. Each looks after one kind of store of the tenants' data.
 
+This folder has those that several services use. The others are in the files/ of their service.
+
 A program has these functions. Each gets a baseline's `id`, and the `options` of its `Store` (recipes/resetting.py).
 
 keep(id, options)            copies the store for the baseline, and returns its state

@@ -15,6 +15,7 @@ import yaml
 
 from halab.components.variant import layout
 from halab.components.variant.problems import Odd, Path, Problem, shown
+from halab.components.variant.service import PYTHON_SETTINGS
 
 #: Bytes; the stack files that come with halab have less than one thousand.
 LIMIT = 32_768
@@ -119,8 +120,9 @@ def _is_settings_text(word: str, path: Path) -> bool:
     if path[: len(SETTINGS)] != SETTINGS:
         return False
     if _FLOAT.fullmatch(word):
-        # Horizon's values are Python's, where a text is no number.
-        return str(float(word)) != word and path[len(SETTINGS) : len(SETTINGS) + 1] != ("horizon",)
+        # In Python, a text is no number.
+        is_python = len(path) > len(SETTINGS) and path[len(SETTINGS)] in PYTHON_SETTINGS
+        return str(float(word)) != word and not is_python
     return word.lower() in ("on", "off", "yes", "no")
 
 

@@ -104,7 +104,7 @@ TOP: tuple[Key, ...] = (
     Key(
         "cache",
         Choice.of(CacheScope),
-        "whether an API uses every memcached, as Swift always does, or only its own node's",
+        "whether an API uses every memcached, as object storage always does, or only its own node's",
         CacheScope.SHARED,
     ),
     Key(

@@ -196,7 +196,7 @@ class Networks:
 
     cloud: IPv4Network | None = None
     outer: IPv4Network | None = None
-    open: tuple[Service, ...] = (Service.NOVA, Service.HORIZON, Service.CONSOLE)
+    open: tuple[Service, ...] = tuple(service for service in Service if service.facts.open)
     egress: bool = False
     host_link: bool = False
 

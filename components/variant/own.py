@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from halab.components.variant.problems import Odd, Path, did_you_mean
-from halab.components.variant.service import Service
+from halab.components.variant.service import PYTHON_SETTINGS, Service
 from halab.components.variant.values import Wrong
 
 #: The name in `settings` for every service that uses oslo.config.
@@ -76,7 +76,7 @@ OPTION_NAMES: Mapping[str, tuple[str, str]] = {
         "an option of a running memcached, like memory-limit or m,",
     ),
     "ceph": (r"[a-z][a-z0-9_ -]*", "a name like osd_heartbeat_grace"),
-    "horizon": (r"[A-Z][A-Z0-9_]*", "a name in capitals"),
+    **dict.fromkeys(PYTHON_SETTINGS, (r"[A-Z][A-Z0-9_]*", "a name in capitals")),
 }
 #: The cluster properties that halab's own steps rely on.
 RESERVED = ("cluster-name", "maintenance-mode", "stonith-enabled")
@@ -182,7 +182,7 @@ def _position(setting: Setting) -> tuple[str, str, str]:
 def key_path(key: str, value: object) -> Path:
     """A dotted key of the stack file as its path. Below `settings`, the names of sections and options may have dots."""
     path = tuple(key.split("."))
-    if path[0] != "settings" or len(path) < 4 or path[1] == "horizon":
+    if path[0] != "settings" or len(path) < 4 or path[1] in PYTHON_SETTINGS:
         return path
     service, names = path[1], path[2:]
     if service in FLAT or isinstance(value, Mapping):
@@ -230,7 +230,7 @@ def _option_faults(path: Path, options: object) -> Iterator[_Fault]:
 def _value_faults(path: Path, value: object) -> Iterator[_Fault]:
     if isinstance(value, Mapping) and "secure" in value:
         yield path, "***", "settings are not encrypted; put a secret into a file of roles.ROLE.files"
-    elif path[0] == "horizon" and isinstance(value, Mapping | list | None):
+    elif path[0] in PYTHON_SETTINGS and isinstance(value, Mapping | list | None):
         for item in value.values() if isinstance(value, Mapping) else value or ():
             yield from _value_faults(path, item)
     elif isinstance(value, Odd):

@@ -16,6 +16,7 @@ from halab.components.variant.keys import SECTIONS, TOP, Key, role_keys
 from halab.components.variant.loading import PULUMI_KEYS
 from halab.components.variant.model import Role, Service
 from halab.components.variant.reading import CONFIG_KEY
+from halab.components.variant.service import PYTHON_SETTINGS
 from halab.components.variant.values import Choice, Choices, Cidr, Flag, Rule, Text, Texts, Version, Whole
 
 Schema = dict[str, Any]
@@ -124,6 +125,6 @@ def _named(pattern: str, value: Schema) -> Schema:
 def _options(service: str) -> Schema:
     scalar = _SCALAR | {"pattern": f"^{own.MEMCACHED_TEXT[0]}$"} if service == "memcached" else _SCALAR
     items: Schema = {"maxItems": 0} if service in own.WITHOUT_LISTS else {"items": scalar}
-    value = _NESTED if service == "horizon" else {"anyOf": [scalar, _NULL, {"type": "array", **items}]}
+    value = _NESTED if service in PYTHON_SETTINGS else {"anyOf": [scalar, _NULL, {"type": "array", **items}]}
     reserved = {"properties": dict.fromkeys(own.RESERVED, False)} if service == "pacemaker" else {}
     return _named(own.OPTION_NAMES[service][0], value) | reserved

@@ -66,6 +66,58 @@ class Facts:
     writes: tuple[str, ...] = ()
     #: The TCP and UDP ports on its nodes that instances may reach.
     instance_ports: tuple[int, ...] = ()
+    #: Whether the gateways expose it if the stack file has no `networks.open`.
+    open: bool = False
+    #: Whether it is the web interface with which `halab open` begins.
+    start_page: bool = False
+    #: The secrets that are random bytes instead of passwords, each with its length.
+    keys: Mapping[str, int] = field(default_factory=dict)
+    #: Whether its daemon tells `status` its state through a socket (services/files/answering.py).
+    answers: bool = False
+
+    # What the loss or departure of a node means for it.
+    #: Whether tenants' files can fill its nodes' disks.
+    keeps_files: bool = False
+    #: The data that no other service has a copy of, in words, by the service that the data belongs to.
+    keeps: Mapping[str, str] = field(default_factory=dict)
+    #: The number of nodes that have a copy of each object, if not all of them do.
+    copies: int = 0
+    #: The units that a leaving node stops after its APIs.
+    stops: tuple[str, ...] = ()
+    #: When those are stopped, the lowest first. The members of quorums go last.
+    stop_order: int = 0
+
+    # The stack file's `settings`.
+    #: The syntax of its files, as own/node/merge.py names it. The platform's are in own/programs.py.
+    syntax: str = "oslo"
+    #: A pattern for the names of its Python packages and its folders in /etc, if that is not its project's name.
+    python_names: str = ""
+    #: The names of its configuration files that take no settings.
+    fixed_files: tuple[str, ...] = ()
+
+    # The import of a real cloud's files by `halab new --config`.
+    #: Whether the oslo.config files of its project are read.
+    imported: bool = False
+    #: By the name of each of its proxies in HAProxy: a pattern for the `names` of real ones, and their usual `port`.
+    known_as: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    #: The section by which other services' files say how to reach it. Its options are not imported.
+    client_section: str = ""
+    #: How much its options say about a real cloud's queues: 1 is the most, and 0 is nothing.
+    queue_rank: int = 0
+
+    # The build of the images.
+    #: Which of the two parallel lanes of images/controller-full.sh runs its image/build.sh; 0 if it has none.
+    image_lane: Literal[0, 1, 2] = 0
+    #: The Python package whose import makes it start from the image's prepared modules (images/start).
+    start_package: str = ""
+    #: Whether its user in keystone has the admin role, to read the resources of all projects.
+    overseer: bool = False
+
+    # Tempest.
+    #: By section of tempest.conf, the option that says whether the stack has it.
+    tempest_flags: Mapping[str, str] = field(default_factory=dict)
+    #: The package of tempest.api whose tests need it.
+    tempest_area: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +155,12 @@ class Api:
     listing: str = ""
     #: The path that its own user requests at the end of its steps, if that user may not request `listing`.
     gate: str = ""
+    #: The worker that the API asks for every answer. Without it, a request would hang.
+    engine: str = ""
+    #: A pattern for the paths whose answers can be of any size. HAProxy counts them as transfers.
+    downloads: str = ""
+    #: A pattern for the paths of content that users have stored. `halab open` rewrites no links in it.
+    stored_content: str = ""
 
     @property
     def threads(self) -> int:
@@ -177,17 +235,6 @@ class Service(str, metaclass=_ListsBuiltIn):
     CINDER: ClassVar[Service]
     VOLUME: ClassVar[Service]
     BACKUP: ClassVar[Service]
-    HORIZON: ClassVar[Service]
-    HEAT: ClassVar[Service]
-    SWIFT_PROXY: ClassVar[Service]
-    SWIFT_STORAGE: ClassVar[Service]
-    GNOCCHI: ClassVar[Service]
-    CEILOMETER: ClassVar[Service]
-    CEILOMETER_COMPUTE: ClassVar[Service]
-    AODH: ClassVar[Service]
-    OCTAVIA: ClassVar[Service]
-    TROVE: ClassVar[Service]
-    BARBICAN: ClassVar[Service]
 
     facts: Facts
     api: Api | None
@@ -269,3 +316,5 @@ def _read_built_in() -> None:
 
 
 _read_built_in()
+#: The services whose `settings` are Python's values, and so can be nested.
+PYTHON_SETTINGS = tuple(str(service) for service in Service if service.facts.syntax == "python")

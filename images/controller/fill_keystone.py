@@ -1,7 +1,7 @@
 """Fills keystone's database with what it has in every cloud, by keystone itself: in a guest that takes minutes.
 
 Roles, admin, the services of $CATALOG, each with a user and endpoints. The passwords are known to nobody and the
-endpoints lead nowhere: each cloud sets its own (components/services/files/keystone_accounts.py).
+endpoints lead nowhere: each cloud sets its own (components/services/keystone/files/keystone_accounts.py).
 """
 
 # Keystone is in the image only.
@@ -12,6 +12,9 @@ from __future__ import annotations
 import os
 import secrets
 import uuid
+from importlib.machinery import SourceFileLoader
+from pathlib import Path
+from types import ModuleType
 
 import keystone.conf
 from keystone.cmd import bootstrap
@@ -19,10 +22,10 @@ from keystone.common import sql
 
 REGION = "RegionOne"
 NOWHERE = "http://localhost"
-#: "heat" four times: tokens have room for 16 bytes.
-STACK_DOMAIN = "68656174686561746865617468656174"
-#: Users who ask for what all projects have. Ceilometer is no service of the catalog.
-OVERSEERS = ("aodh", "ceilometer", "octavia", "trove")
+#: The users who get the admin role. They need not be in the catalog.
+OVERSEERS = os.environ["OVERSEERS"].split()
+#: The files that the build has taken from the services' folders.
+SHARES = Path("/tmp/images/services")
 PROVIDERS = bootstrap.PROVIDERS
 
 
@@ -47,12 +50,12 @@ def service(name: str, kind: str) -> None:
         PROVIDERS.catalog_api.create_endpoint(endpoint["id"], {**endpoint, "region_id": REGION, "enabled": True})
 
 
-def stack_users(admin_role: str) -> None:
-    """The domain in which heat makes users for what its stacks run, their role, and the admin that makes them."""
-    role, domain = uuid.uuid4().hex, STACK_DOMAIN
-    PROVIDERS.role_api.create_role(role, {"id": role, "name": "heat_stack_user"})
-    PROVIDERS.resource_api.create_domain(domain, {"id": domain, "name": "heat", "enabled": True})
-    PROVIDERS.assignment_api.create_grant(admin_role, user_id=user("heat_domain_admin", domain), domain_id=domain)
+def fill_for_services(admin_role: str) -> None:
+    """Call `fill` of each service that has an image/fill_keystone.py of its own."""
+    for file in sorted(SHARES.glob("*/image/fill_keystone.py")):
+        share = ModuleType("share")
+        SourceFileLoader("share", str(file)).exec_module(share)
+        share.fill(PROVIDERS, user, admin_role)
 
 
 def main() -> None:
@@ -81,7 +84,7 @@ def main() -> None:
             PROVIDERS.assignment_api.add_role_to_user_and_project(made, project["id"], role)
     for name, kind in services:
         service(name, kind)
-    stack_users(maker.admin_role_id)
+    fill_for_services(maker.admin_role_id)
 
 
 main()

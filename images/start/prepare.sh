@@ -1,9 +1,10 @@
 # shellcheck shell=sh
 # Inside the tree: what services start from (halab_start).
 
-# install_start: every Python of the guest knows of it from here on.
+# install_start: every Python of the guest knows of it from here on. START_PACKAGES: the services' packages.
 install_start() {
 	cp -R /tmp/images/start/halab_start /tmp/images/start/halab_start.pth /usr/lib/python3/dist-packages/
+	echo "PACKAGES += tuple('${START_PACKAGES:?}'.split())" >>/usr/lib/python3/dist-packages/halab_start/__init__.py
 	python3 -m compileall -q /usr/lib/python3/dist-packages/halab_start
 }
 

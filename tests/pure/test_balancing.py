@@ -12,8 +12,8 @@ import pytest
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology
 from halab.components.plan import plan
-from halab.components.services.octavia import checks
-from halab.components.services.openstack import NEUTRON, OCTAVIA
+from halab.components.services.octavia import OCTAVIA, checks
+from halab.components.services.openstack import NEUTRON
 from halab.components.variant import Service
 from halab.verify import Finding
 from halab.verify.client import Refused, User

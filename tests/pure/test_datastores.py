@@ -12,8 +12,9 @@ import pytest
 
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology
-from halab.components.services import gateway, messaging
-from halab.components.services.openstack import GLANCE, TROVE
+from halab.components.services import gateway, trove
+from halab.components.services.openstack import GLANCE
+from halab.components.services.trove import TROVE
 from halab.components.services.trove import checks as datastores
 from halab.components.variant import Service
 from halab.verify import Finding
@@ -95,7 +96,7 @@ def test_a_node_whose_task_manager_does_not_listen_is_named(ask: Any, monkeypatc
     ("queue", "reads"), [("guestagent.4f02668f", True), ("taskmanager", False), ("trove-conductor", False)]
 )
 def test_a_databases_instance_reads_no_queue_of_the_controllers(queue: str, reads: bool) -> None:
-    assert bool(re.search(messaging.TROVE_GUEST.read, queue)) is reads
+    assert bool(re.search(trove.GUEST_ACCOUNT.read, queue)) is reads
 
 
 @pytest.mark.parametrize(("stack", "reached"), [("full", True), ("instances", False)])

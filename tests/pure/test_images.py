@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from halab.backend.kinds import NodeKind
-from halab.components.services import keystone
+from halab.components.services import heat
 from halab.components.variant.releases import shipped
 from halab.image import cache, spec
 from halab.image.kernel import KernelError, zstd_payload
@@ -82,6 +82,27 @@ def test_the_controllers_own_script_concerns_the_controllers_only(sources: Path)
     with (sources / "controller.sh").open("a") as file:
         file.write("# changed\n")
     assert changed(before, keys(sources)) == {"controller", "controller-full", "compute-apis"}
+
+
+@pytest.mark.parametrize(
+    ("file", "images"),
+    [
+        ("heat/image/fill_keystone.py", {"controller", "controller-full", "compute-apis"}),
+        ("gnocchi/image/fill_gnocchi.py", {"controller-full", "compute-apis"}),
+        ("barbican/image/build.sh", {"controller-full", "compute-apis"}),
+        ("barbican/__init__.py", set()),
+        ("barbican/barbican.sh", set()),
+    ],
+)
+def test_of_a_service_only_its_share_of_the_build_is_in_a_key_wherever_it_is_installed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, file: str, images: set[str]
+) -> None:
+    before = keys(spec.SOURCES)
+    services = shutil.copytree(spec.BUILT_IN, tmp_path / "services")
+    monkeypatch.setattr(spec, "BUILT_IN", services)
+    with (services / file).open("a") as opened:
+        opened.write("# changed\n")
+    assert changed(before, keys(spec.SOURCES)) == images
 
 
 def test_the_guest_for_instances_concerns_the_images_that_have_one(sources: Path) -> None:
@@ -260,9 +281,9 @@ def test_a_kernel_of_another_compression_or_no_kernel_is_refused() -> None:
 
 
 def test_keystone_has_the_admin_of_heat_s_users_ready() -> None:
-    fill = (spec.SOURCES / "controller" / "fill_keystone.py").read_text()
-    assert f'"{keystone.STACK_ADMIN.name}"' in fill
-    assert f'"{keystone.STACK_ADMIN.domain}"' in fill
+    fill = (heat.SERVICE.folder / "image/fill_keystone.py").read_text()
+    assert f'"{heat.STACK_ADMIN.name}"' in fill
+    assert f'"{heat.STACK_ADMIN.domain}"' in fill
 
 
 def test_what_nothing_has_used_for_two_weeks_goes(tmp_path: Path) -> None:

@@ -16,7 +16,7 @@ import yaml
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.services import messaging, openstack
+from halab.components.services import heat
 from halab.components.services.heat import checks as orchestration
 from halab.components.variant import CONFIG_KEY, Service, Variant, parse
 from halab.errors import HalabError
@@ -127,7 +127,7 @@ def test_the_controllers_of_every_architecture_can_run_it(variant: Variant) -> N
     served = "".join(file.content for file in files)
     for node in topology.running(Service.HEAT):
         assert node.image == "controller-full"
-        assert f"server {node.name} {node.ip}:{openstack.HEAT.port} check" in served
+        assert f"server {node.name} {node.ip}:{heat.HEAT.port} check" in served
 
 
 @pytest.mark.parametrize(
@@ -142,4 +142,4 @@ def test_the_controllers_of_every_architecture_can_run_it(variant: Variant) -> N
     ],
 )
 def test_queues_that_only_one_start_of_an_engine_reads_do_not_pile_up(queue: str, goes: bool) -> None:
-    assert bool(re.search(messaging.HEAT.left, queue)) is goes
+    assert bool(re.search(heat.ACCOUNT.left, queue)) is goes

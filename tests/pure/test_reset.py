@@ -22,7 +22,9 @@ from halab.cli.app import run
 from halab.components.model.topology import Topology, derive
 from halab.components.recipes.resetting import Bookkeeping
 from halab.components.services import nova_compute
-from halab.components.stores import folder, gateways, neutron_events, northbound
+from halab.components.services.neutron.files import neutron_events
+from halab.components.services.ovn.files import gateways, northbound
+from halab.components.stores import folder
 from halab.components.variant import Service, load
 from halab.errors import HalabError, NewerError
 from halab.project import ROOT

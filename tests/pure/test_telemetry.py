@@ -16,9 +16,11 @@ import yaml
 from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology, derive
 from halab.components.plan import plan
-from halab.components.services import messaging
+from halab.components.services import ceilometer
+from halab.components.services.aodh import AODH
 from halab.components.services.ceilometer import checks as telemetry
-from halab.components.services.openstack import AODH, GLANCE, GNOCCHI, KEYSTONE
+from halab.components.services.gnocchi import GNOCCHI
+from halab.components.services.openstack import GLANCE, KEYSTONE
 from halab.components.variant import CONFIG_KEY, Service, Variant, parse
 from halab.verify import Finding
 from tests.pure.apis import Apis
@@ -122,7 +124,7 @@ def test_services_tell_what_happens_only_where_ceilometer_listens(stack: str, dr
     ],
 )
 def test_who_tells_ceilometer_something_reads_no_queue_of_it(name: str, adds: bool, reads: bool) -> None:
-    account = messaging.NOTIFIER
+    account = ceilometer.NOTIFIER
     assert bool(re.search(account.write, name)) is adds
     assert bool(re.search(account.configure, name)) is adds
     assert bool(re.search(account.read, name)) is reads
@@ -153,7 +155,7 @@ def test_nothing_on_a_compute_starts_without_what_comes_before_it(stack: str, or
 def test_a_compute_measures_without_an_account_in_keystone_or_redis(cloud: Topology) -> None:
     for step in plan(cloud).steps:
         if step.stage == "ceilometer-compute":
-            assert step.secrets == {"CEILOMETER_KEY", messaging.NOTIFIER.secret}
+            assert step.secrets == {"CEILOMETER_KEY", ceilometer.NOTIFIER.secret}
 
 
 @pytest.mark.parametrize("variant", [variant for variant in Variant if variant is not Variant.ENDPOINT])

@@ -12,6 +12,8 @@ from typing import Any
 
 import pytest
 
+from halab.components.variant import Service
+
 SOURCES = Path(__file__).resolve().parents[2] / "images" / "start" / "halab_start"
 FILES = {
     "placement/__init__.py": "",
@@ -147,6 +149,8 @@ class Guest:
         self.packages, self.prepared = root / "dist-packages", root / "start"
         self.emulated, self.local = root / "emulated", root / "local" / "dist-packages"
         shutil.copytree(SOURCES, self.packages / SOURCES.name, ignore=shutil.ignore_patterns("__pycache__"))
+        with (self.packages / "halab_start/__init__.py").open("a") as file:  # as prepare.sh does
+            file.write(f"PACKAGES += {tuple(filter(None, (one.facts.start_package for one in Service)))}\n")
         for name, text in FILES.items():
             (self.packages / name).parent.mkdir(parents=True, exist_ok=True)
             (self.packages / name).write_text(text)

@@ -19,6 +19,8 @@ from halab.components.variant.problems import nearest, shown
 
 _OSLO_LISTS = list_options.OSLO_REPEATED | list_options.OSLO_JOINED | list_options.OSLO_BRACKETED
 _MARIADB_LISTS = list_options.MARIADB_REPEATED | list_options.MARIADB_JOINED | {ini.PROVIDER}
+#: A file with this heading is read by PasteDeploy, which ignores the sections that no pipeline names.
+_PIPELINE = "[pipeline:main]"
 _MEMCACHED_LISTS = ("-l", "-o", "--extended")
 
 
@@ -53,20 +55,20 @@ def _ceph_names(topology: Topology) -> list[str]:
 def warnings(target: Target) -> Iterator[str]:
     for setting in target.settings:
         if target.syntax == "python":
-            yield from _horizon(setting)
+            yield from _python(setting)
         elif target.syntax == "mariadb" and setting.section.endswith(("safe", "embedded")):
             yield f"settings.galera.{setting.section}: has no effect, because systemd starts mariadbd directly"
         elif setting.value is None and target.syntax not in ("mariadb", "memcached"):
             yield f"{setting.key}: has no value, so the program's own default counts; write '' for an empty text"
-        if target.syntax == "swift":
-            yield from _swift(target, setting)
+        if _PIPELINE in target.text:
+            yield from _pipeline(target, setting)
         elif target.syntax == "oslo":
             yield from _backend(target, setting)
         elif target.syntax == "ceph" and setting.section == "global":
             yield from _ceph(target, setting)
 
 
-def _horizon(setting: Setting) -> Iterator[str]:
+def _python(setting: Setting) -> Iterator[str]:
     value = setting.value
     if isinstance(value, str) and switch(value) is False:
         yield f"{setting.key}: {shown(value)} is a text, which Python takes for true; write false"
@@ -96,7 +98,7 @@ def _sections(text: str) -> dict[str, str]:
     return dict(re.findall(r"^\[(.*)\]\n((?:(?!\[).*\n)*)", text, re.MULTILINE))
 
 
-def _swift(target: Target, setting: Setting) -> Iterator[str]:
+def _pipeline(target: Target, setting: Setting) -> Iterator[str]:
     generated = _sections(target.text)
     if setting.section in generated:
         return

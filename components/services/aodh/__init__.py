@@ -1,5 +1,7 @@
-"""Aodh: alarms about what gnocchi has measured, and about what the services tell. Its nodes share the work through the
-database: of several that would evaluate an alarm, the one does that writes it down first."""
+"""Aodh raises alarms on gnocchi's measures and on the services' events.
+
+Its nodes share the work through the database: the first node that claims an alarm there evaluates it.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +10,13 @@ from pathlib import Path
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.recipe import Recipe
 from halab.components.services import messaging, openstack
-from halab.components.services.openstack import AODH
+from halab.components.services.interface import service_beside
+from halab.components.variant.service import api_of
 
+SERVICE = service_beside(__file__)
+AODH = api_of(SERVICE)
+#: Event alarms get their events from ceilometer, so aodh works in ceilometer's virtual host.
+ACCOUNT = messaging.Account(SERVICE, "ceilometer")
 RECIPE = Recipe(Path(__file__).with_name("aodh.sh"), openstack.SHARED)
 CONFIG = "/etc/aodh/aodh.conf"
 
@@ -18,7 +25,7 @@ def config(topology: Topology, node: Node) -> str:
     """aodh.conf."""
     return openstack.ini(
         {
-            "DEFAULT": {"use_stderr": "true", "transport_url": messaging.url(topology, messaging.AODH)},
+            "DEFAULT": {"use_stderr": "true", "transport_url": messaging.url(topology, ACCOUNT)},
             "api": {"auth_mode": "keystone"},
             "database": openstack.database(topology, AODH.user),
             "keystone_authtoken": openstack.authtoken(topology, AODH, node),
@@ -38,5 +45,5 @@ PART = openstack.part(
     start_after=("messaging.ready",),
     ready_after=("gnocchi.ready",),
     environment=(messaging.process(AODH.unit),),
-    secrets=frozenset({messaging.AODH.secret}),
+    secrets=frozenset({ACCOUNT.secret}),
 )

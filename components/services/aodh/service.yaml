@@ -9,6 +9,14 @@ needs:
   ceilometer: alarms evaluate ceilometer's measures and events
 set: full
 settings: sections
+imported: true
+known_as:
+  aodh:
+    names: aodh
+    port: 8042
+image_lane: 2
+start_package: aodh
+overseer: true
 api:
   unit: aodh
   port: 8042

@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets as random
 
 from halab.components.services import rbd
-from halab.components.services.barbican import BARBICAN
+from halab.components.services.barbican import BARBICAN, SERVICE
 from halab.components.services.openstack import CINDER
 from halab.components.variant import Service
 from halab.verify import volumes
@@ -15,10 +15,12 @@ from halab.verify.report import Finding, cleaned_up
 
 _LUKS = {"provider": "luks", "cipher": "aes-xts-plain64", "key_size": 256, "control_location": "front-end"}
 #: The offset and text that mark LUKS: its own magic in Ceph, and on NFS the field crypt_method of a qcow2 header.
-_RAW, _QCOW2 = (0, "LUKS"), (35, "\x02")
+_RAW = (0, "LUKS")
+_QCOW2 = (35, "\x02")
 
 
 async def _secret(user: User, name: str) -> tuple[bool, str]:
+    """Whether every backend returns a stored secret, and the evidence."""
     word = random.token_hex(16)
     wanted = {"name": name, "payload": word, "payload_content_type": "text/plain"}
     made = await user.request_json(BARBICAN, "POST", "/v1/secrets", wanted)
@@ -33,6 +35,7 @@ async def _secret(user: User, name: str) -> tuple[bool, str]:
 
 
 async def _volume(user: User, name: str) -> tuple[bool, str]:
+    """Whether a volume of an encrypted type is LUKS and has its key in barbican, and the evidence."""
     kind = (await user.request_json(CINDER, "POST", "/types", {"volume_type": {"name": name}}))["volume_type"]["id"]
     user.undo.append((CINDER, "DELETE", f"/types/{kind}", None))
     await user.request_json(CINDER, "POST", f"/types/{kind}/encryption", {"encryption": _LUKS})
@@ -47,12 +50,14 @@ async def _volume(user: User, name: str) -> tuple[bool, str]:
 
 async def keys(context: Context) -> list[Finding]:
     """Barbican returns a stored secret, and holds the key of an encrypted volume."""
-    if not context.topology.running(Service.BARBICAN):
+    if not context.topology.running(SERVICE):
         return []
     checks = {"barbican: a secret is stored and read through its VIP": _secret}
     if context.topology.running(Service.VOLUME):
         checks["barbican: cinder encrypts a volume with its key"] = _volume
-    user, name, found = User(context), f"verify-{random.token_hex(4)}", []
+    user = User(context)
+    name = f"verify-{random.token_hex(4)}"
+    found = []
     try:
         for title, check in checks.items():
             try:

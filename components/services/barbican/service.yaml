@@ -7,12 +7,21 @@ managed: true
 proxied: true
 set: instances
 settings: sections
+imported: true
+known_as:
+  barbican:
+    names: barbican
+    port: 9311
+tempest_flags:
+  compute-feature-enabled: attach_encrypted_volume
+image_lane: 1
 api:
   unit: barbican-api
   port: 9311
   wsgi: /usr/bin/barbican-wsgi-api
   catalog_type: key-manager
   description: OpenStack Key Manager
+  stored_content: /payload$
   listing: /v1/secrets?limit=1
   gate: /v1/
   workers: [barbican-worker]

@@ -1,5 +1,7 @@
-"""Ceilometer on the controllers: it asks the APIs for what there is, hears what the services tell, and gives both to
-gnocchi. The nodes share the asking through Redis, and the listening as readers of the same queues."""
+"""Ceilometer on the controllers. It polls the APIs, listens to notifications, and stores the results in gnocchi.
+
+The nodes divide the polling through Redis, and consume the notifications from the same queues.
+"""
 
 from __future__ import annotations
 
@@ -13,34 +15,49 @@ from halab.components.recipes.parts import UNIT_AGENT, Operation, Resource, Serv
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.resetting import Worker
 from halab.components.recipes.steps import Step, configured, contents, on
-from halab.components.services import memcached, messaging, openstack, redis
+from halab.components.services import keystone, memcached, messaging, openstack, redis
+from halab.components.services.interface import service_beside
 from halab.components.services.openstack import Api, Sections
 from halab.components.variant import Service
 
-#: Not an API: it has a user in keystone, and is no part of the catalog.
-CEILOMETER = Api(Service.CEILOMETER, "ceilometer", "ceilometer", 0, "", "", "OpenStack Telemetry", listed=False)
+SERVICE = service_beside(__file__)
+#: Ceilometer serves no API. This only gives the shared functions its unit and its user in keystone.
+CEILOMETER = Api(SERVICE, "ceilometer", "ceilometer", 0, "", "", "OpenStack Telemetry", listed=False)
+USER = keystone.Account(CEILOMETER.user, SERVICE, CEILOMETER.user_secret)
+ACCOUNT = messaging.Account(SERVICE, "ceilometer")
+#: The other services send notifications as this user, who can read no queue. The right to read an exchange only lets it
+#: bind a queue there.
+NOTIFIER = messaging.Account(
+    SERVICE,
+    ACCOUNT.host,
+    configure="^(nova|neutron|cinder|glance|ceilometer|notifications\\..*)$",
+    write="^(nova|neutron|cinder|glance|ceilometer|notifications\\..*)$",
+    read="^(nova|neutron|cinder|glance|ceilometer)$",
+    other="notifier",
+    notifies=True,
+)
 RECIPE = Recipe(Path(__file__).with_name("ceilometer.sh"), openstack.SHARED)
 _FOLDER = "/etc/ceilometer"
 CONFIG = f"{_FOLDER}/ceilometer.conf"
-#: It signs what the agents tell each other.
+#: The secret that signs the agents' messages.
 KEY = "CEILOMETER_KEY"
 PROGRAM = File(
     "/usr/local/lib/halab/ceilometer_agents.py",
     (Path(__file__).parent / "files" / "ceilometer_agents.py").read_text(),
 )
-#: Seconds between two looks, as often as ceilometer's archive policies keep a value.
+#: Seconds between two polls. It is the granularity of ceilometer's archive policies.
 _INTERVAL = 300
-#: What is asked of each service.
+#: The meters that are polled, by the service that has their values.
 _METERS: Mapping[Service, tuple[str, ...]] = {
     Service.GLANCE: ("image.size",),
     Service.CINDER: ("volume.size", "volume.snapshot.size"),
     Service.NEUTRON: ("ip.floating",),
-    Service.SWIFT_PROXY: ("storage.objects", "storage.objects.size", "storage.objects.containers"),
+    Service("swift-proxy"): ("storage.objects", "storage.objects.size", "storage.objects.containers"),
 }
 
 
 def common(topology: Topology, node: Node, account: messaging.Account) -> Sections:
-    """What ceilometer.conf has on every node."""
+    """The sections of ceilometer.conf that controllers and computes share."""
     return {
         "DEFAULT": {
             "use_stderr": "true",
@@ -55,7 +72,7 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> Sectio
 
 
 def polling(meters: Iterable[str], *more: Mapping[str, object]) -> File:
-    """polling.yaml; JSON is YAML. `more`: sources with another interval."""
+    """polling.yaml for these meters, written as JSON. `more` are further sources, with intervals of their own."""
     text = json.dumps({"sources": [{"name": "halab", "interval": _INTERVAL, "meters": list(meters)}, *more]}, indent=2)
     return File(f"{_FOLDER}/polling.yaml", text + "\n")
 
@@ -64,26 +81,26 @@ def config(topology: Topology, node: Node) -> str:
     """ceilometer.conf of a controller."""
     return openstack.ini(
         {
-            **common(topology, node, messaging.CEILOMETER),
+            **common(topology, node, ACCOUNT),
             "coordination": {"backend_url": redis.url(topology)},
-            # Who tells something leads its own exchange to the queues; to ask for each takes a minute.
+            # Each sender binds the queues to its own exchange. Declaring all exchanges here would take a minute.
             "notification": {"notification_control_exchanges": "ceilometer"},
             "service_credentials": {**openstack.credentials(topology, CEILOMETER), "interface": "internalURL"},
         }
     )
 
 
-def _pipeline(name: str, what: str, *publishers: str) -> File:
-    """Where all that there is of a kind goes."""
-    source = {"name": "halab", what: ["*"], "sinks": ["halab"]}
+def _pipeline(name: str, kind: str, *publishers: str) -> File:
+    """A pipeline that sends all "meters" or all "events" to these publishers."""
+    source = {"name": "halab", kind: ["*"], "sinks": ["halab"]}
     sink = {"name": "halab", "publishers": publishers}
     return File(f"{_FOLDER}/{name}.yaml", json.dumps({"sources": [source], "sinks": [sink]}, indent=2) + "\n")
 
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     meters = [meter for service, asked in _METERS.items() if topology.running(service) for meter in asked]
-    alarms = ("notifier://?topic=alarm.all",) if topology.running(Service.AODH) else ()
-    # Gnocchi itself is no part of what it measures. A busy one needs more than the usual six seconds for an answer.
+    alarms = ("notifier://?topic=alarm.all",) if topology.running(Service("aodh")) else ()
+    # A busy gnocchi needs more than the default of six seconds for an answer.
     gnocchi = "gnocchi://?timeout=180"
     return (
         File(CONFIG, config(topology, node), "root", CEILOMETER.user, 0o640),
@@ -97,8 +114,9 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """`configure` and, unless Pacemaker does it, `start` on every node; the gate is there when all pass on."""
-    nodes, managed = topology.running(Service.CEILOMETER), topology.managed(Service.CEILOMETER)
+    """`configure` on every node, `start` there unless Pacemaker runs the agents, and the gate `ceilometer.ready`."""
+    nodes = topology.running(SERVICE)
+    managed = topology.managed(SERVICE)
     files = {node.name: _files(topology, node) for node in nodes}
     env = {
         "UNIT": CEILOMETER.unit,
@@ -108,7 +126,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         "MANAGED": "yes" if managed else "",
         "LOCKS": " ".join(memcached.places(topology.running(Service.MEMCACHED))),
     }
-    secrets = frozenset({CA_PEM, KEY, CEILOMETER.user_secret, messaging.CEILOMETER.secret, redis.PASSWORD})
+    secrets = frozenset({CA_PEM, KEY, CEILOMETER.user_secret, ACCOUNT.secret, redis.PASSWORD})
     configure = tuple(
         configured(RECIPE, node.name, env=env, files=files[node.name], secrets=secrets, timeout=1200) for node in nodes
     )
@@ -125,30 +143,29 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         for node in nodes
         if not managed
     )
+    started = {"pacemaker.ready"} if managed else {step.name for step in start}
     ready = Step(
-        name=f"{Service.CEILOMETER}.ready",
+        name=f"{SERVICE}.ready",
         node=nodes[0].name,
         recipe=RECIPE,
         action="ready",
         env=env,
-        after=frozenset(
-            {"gnocchi.ready", "messaging.ready", *({"pacemaker.ready"} if managed else {step.name for step in start})}
-        ),
+        after=frozenset({"gnocchi.ready", "messaging.ready", *started}),
         timeout=openstack.START_LIMIT + 60,
     )
     return (*configure, *start, ready)
 
 
 def resource(topology: Topology) -> Resource:
-    """It waits for gnocchi and for its own user in keystone, which comes when the cluster has brought both up."""
+    """Pacemaker does not wait for the agent's start, because its user in keystone is set up only afterwards."""
     monitor = Operation("monitor", topology.timing.monitors.others, 60)
     operations = (Operation("start", timeout=300), Operation("stop", timeout=120), monitor)
     unit = {"unit": f"{CEILOMETER.unit}.service", "block": "no"}
     meta = {"interleave": "true"}
-    after = (Service.GNOCCHI,)
-    return Resource(Service.CEILOMETER, UNIT_AGENT, operations, unit, meta, after=after, ordering="Mandatory")
+    after = (Service("gnocchi"),)
+    return Resource(SERVICE, UNIT_AGENT, operations, unit, meta, after=after, ordering="Mandatory")
 
 
-PART = ServicePart(Service.CEILOMETER, steps, resource)
+PART = ServicePart(SERVICE, steps, resource)
 
-AGENT = Worker(Service.CEILOMETER, CEILOMETER.unit, queues=messaging.CEILOMETER.host, follows=True)
+AGENT = Worker(SERVICE, CEILOMETER.unit, queues=ACCOUNT.host, follows=True)

@@ -5,8 +5,10 @@ from __future__ import annotations
 import secrets as random
 from typing import Any
 
-from halab.components.services.openstack import AODH, GLANCE, GNOCCHI
-from halab.components.variant import Service
+from halab.components.services.aodh import AODH
+from halab.components.services.ceilometer import SERVICE
+from halab.components.services.gnocchi import GNOCCHI
+from halab.components.services.openstack import GLANCE
 from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context
 from halab.verify.report import Finding, cleaned_up
@@ -57,17 +59,18 @@ async def _alarmed(user: User, image: str) -> Finding:
 
 async def metric(context: Context) -> list[Finding]:
     """A new image gets a metric, which triggers an alarm."""
-    if not context.topology.running(Service.CEILOMETER):
+    if not context.topology.running(SERVICE):
         return []
     user, _ = await admin(context)
-    content, found = random.token_bytes(65_536), list[Finding]()
+    content = random.token_bytes(65_536)
+    found: list[Finding] = []
     raw = {"container_format": "bare", "disk_format": "raw"}
     try:
         made = await user.request_json(GLANCE, "POST", "/images", {"name": f"verify-{random.token_hex(4)}", **raw})
         user.undo.append((GLANCE, "DELETE", f"/images/{made['id']}", None))
         await user.request(GLANCE, "PUT", f"/images/{made['id']}/file", content)
         found.append(await _measured(user, made["id"], len(content)))
-        if context.topology.running(Service.AODH):
+        if context.topology.running(AODH.service):
             found.append(await _alarmed(user, made["id"]))
     except Refused as error:
         found.append(Finding("telemetry: a metric of a new image, and an alarm", False, str(error)))

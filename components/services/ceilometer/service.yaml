@@ -10,3 +10,8 @@ needs:
 set: full
 settings: sections
 units: [ceilometer]
+answers: true
+imported: true
+image_lane: 1
+start_package: ceilometer
+overseer: true

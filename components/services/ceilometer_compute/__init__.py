@@ -1,6 +1,6 @@
-"""ceilometer-compute: what libvirt says of its node's instances, into ceilometer's queues. It has no other account.
+"""ceilometer-compute polls libvirt about its node's instances, and sends the samples to ceilometer's queues.
 
-It is ready where it is configured: nova-compute's start begins with it (components/services/nova_compute/).
+It has no user in keystone, and no start or gate of its own: nova-compute's step starts it.
 """
 
 from __future__ import annotations
@@ -8,13 +8,14 @@ from __future__ import annotations
 from pathlib import Path
 
 from halab.components.model.topology import Node, Topology
-from halab.components.recipes.parts import ServicePart
+from halab.components.recipes.parts import Companion, ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step, configured
-from halab.components.services import ceilometer, messaging, openstack, ovn
+from halab.components.services import ceilometer, openstack, ovn
 from halab.components.services.ceilometer import CEILOMETER
-from halab.components.variant import Service
+from halab.components.services.interface import service_beside
 
+SERVICE = service_beside(__file__)
 RECIPE = Recipe(Path(__file__).with_name("ceilometer-compute.sh"))
 _METERS = (
     "cpu",
@@ -31,26 +32,25 @@ _TRAFFIC = {
 
 
 def files(topology: Topology, node: Node) -> tuple[File, ...]:
-    """What it reads, and its unit; none where the node does not run it."""
-    if Service.CEILOMETER_COMPUTE not in node.services:
-        return ()
+    """The agent's configuration, program and unit."""
     command = f"/usr/bin/python3 {ceilometer.PROGRAM.path} compute"
-    config = openstack.ini(ceilometer.common(topology, node, messaging.NOTIFIER))
+    config = openstack.ini(ceilometer.common(topology, node, ceilometer.NOTIFIER))
     return (
         File(ceilometer.CONFIG, config, "root", CEILOMETER.user, 0o640),
         ceilometer.polling(_METERS, _TRAFFIC),
         ceilometer.PROGRAM,
         openstack.ANSWERING,
-        openstack.worker(CEILOMETER, Service.CEILOMETER_COMPUTE, command, independent=True, needs=ovn.METADATA_AGENT),
+        openstack.worker(CEILOMETER, SERVICE, command, independent=True, needs=ovn.METADATA_AGENT),
     )
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    secrets = frozenset({ceilometer.KEY, messaging.NOTIFIER.secret})
+    secrets = frozenset({ceilometer.KEY, ceilometer.NOTIFIER.secret})
     return tuple(
         configured(RECIPE, node.name, files=files(topology, node), secrets=secrets)
-        for node in topology.running(Service.CEILOMETER_COMPUTE)
+        for node in topology.running(SERVICE)
     )
 
 
-PART = ServicePart(Service.CEILOMETER_COMPUTE, steps)
+PART = ServicePart(SERVICE, steps)
+COMPANION = Companion(SERVICE, RECIPE, files)

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from halab.components.services.ceilometer_compute import PART
-from halab.components.services.openstack import GNOCCHI
+from halab.components.services.ceilometer_compute import SERVICE
+from halab.components.services.gnocchi import GNOCCHI
 from halab.verify.client import Refused, User, until
 from halab.verify.report import Finding
 
@@ -15,7 +15,7 @@ _TASK = 600.0
 
 async def counted(user: User, server: str, boot_id: str) -> list[Finding]:
     """Check that gnocchi has the bytes which the instance has received and sent."""
-    if not user.context.topology.running(PART.service):
+    if not user.context.topology.running(SERVICE):
         return []
 
     async def count(interface: Any, way: str) -> float:

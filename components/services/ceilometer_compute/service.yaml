@@ -9,3 +9,4 @@ needs:
 set: full
 settings: sections
 units: [ceilometer-compute]
+answers: true

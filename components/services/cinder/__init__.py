@@ -6,10 +6,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from halab.components.model.topology import Node, Topology
+from halab.components.recipes.observing import AGE, WorkerList, WorkerTable
 from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.resetting import Bookkeeping, Worker
 from halab.components.recipes.steps import Step
+from halab.components.recipes.upgrading import Procedure
 from halab.components.services import cinder_backup, lost_work, messaging, nfs, openstack, rbd, redis
 from halab.components.services.openstack import CINDER, Api
 from halab.components.variant import Service
@@ -47,7 +49,7 @@ def common(topology: Topology, node: Node) -> dict[str, dict[str, str]]:
             "host": node.name,
             "my_ip": str(node.ip),
             "transport_url": messaging.url(topology, messaging.CINDER),
-            # By default what it tells goes to an exchange of everybody's, to which `messaging.NOTIFIER` has no right.
+            # By default what it tells goes to an exchange of everybody's, to which the notifier has no right.
             "control_exchange": "cinder",
             "rpc_response_timeout": str(topology.timing.work.call),
             "rpc_ping_enabled": "true",
@@ -147,3 +149,28 @@ WORK = " UNION ".join(
 )
 SCHEDULER = Worker(Service.CINDER, "cinder-scheduler", WORK, queues=messaging.CINDER.host)
 BACKUPS = Worker(Service.BACKUP, str(Service.BACKUP), WORK, queues=messaging.CINDER.host)
+
+UPGRADE = Procedure(
+    Service.CINDER,
+    checks=("cinder-status upgrade check",),
+    expand=("cinder-manage db sync",),
+    groups={
+        "scheduler": ("cinder-scheduler",),
+        "volume": ("cinder-volume",),
+        "backup": ("cinder-backup",),
+        "api": (),
+    },
+    pinned=True,
+    migrations=("cinder-manage db online_data_migrations",),
+)
+
+WORKER_LIST = WorkerList(
+    Service.CINDER, ("cinder-scheduler", "cinder-volume", "cinder-backup"), "/v3/%(project_id)s/os-services"
+)
+WORKER_TABLE = WorkerTable(
+    Service.CINDER,
+    fields=f"id, host, `binary`, disabled, HEX(disabled_reason), 0, {AGE.format('updated_at')}",
+    source="cinder.services WHERE deleted = 0",
+    # This is the statement of `cinder-manage service remove`.
+    removal="UPDATE cinder.services SET deleted = 1, deleted_at = UTC_TIMESTAMP() WHERE deleted = 0 AND host = '{}'",
+)

@@ -10,6 +10,17 @@ needs:
   cinder-volume: it creates the volumes
 set: instances
 settings: sections
+imported: true
+known_as:
+  cinder:
+    names: cinder
+    port: 8776
+queue_rank: 3
+tempest_flags:
+  service_available: cinder
+tempest_area: volume
+image_lane: 1
+start_package: cinder
 api:
   unit: cinder-api
   port: 8776

@@ -12,3 +12,6 @@ needs:
 set: instances
 settings: sections
 units: [cinder-volume]
+stops: [cinder-volume]
+stop_order: 1
+queue_rank: 4

@@ -8,3 +8,4 @@ needs:
   nova-compute: it moves their instances
 set: instances
 units: [evacuator]
+answers: true

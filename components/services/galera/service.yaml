@@ -7,3 +7,9 @@ managed: true
 proxied: true
 settings: sections
 units: [mariadb, galera-check]
+stops: [mariadb]
+stop_order: 6
+known_as:
+  galera:
+    names: galera|maria|mysql|percona
+    port: 3306

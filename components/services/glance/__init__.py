@@ -10,6 +10,7 @@ from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.resetting import Worker, folder
 from halab.components.recipes.steps import Step
+from halab.components.recipes.upgrading import Procedure
 from halab.components.services import messaging, nfs, openstack, rbd
 from halab.components.services.openstack import GLANCE
 from halab.components.variant import Service
@@ -109,4 +110,11 @@ IMPORTER = Worker(
     "UNION SELECT CONCAT('task ', id, ': ', status) FROM glance.tasks "
     "WHERE status IN ('pending', 'processing') AND NOT deleted",
     is_api=True,
+)
+
+UPGRADE = Procedure(
+    Service.GLANCE,
+    checks=("glance-status upgrade check",),
+    expand=("glance-manage db expand", "glance-manage db migrate"),
+    contract=("glance-manage db contract",),
 )

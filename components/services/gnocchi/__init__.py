@@ -1,5 +1,7 @@
-"""Gnocchi: the measures of what the cloud does, and their API. Which there are is in the database, their values are in
-Redis: every node reaches both, no storage node can take them along, and Redis is there for coordination anyhow."""
+"""Gnocchi stores the cloud's measures and serves them through an API.
+
+The index is in the database. The values are in Redis, which every node reaches and which survives the loss of a node.
+"""
 
 from __future__ import annotations
 
@@ -9,21 +11,24 @@ from halab.components.model.topology import Node, Topology
 from halab.components.recipes.recipe import Recipe
 from halab.components.recipes.resetting import Store
 from halab.components.services import openstack, redis
-from halab.components.services.openstack import GNOCCHI
-from halab.components.variant import Service
+from halab.components.services.interface import service_beside
+from halab.components.variant.service import api_of
 
+SERVICE = service_beside(__file__)
+GNOCCHI = api_of(SERVICE)
 RECIPE = Recipe(Path(__file__).with_name("gnocchi.sh"), openstack.SHARED)
 CONFIG = "/etc/gnocchi/gnocchi.conf"
 
 
 def config(topology: Topology, node: Node) -> str:
-    """gnocchi.conf. New measures wait in Redis, too, and all nodes look for theirs every `metric_processing_delay`."""
+    """gnocchi.conf. New measures wait in Redis until a node processes them, every `metric_processing_delay` s."""
+    # Gnocchi takes the database's URL from its section `indexer`.
+    database = dict(openstack.database(topology, GNOCCHI.user))
+    del database["connection"]
     return openstack.ini(
         {
             "api": {"auth_mode": "keystone", "enable_proxy_headers_parsing": "true", "operation_timeout": "60"},
-            "database": {
-                key: value for key, value in openstack.database(topology, GNOCCHI.user).items() if key != "connection"
-            },
+            "database": database,
             "indexer": {"url": openstack.connection(topology, GNOCCHI.user)},
             "keystone_authtoken": openstack.authtoken(topology, GNOCCHI, node),
             "metricd": {"greedy": "false", "metric_processing_delay": "15", "processing_replicas": "1"},
@@ -42,4 +47,4 @@ PART = openstack.part(
     secrets=frozenset({redis.PASSWORD}),
 )
 
-MEASURES = Store(Service.GNOCCHI, "measures", "measures", {"config": CONFIG}, is_shared=True)
+MEASURES = Store(SERVICE, "measures", "measures", {"config": CONFIG}, is_shared=True)

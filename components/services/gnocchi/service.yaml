@@ -9,6 +9,13 @@ needs:
   redis: measures are kept there
 set: full
 settings: sections
+imported: true
+known_as:
+  gnocchi:
+    names: gnocchi
+    port: 8041
+image_lane: 2
+start_package: gnocchi
 api:
   unit: gnocchi
   port: 8041

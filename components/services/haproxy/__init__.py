@@ -40,8 +40,6 @@ _HUNG_AFTER = "/etc/halab/haproxy-hung-after"
 _DROP_IN = "[Service]\nTimeoutStopSec=1\nCPUWeight=1000\n"
 #: Bytes of a request's body that fit into HAProxy's buffer beside its headers.
 _BUFFERED = 8192
-#: Paths whose answers can be of any size, as regular expressions.
-_DOWNLOADS = {Service.GLANCE: "/file$", Service.SWIFT_PROXY: "^/v1/[^/]+/[^/]+/."}
 _HEAD = """global
     log /dev/log local0 notice
     user haproxy
@@ -133,8 +131,8 @@ def _transfers(listener: Listener, nodes: Iterable[Node]) -> Iterator[str]:
     api = api_of(listener.service)
     yield f"    acl transfer req.hdr_val(content-length) gt {_BUFFERED}"
     yield "    acl transfer req.hdr(transfer-encoding) -m found"
-    if listener.service in _DOWNLOADS:
-        yield f"    acl transfer path_reg {_DOWNLOADS[listener.service]}"
+    if api.downloads:
+        yield f"    acl transfer path_reg {api.downloads}"
     yield "    http-request wait-for-body time 1m if !transfer"
     yield f"    use_backend {listener.proxy}-transfers if transfer"
     yield from (f"\nbackend {listener.proxy}-transfers", "    mode http", "    balance leastconn")

@@ -8,7 +8,7 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from halab.components.model.topology import Topology
-from halab.components.services.openstack import HEAT
+from halab.components.services.heat import HEAT, SERVICE
 from halab.components.variant import Service
 from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context
@@ -20,7 +20,7 @@ _TASK = 900.0
 
 async def engines(context: Context) -> list[Finding]:
     """Every node that runs heat has a live engine."""
-    nodes = context.topology.running(Service.HEAT)
+    nodes = context.topology.running(SERVICE)
     if not nodes:
         return []
     user, project = await admin(context)
@@ -57,7 +57,7 @@ def template(topology: Topology) -> dict[str, Any]:
 async def _heard(user: User, path: str, word: str) -> str:
     """Send a word to the stack's URL, and return the stack's output."""
 
-    async def seen() -> dict[str, Any]:
+    async def outputs() -> dict[str, Any]:
         found = (await user.request_json(HEAT, "GET", path))["stack"]
         if found["stack_status"] == "CREATE_FAILED":
             raise Refused(f"the stack failed: {found['stack_status_reason']}")
@@ -66,11 +66,11 @@ async def _heard(user: User, path: str, word: str) -> str:
             **{output["output_key"]: output.get("output_value") for output in found.get("outputs", ())},
         }
 
-    async def asked() -> str:
-        return str((await seen())["url"] or "")
+    async def signal_url() -> str:
+        return str((await outputs())["url"] or "")
 
-    url = urlsplit(json.loads(await until(asked, "the stack's signal URL", _TASK))["alarm_url"])
-    vip = str(user.context.topology.vip(Service.HEAT).ip)
+    url = urlsplit(json.loads(await until(signal_url, "the stack's signal URL", _TASK))["alarm_url"])
+    vip = str(user.context.topology.vip(SERVICE).ip)
     answer = await user.context.http(
         "PUT",
         vip,
@@ -84,7 +84,7 @@ async def _heard(user: User, path: str, word: str) -> str:
         raise Refused(f"heat-api-cfn answered {answer.status} to a signal: {answer.body[:200].decode()}")
 
     async def complete() -> str:
-        found = await seen()
+        found = await outputs()
         return str(found["heard"]) if found["status"] == "CREATE_COMPLETE" else ""
 
     return await until(complete, "the stack to be complete", _TASK)
@@ -92,9 +92,11 @@ async def _heard(user: User, path: str, word: str) -> str:
 
 async def stack(context: Context) -> list[Finding]:
     """A stack is created, receives a signal, and is deleted."""
-    if not context.topology.running(Service.HEAT):
+    if not context.topology.running(SERVICE):
         return []
-    (user, project), name, word = await admin(context), f"verify-{random.token_hex(4)}", random.token_hex(8)
+    user, project = await admin(context)
+    name = f"verify-{random.token_hex(4)}"
+    word = random.token_hex(8)
     check = "heat: a stack is created and receives a signal"
     wanted = {"stack_name": name, "template": template(context.topology), "timeout_mins": int(_TASK) // 60}
     made = (await user.request_json(HEAT, "POST", f"/{project}/stacks", wanted))["stack"]

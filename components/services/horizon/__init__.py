@@ -1,4 +1,4 @@
-"""Horizon, the dashboard: a client of the APIs, with no account, database or memory of its own."""
+"""Horizon, the dashboard. It is a client of the APIs, and has no user in keystone, no database and no cache."""
 
 from __future__ import annotations
 
@@ -12,25 +12,26 @@ from halab.components.recipes.parts import Listener, Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step
 from halab.components.services import openstack
+from halab.components.services.interface import service_beside
 from halab.components.services.openstack import KEYSTONE
 from halab.components.variant import Service
 from halab.components.variant.service import api_of
 
+SERVICE = service_beside(__file__)
 RECIPE = Recipe(Path(__file__).with_name("horizon.sh"), openstack.SHARED)
 _PROGRAM = Path(__file__).parent / "files" / "horizon_wsgi.py"
 _PROGRAM_PATH = "/usr/local/lib/halab/horizon_wsgi.py"
-#: Of no type in keystone's catalog: no service asks it.
-HORIZON = api_of(Service.HORIZON)
-#: Where browsers look for it: on its VIP, and through the gateway.
+HORIZON = api_of(SERVICE)
+#: The port for browsers, on its VIP and on the gateways.
 PORT = 443
 LOGIN = "/auth/login/"
-#: What signs the cookies; the same on every node, so that each knows whom the others have let in.
+#: The secret that signs the cookies. All nodes have the same, so that each accepts the others' sessions.
 KEY = "HORIZON_KEY"
 SETTINGS = "/etc/openstack-dashboard/local_settings.py"
-#: Collected and compressed by Debian's package when it was installed.
+#: The static files, which Debian's package collects and compresses when it is installed.
 _STATIC = "/var/lib/openstack-dashboard/static"
 
-#: What the OpenStack Security Guide's checklist asks of the dashboard, and of its HORIZON_CONFIG.
+#: The settings that the OpenStack Security Guide's checklist asks for, and below them those in HORIZON_CONFIG.
 _CHECKED: Mapping[str, object] = {
     "DISALLOW_IFRAME_EMBED": True,
     "CSRF_COOKIE_SECURE": True,
@@ -47,21 +48,21 @@ _CHECKED_CONFIG: Mapping[str, object] = {
 
 
 def hosts(topology: Topology) -> list[str]:
-    """The names and addresses by which it may be asked: the VIP's, and the gateways' from outside."""
+    """The hosts that a request may name: the VIP's name and address, and the gateways' outer addresses."""
     outside = [node.nics[1].ip for node in topology.running(Service.GATEWAY)]
-    return [topology.endpoint_host(Service.HORIZON), *map(str, (topology.vip(Service.HORIZON).ip, *outside))]
+    return [topology.endpoint_host(SERVICE), *map(str, (topology.vip(SERVICE).ip, *outside))]
 
 
 def home(topology: Topology) -> str:
-    """The page that follows a login: the overview, or where there are no instances to overlook, the APIs' addresses."""
+    """The page that follows a login: the project's overview, or the list of APIs in a cloud without nova."""
     return "/project/" if topology.running(Service.NOVA) else "/project/api_access/"
 
 
 def settings(topology: Topology) -> str:
     """local_settings.py, the same on every node. Debian's snippets beside it say where the static files are.
 
-    Who is logged in is told by a signed cookie: a lost node logs nobody out, and memcached, which asks nobody who they
-    are, holds no tokens.
+    Sessions are kept in signed cookies. So the loss of a node logs nobody out, and no token is stored in memcached,
+    which has no authentication.
     """
     values: Mapping[str, object] = {
         "SECRET_KEY": f"@{{{KEY}}}",
@@ -85,7 +86,7 @@ def settings(topology: Topology) -> str:
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     group = HORIZON.user
-    # A browser is told how long each file is, so that it keeps its connection, and knows when one breaks.
+    # uwsgi serves static files with their length, so that a browser can keep its connection and detect a broken one.
     uwsgi = openstack.uwsgi(HORIZON, node, {"static-map": f"/static={_STATIC}"})
     return (
         File(SETTINGS, settings(topology), "root", group, 0o640),
@@ -96,7 +97,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    nodes = topology.running(Service.HORIZON)
+    nodes = topology.running(SERVICE)
     common = openstack.steps(
         topology,
         HORIZON,
@@ -107,7 +108,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         ready_after=(),
         ready_node=nodes[0],
         probe=LOGIN,
-        ready_env={"URL": f"https://{topology.endpoint_host(Service.HORIZON)}"},
+        ready_env={"URL": f"https://{topology.endpoint_host(SERVICE)}"},
     )
     secrets = {"configure": frozenset({CA_PEM, KEY})}
     return tuple(replace(step, secrets=secrets.get(step.action, frozenset())) for step in common)
@@ -121,4 +122,4 @@ def _listener(topology: Topology) -> Listener:
     return replace(openstack.listener(topology, HORIZON), port=PORT)
 
 
-PART = ServicePart(Service.HORIZON, steps, resource, _listener)
+PART = ServicePart(SERVICE, steps, resource, _listener)

@@ -15,7 +15,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from halab.components.services import horizon
-from halab.components.variant import Service
+from halab.components.services.horizon import SERVICE
 from halab.verify.browser import PROGRAM, Browser, BrowserError
 from halab.verify.client import get_token
 from halab.verify.context import Context, Response, aside
@@ -58,11 +58,12 @@ async def _log_in(context: Context, vip: str, name: str) -> Response:
 async def login(context: Context) -> list[Finding]:
     """A login to Horizon through its VIP is valid on every node."""
     topology = context.topology
-    nodes = topology.running(Service.HORIZON)
+    nodes = topology.running(SERVICE)
     if not nodes:
         return []
     check = "horizon: a login through the VIP is valid on every node"
-    vip, name = str(topology.vip(Service.HORIZON).ip), topology.endpoint_host(Service.HORIZON)
+    vip = str(topology.vip(SERVICE).ip)
+    name = topology.endpoint_host(SERVICE)
     home = horizon.home(topology)
     answer = await _log_in(context, vip, name)
     size = len(_SESSION) + len(answer.cookies.get(_SESSION, ""))
@@ -107,11 +108,12 @@ def _browse(context: Context, browser: Browser, name: str) -> str:
 async def seen(context: Context) -> list[Finding]:
     """A browser logs in to Horizon and sees the first page. Runs only if this host has Chromium."""
     topology = context.topology
-    if PROGRAM is None or not topology.running(Service.HORIZON):
+    if PROGRAM is None or not topology.running(SERVICE):
         return []
     check = "horizon: a browser logs in"
     await get_token(context, None)
-    vip, name = topology.vip(Service.HORIZON).ip, topology.endpoint_host(Service.HORIZON)
+    vip = topology.vip(SERVICE).ip
+    name = topology.endpoint_host(SERVICE)
     trusting = (f"--host-resolver-rules=MAP {name} {vip}", f"--ignore-certificate-errors-spki-list={_key(context)}")
     try:
         # If the check is cancelled, this closes the browser and so ends the thread.

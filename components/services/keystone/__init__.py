@@ -12,10 +12,11 @@ from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.resetting import Bookkeeping
 from halab.components.recipes.steps import Step, on
+from halab.components.recipes.upgrading import Procedure
 from halab.components.services import memcached, openstack
 from halab.components.services.keystone.files import keystone_catalog
 from halab.components.services.openstack import KEYSTONE
-from halab.components.services.swift import SWIFT
+from halab.components.services.registry import declared
 from halab.components.variant import CacheScope, Service
 
 RECIPE = Recipe(Path(__file__).with_name("keystone.sh"), openstack.SHARED)
@@ -32,7 +33,7 @@ _CACHED_LONGER = ("domain_config", "identity", "receipt", "revoke")
 class Account:
     """A user in keystone, for a stack with the service. The image has all but `HALAB` (fill_keystone.py).
 
-    `secret`: that of its password; `domain`: an id.
+    A service declares further ones as constants. `secret` names the password, and `domain` is an id.
     """
 
     name: str
@@ -47,8 +48,6 @@ HALAB = Account("halab", Service.KEYSTONE, "KEYSTONE_HALAB")
 PROJECT = "admin"
 #: The id of the project halab-checks, in which `HALAB` has only the role member, like an ordinary user.
 MEMBER_PROJECT = "68616c61622d68616c61622d68616c61"
-#: It makes the users of heat's stacks, in a domain that is there for them.
-STACK_ADMIN = Account("heat_domain_admin", Service.HEAT, "HEAT_DOMAIN", "68656174686561746865617468656174")
 
 
 def _accounts(topology: Topology) -> tuple[Account, ...]:
@@ -60,8 +59,7 @@ def _accounts(topology: Topology) -> tuple[Account, ...]:
             for api in openstack.apis(topology.stack.services)
             if api is not KEYSTONE
         ),
-        STACK_ADMIN,
-        Account("ceilometer", Service.CEILOMETER, "CEILOMETER_USER"),
+        *(account for account in declared(Account) if account.service is not Service.KEYSTONE),
     )
 
 
@@ -109,11 +107,9 @@ def config(topology: Topology, node: Node) -> str:
 
 def catalog(topology: Topology) -> str:
     """What keystone_accounts.py reads, as JSON: the accounts; the endpoints by type, none where the stack has none."""
-    kinds = [
-        (api, kind, path)
-        for api in (*openstack.apis(topology.stack.services), SWIFT)
-        for kind, path in api.paths.items()
-    ]
+    unlisted = [service.api for service in Service if service.api and not service.api.listed]
+    apis = [api for api in (*openstack.apis(topology.stack.services), *unlisted) if api.catalog_type]
+    kinds = [(api, kind, path) for api in apis for kind, path in api.paths.items()]
     return json.dumps(
         {
             "rounds": ROUNDS,
@@ -216,3 +212,10 @@ def resource(topology: Topology) -> Resource:
 PART = ServicePart(Service.KEYSTONE, steps, resource, lambda topology: openstack.listener(topology, KEYSTONE))
 
 LOGINS = Bookkeeping(Service.KEYSTONE, "keystone.user", ("last_active_at",))
+
+UPGRADE = Procedure(
+    Service.KEYSTONE,
+    checks=("keystone-status upgrade check",),
+    expand=("keystone-manage db_sync --expand",),
+    contract=("keystone-manage db_sync --contract",),
+)

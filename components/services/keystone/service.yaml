@@ -7,6 +7,13 @@ managed: true
 proxied: true
 on_computes: true
 settings: sections
+imported: true
+known_as:
+  keystone:
+    names: keystone|identity
+    port: 5000
+tempest_area: identity
+start_package: keystone
 api:
   unit: keystone
   port: 5000

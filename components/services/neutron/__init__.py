@@ -7,10 +7,12 @@ from pathlib import Path
 
 from halab.components.model.secrets import OVN_PEM
 from halab.components.model.topology import Node, Topology
+from halab.components.recipes.observing import WorkerList
 from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.resetting import Bookkeeping, Reaction
 from halab.components.recipes.steps import Step
+from halab.components.recipes.upgrading import Procedure
 from halab.components.services import lost_work, messaging, openstack, ovn
 from halab.components.services.openstack import NEUTRON
 from halab.components.variant import Service
@@ -135,3 +137,15 @@ PART = ServicePart(Service.NEUTRON, steps, resource, lambda topology: openstack.
 
 RING = Bookkeeping(Service.NEUTRON, "neutron.ovn_hash_ring")
 EVENTS = Reaction(Service.NEUTRON, "neutron_events")
+
+UPGRADE = Procedure(
+    Service.NEUTRON,
+    # A pending contraction would need all servers to stop at once.
+    checks=("neutron-status upgrade check", "neutron-db-manage has_offline_migrations"),
+    expand=("neutron-db-manage upgrade --expand",),
+    groups={"api": (), "agent": (ovn.METADATA_AGENT,)},
+)
+
+WORKER_LIST = WorkerList(
+    Service.NEUTRON, ("ovn-controller", ovn.METADATA_AGENT), "/v2.0/agents", key="agents", field="alive", alive=True
+)

@@ -10,6 +10,17 @@ needs:
   ovn: OVN implements its networks
 set: instances
 settings: sections
+imported: true
+known_as:
+  neutron:
+    names: neutron
+    port: 9696
+queue_rank: 5
+tempest_flags:
+  service_available: neutron
+tempest_area: network
+image_lane: 2
+start_package: neutron
 api:
   unit: neutron-api
   port: 9696

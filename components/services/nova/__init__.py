@@ -7,10 +7,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from halab.components.model.topology import Node, Topology, digest
+from halab.components.recipes.observing import AGE, WorkerList, WorkerTable
 from halab.components.recipes.parts import Listener, Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.resetting import Bookkeeping, Worker
 from halab.components.recipes.steps import Step
+from halab.components.recipes.upgrading import COMPUTES, Procedure
 from halab.components.services import lost_work, messaging, nova_novncproxy, openstack
 from halab.components.services.openstack import CINDER, NOVA, Api
 from halab.components.variant import Service
@@ -192,4 +194,25 @@ SCHEDULER = Worker(
     WORK,
     remembers=("nova_api.aggregates", "nova_api.aggregate_hosts", "nova_api.aggregate_metadata"),
     queues=messaging.NOVA.host,
+)
+
+UPGRADE = Procedure(
+    Service.NOVA,
+    checks=(),
+    # Its check reads the new schema.
+    expand=("nova-manage api_db sync", "nova-manage db sync", "nova-status upgrade check"),
+    groups={
+        "conductor": ("nova-conductor", "nova-scheduler", lost_work.SERVERS),
+        "api": (),
+        COMPUTES: ("nova-compute",),
+    },
+    pinned=True,
+    migrations=("nova-manage db online_data_migrations",),
+)
+
+WORKER_LIST = WorkerList(Service.NOVA, ("nova-conductor", "nova-scheduler", "nova-compute"), "/v2.1/os-services")
+WORKER_TABLE = WorkerTable(
+    Service.NOVA,
+    fields=f"uuid, host, `binary`, disabled, HEX(disabled_reason), forced_down, {AGE.format('last_seen_up')}",
+    source="nova.services WHERE deleted = 0",
 )

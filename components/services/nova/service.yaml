@@ -13,6 +13,21 @@ needs:
   nova-compute: instances run there
 set: instances
 settings: sections
+open: true
+imported: true
+known_as:
+  nova-metadata:
+    names: nova.*metadata
+    port: 8775
+  nova:
+    names: nova.(os)?api|nova.compute.api
+    port: 8774
+queue_rank: 1
+tempest_flags:
+  service_available: nova
+tempest_area: compute
+image_lane: 1
+start_package: nova
 api:
   unit: nova-api
   port: 8774

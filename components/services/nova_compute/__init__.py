@@ -6,12 +6,11 @@ from pathlib import Path
 
 from halab.components.model.secrets import CA_PEM, LIBVIRT_PEM, NOVA_SSH, OVN_PEM
 from halab.components.model.topology import Node, Topology
-from halab.components.recipes.parts import ServicePart
+from halab.components.recipes.parts import Companion, ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.resetting import Bookkeeping, Store, Worker, folder
 from halab.components.recipes.steps import Step, configured, contents, on
 from halab.components.services import (
-    ceilometer_compute,
     cloud,
     evacuator,
     messaging,
@@ -24,6 +23,7 @@ from halab.components.services import (
     virtualization,
 )
 from halab.components.services.openstack import NOVA
+from halab.components.services.registry import declared
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("nova-compute.sh"), (openstack.DATABASE, nova_novncproxy.PEM, nfs.MOUNT))
@@ -150,9 +150,13 @@ def _stopped(topology: Topology, node: Node) -> str:
     return f"""+/bin/sh -c '[ -z "$MAINPID" ] || exec stonith_admin --reboot {node.name}'""" if fenced else ""
 
 
+def _companions(node: Node) -> list[Companion]:
+    return [companion for companion in declared(Companion) if companion.service in node.services]
+
+
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     wait = evacuator.wait(topology, node)
-    needs = str(Service.CEILOMETER_COMPUTE) if Service.CEILOMETER_COMPUTE in node.services else ovn.METADATA_AGENT
+    needs = next((str(companion.service) for companion in _companions(node)), ovn.METADATA_AGENT)
     own = config_path(node)
     command = f"/usr/bin/nova-compute --config-file {own} --config-file {virtualization.CONFIG}"
     return (
@@ -225,7 +229,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     found = list(shares)
     for node in nodes:
         env = {**everywhere, "CONFIG": config_path(node)}
-        files, telemetry = _files(topology, node), ceilometer_compute.files(topology, node)
+        files = _files(topology, node)
+        telemetry = [file for companion in _companions(node) for file in companion.files(topology, node)]
         configure = configured(
             RECIPE,
             node.name,
@@ -247,7 +252,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             | messaging.notifier(topology),
             after=(share.name for share in shares),
         )
-        configures = {on(ceilometer_compute.RECIPE, "configure", node.name)} if telemetry else set()
+        configures = {on(companion.recipe, "configure", node.name) for companion in _companions(node)}
         # A compute that is too busy to greet its cluster within ten seconds is fenced.
         joined = {f"remote.joined@{one.members[0].name}" for one in topology.clusters if node in one.remotes}
         accelerator = virtualization.step(topology, node)

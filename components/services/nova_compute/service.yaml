@@ -12,3 +12,6 @@ writes:
   - /var/lib/nova/.ssh/*
   - /etc/pki/libvirt/*.pem
   - /etc/pki/CA/cacert.pem
+stops: [nova-compute, neutron-ovn-metadata-agent, ovn-controller]
+stop_order: 3
+queue_rank: 2

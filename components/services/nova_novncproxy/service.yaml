@@ -10,3 +10,8 @@ needs:
   nova: it proxies the VNC consoles of nova's instances
 set: instances
 units: [nova-novncproxy]
+open: true
+known_as:
+  nova-novncproxy:
+    names: novnc
+    port: 6080

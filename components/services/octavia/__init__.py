@@ -1,4 +1,4 @@
-"""Octavia: load balancers that OVN itself is, on every chassis; there are no amphorae, and so no workers."""
+"""Octavia with the OVN provider. OVN balances on every chassis, so there are no amphorae and no workers."""
 
 from __future__ import annotations
 
@@ -9,12 +9,14 @@ from halab.components.model.topology import Node, Topology
 from halab.components.recipes.recipe import Recipe
 from halab.components.recipes.resetting import Worker
 from halab.components.services import openstack, ovn
-from halab.components.services.openstack import OCTAVIA
-from halab.components.variant import Service
+from halab.components.services.interface import service_beside
+from halab.components.variant.service import api_of
 
+SERVICE = service_beside(__file__)
+OCTAVIA = api_of(SERVICE)
 RECIPE = Recipe(Path(__file__).with_name("octavia.sh"), (*openstack.SHARED, ovn.SHARED))
 CONFIG = "/etc/octavia/octavia.conf"
-#: OVN's certificate and key once more: neutron's are for its own group.
+#: A second copy of OVN's certificate and key, because only neutron's group can read the first.
 _PEM = "/etc/octavia/ovn.pem"
 
 
@@ -50,7 +52,7 @@ PART = openstack.part(
 )
 
 DRIVER = Worker(
-    Service.OCTAVIA,
+    SERVICE,
     OCTAVIA.unit,
     work="SELECT CONCAT('load balancer ', id, ': ', provisioning_status) FROM octavia.load_balancer "
     "WHERE provisioning_status LIKE 'PENDING%'",

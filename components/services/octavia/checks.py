@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from halab.components.services import cloud
-from halab.components.services.openstack import NEUTRON, OCTAVIA
+from halab.components.services.octavia import OCTAVIA
+from halab.components.services.openstack import NEUTRON
 from halab.verify.checks.instances import says
 from halab.verify.client import Refused, User, until
 from halab.verify.report import Finding

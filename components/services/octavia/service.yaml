@@ -11,6 +11,14 @@ needs:
   neutron: load balancers use neutron's networks
 set: full
 settings: sections
+imported: true
+known_as:
+  octavia:
+    names: octavia
+    port: 9876
+image_lane: 2
+start_package: octavia
+overseer: true
 api:
   unit: octavia
   port: 9876

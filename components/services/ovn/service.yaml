@@ -10,3 +10,7 @@ needs:
   gateway: floating IPs are routed through it
 set: instances
 units: [ovn-databases, ovn-northd, ovn-controller]
+keeps:
+  ovn: the logical networks of neutron
+stops: [ovn-controller, ovn-northd, ovn-databases]
+stop_order: 4

@@ -6,8 +6,10 @@ from pathlib import Path
 
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.recipe import Recipe
+from halab.components.recipes.upgrading import Procedure
 from halab.components.services import openstack
 from halab.components.services.openstack import PLACEMENT
+from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("placement.sh"), openstack.SHARED)
 
@@ -33,3 +35,10 @@ def config(topology: Topology, node: Node) -> str:
 
 #: It writes its traits and classes while it loads: the schema comes first.
 PART = openstack.part(PLACEMENT, RECIPE, "/etc/placement/placement.conf", config, place=2)
+
+UPGRADE = Procedure(
+    Service.PLACEMENT,
+    checks=("placement-status upgrade check",),
+    expand=("placement-manage db sync",),
+    migrations=("placement-manage db online_data_migrations",),
+)

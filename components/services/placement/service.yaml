@@ -7,6 +7,12 @@ managed: true
 proxied: true
 on_computes: true
 settings: sections
+imported: true
+known_as:
+  placement:
+    names: placement
+    port: 8778
+start_package: placement
 api:
   unit: placement-api
   port: 8778

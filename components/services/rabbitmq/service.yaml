@@ -8,3 +8,6 @@ settings: flat
 units: [rabbitmq-server]
 writes:
   - /var/lib/rabbitmq/.erlang.cookie
+fixed_files: [rabbitmq-env.conf]
+stops: [rabbitmq-server]
+stop_order: 9

@@ -3,3 +3,5 @@ position: 12
 image: controller
 memory: 80
 units: [rabbitmq-server]
+stops: [rabbitmq-server]
+stop_order: 10

@@ -1,4 +1,4 @@
-"""Redis with Sentinel: coordination through tooz, and gnocchi's measures; the sentinels choose the master."""
+"""Redis with Sentinel: coordination through tooz, and other services' data. The sentinels choose the master."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _NOTICE = 2
 
 
 def url(topology: Topology) -> str:
-    """Who knows the master, as tooz and gnocchi read it. Of one that is gone without a word no answer is awaited."""
+    """The URL by which tooz finds the master through the sentinels. Its timeout keeps a dead one from blocking."""
     first, *others = (f"{node.ip}:{SENTINEL_PORT}" for node in topology.running(Service.REDIS))
     options = {"sentinel": topology.stack.cloud, "sentinel_password": f"@{{{PASSWORD}}}", "socket_timeout": "30"}
     query = [f"{key}={value}" for key, value in options.items()] + [f"sentinel_fallback={other}" for other in others]

@@ -9,3 +9,5 @@ units: [redis-server, redis-sentinel]
 writes:
   - /etc/redis/redis.conf
   - /etc/redis/sentinel.conf
+stops: [redis-server, redis-sentinel]
+stop_order: 8

@@ -1,4 +1,4 @@
-"""What Swift's proxies and storage nodes have in common: its configuration, and the rings by which copies are found."""
+"""What Swift's proxies and storage nodes share: swift.conf, and the rings that say which nodes have an object."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from halab.components.variant import Service
 from halab.components.variant.service import api_of
 
 FOLDER = "/etc/swift"
-#: Of everything, each on a node of its own.
-COPIES = 3
-#: What the names of objects are hashed with. Who knows them can choose where objects go; with others none is found.
+SWIFT = api_of(Service("swift-proxy"))
+STORAGE = Service("swift-storage")
+#: The number of nodes that have a copy of each account, container and object.
+COPIES = STORAGE.facts.copies
+#: The secrets that go into the hash of every name. With other values, no stored object would be found again.
 HASH = ("SWIFT_PREFIX", "SWIFT_SUFFIX")
-#: The image's keystone does not know it.
-SWIFT = api_of(Service.SWIFT_PROXY)
-#: Functions for the recipes of both.
+#: The shell functions that build the rings, for the recipes of proxies and storage nodes.
 RINGS = Path(__file__).parent / "files" / "swift_rings.sh"
 _BUILDER = RINGS.with_suffix(".py")
-#: Seconds for a connection and for an answer, between nodes of which each may be an emulated guest at its limit.
+#: Seconds for a connection and for an answer between Swift's nodes. They allow for a busy emulated node.
 TIMEOUTS: Mapping[str, str] = {"conn_timeout": "1", "node_timeout": "30"}
 
 
 def _config() -> str:
-    """swift.conf. An object's metadata, with its name, is an extended attribute, of which ext4 takes 4 KiB."""
+    """swift.conf. It limits an object's metadata, which must fit into ext4's 4 KiB of extended attributes."""
     return openstack.ini(
         {
             "swift-hash": {
@@ -40,7 +40,7 @@ def _config() -> str:
 
 
 def files() -> tuple[File, ...]:
-    """What every node of Swift's has."""
+    """The files that proxies and storage nodes both get."""
     return (
         File(f"{FOLDER}/swift.conf", _config(), "root", SWIFT.user, 0o640),
         File("/usr/local/lib/halab/swift_rings.py", _BUILDER.read_text()),
@@ -48,5 +48,5 @@ def files() -> tuple[File, ...]:
 
 
 def storage(topology: Topology) -> str:
-    """The storage nodes' addresses, of which the rings are made."""
-    return " ".join(str(node.ip) for node in topology.running(Service.SWIFT_STORAGE))
+    """The storage nodes' addresses, from which the rings are built."""
+    return " ".join(str(node.ip) for node in topology.running(STORAGE))

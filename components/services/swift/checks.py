@@ -7,7 +7,6 @@ import secrets as random
 
 from halab.components.services import swift, swift_storage
 from halab.components.services.swift import SWIFT
-from halab.components.variant import Service
 from halab.host.waiting import Wait
 from halab.verify.client import admin
 from halab.verify.context import Context, script
@@ -15,7 +14,7 @@ from halab.verify.report import Finding
 
 #: Seconds to wait for the third copy: Swift accepts an object once it has two.
 _LATE = 60.0
-#: The checksum of a node's copy: nothing where it has none.
+#: Prints the checksum of a node's copy, or nothing if it has none.
 _COPY = 'find "$device/objects" -path "*/$name/*.data" -exec sha256sum {} + 2>/dev/null | cut -d " " -f 1 || true\n'
 
 
@@ -23,10 +22,11 @@ async def _copies(context: Context, path: str, want: str) -> tuple[list[str], li
     """The storage nodes that have the object, and those whose copy differs."""
     prefix, suffix = (context.secrets.value(name) for name in swift.HASH)
     hashed = hashlib.md5(f"{prefix}{path}{suffix}".encode(), usedforsecurity=False).hexdigest()
-    nodes = tuple(node.name for node in context.topology.running(Service.SWIFT_STORAGE))
+    nodes = tuple(node.name for node in context.topology.running(swift.STORAGE))
     seek = script(_COPY, device=swift_storage.DEVICE, name=hashed)
     found = {node: text.split() for node, text in (await context.everywhere(nodes, seek)).items()}
-    return [node for node, sums in found.items() if sums], [n for n, sums in found.items() if sums not in ([], [want])]
+    holders = [node for node, sums in found.items() if sums]
+    return holders, [node for node in holders if found[node] != [want]]
 
 
 async def _settled(context: Context, path: str, want: str) -> tuple[list[str], list[str]]:
@@ -40,11 +40,12 @@ async def _settled(context: Context, path: str, want: str) -> tuple[list[str], l
 
 async def stored(context: Context) -> list[Finding]:
     """An object is uploaded and downloaded unchanged through the VIP, and three storage nodes have a copy."""
-    if not context.topology.running(Service.SWIFT_PROXY):
+    if not context.topology.running(SWIFT.service):
         return []
     user, project = await admin(context)
     container = f"/AUTH_{project}/verify-{random.token_hex(4)}"
-    path, content = f"{container}/object", random.token_bytes(262_144)
+    path = f"{container}/object"
+    content = random.token_bytes(262_144)
     want = hashlib.sha256(content).hexdigest()
     made = await user.request(SWIFT, "PUT", container)
     try:
@@ -60,7 +61,9 @@ async def stored(context: Context) -> list[Finding]:
         f"SHA-256 {want[:12]}"
     )
     removed = f"deleting object and container answered {gone[0]} and {gone[1]}; a later request answered {left}"
-    kept = f"on {', '.join(holders) or 'no node'}" + (f"; a different copy on {', '.join(others)}" if others else "")
+    kept = f"on {', '.join(holders) or 'no node'}"
+    if others:
+        kept += f"; a different copy on {', '.join(others)}"
     return [
         Finding("swift: an object is uploaded and downloaded unchanged", same, evidence),
         Finding("swift: three nodes have a copy of the object", len(holders) == swift.COPIES and not others, kept),

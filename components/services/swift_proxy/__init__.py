@@ -1,4 +1,4 @@
-"""swift-proxy: the API of object storage. It keeps nothing, and finds each copy by the rings."""
+"""swift-proxy serves the API of object storage. It stores nothing, and finds an object's copies through the rings."""
 
 from __future__ import annotations
 
@@ -13,16 +13,18 @@ from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step, on
 from halab.components.services import cloud, keystone, memcached, openstack, swift
 from halab.components.services.ceilometer import CEILOMETER
+from halab.components.services.interface import service_beside
 from halab.components.services.openstack import KEYSTONE
 from halab.components.services.swift import SWIFT
 from halab.components.variant import Service
 
+SERVICE = service_beside(__file__)
 RECIPE = Recipe(Path(__file__).with_name("swift-proxy.sh"), (*openstack.SHARED, swift.RINGS, cloud.BOOTSTRAP))
 CONFIG = f"{swift.FOLDER}/proxy-server.conf"
 _WANTED = "/etc/halab/swift.json"
 #: The role that may use every account and set its quota (keystoneauth's `reseller_admin_role`).
 RESELLER = "ResellerAdmin"
-#: Between a request and its answer, in this order; named as in Swift's package.
+#: The middleware in the order of the pipeline, by its names in Swift's package.
 _FILTERS = (
     *("catch_errors", "gatekeeper", "healthcheck", "memcache", "listing_formats", "bulk", "tempurl", "formpost"),
     *("crossdomain", "authtoken", "keystoneauth", "staticweb", "copy", "container_quotas", "account_quotas", "slo"),
@@ -31,7 +33,7 @@ _FILTERS = (
 
 
 def config(topology: Topology, node: Node) -> str:
-    """proxy-server.conf. A copy on a node that does not answer costs `conn_timeout`: then another is asked as well."""
+    """proxy-server.conf. If a storage node is silent for `conn_timeout`, the proxy also reads from the next one."""
     # Also with `cache: local`: a proxy invalidates its record of an account or container only in its own memcached.
     servers = memcached.places(topology.running(Service.MEMCACHED))
     filters = [name for name in _FILTERS if servers or name != "memcache"]
@@ -39,7 +41,7 @@ def config(topology: Topology, node: Node) -> str:
     sections["filter:authtoken"] = {
         "paste.filter_factory": "keystonemiddleware.auth_token:filter_factory",
         **openstack.authtoken(topology, SWIFT, node),
-        # Some objects are for everyone.
+        # Public objects are served without a token.
         "delay_auth_decision": "true",
     }
     sections["filter:keystoneauth"] |= {"operator_roles": "admin, member", "project_reader_roles": "reader"}
@@ -59,7 +61,7 @@ def config(topology: Topology, node: Node) -> str:
                 "use": "egg:swift#proxy",
                 "account_autocreate": "true",
                 "concurrent_gets": "true",
-                # Seconds in memcached, where a member that was silent has missed the deletions.
+                # Seconds in memcached. They are few, because a member that was unreachable has missed invalidations.
                 "recheck_account_existence": str(memcached.LIFETIME),
                 "recheck_container_existence": str(memcached.LIFETIME),
                 **swift.TIMEOUTS,
@@ -70,15 +72,15 @@ def config(topology: Topology, node: Node) -> str:
 
 
 def account(topology: Topology) -> str:
-    """What cloud_bootstrap.py makes in keystone, as JSON."""
-    # Ceilometer asks for what every project has.
-    measures = {CEILOMETER.user: [RESELLER]} if topology.running(Service.CEILOMETER) else {}
+    """The user and roles that Swift needs in keystone, as JSON for cloud_bootstrap.py."""
+    # Ceilometer polls the accounts of all projects.
+    measures = {CEILOMETER.user: [RESELLER]} if topology.running(CEILOMETER.service) else {}
     return json.dumps(
         {
             "keystone": openstack.endpoint(topology, KEYSTONE),
             "login": {"user": keystone.HALAB.name, "project": keystone.PROJECT},
             "users": [SWIFT.user],
-            # To check others' tokens, and to list what its own project has, as the gate does.
+            # The first lets it check other users' tokens. With the second, its gate can list its own containers.
             "roles": {SWIFT.user: ["service", "reader"], **measures},
             "unassigned roles": [RESELLER],
         },
@@ -95,9 +97,9 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    nodes = topology.running(Service.SWIFT_PROXY)
+    nodes = topology.running(SERVICE)
     chosen = nodes[1 % len(nodes)]
-    made = Step(
+    account_step = Step(
         name=on(RECIPE, "account", chosen.name),
         node=chosen.name,
         recipe=RECIPE,
@@ -119,18 +121,18 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         {node.name: _files(topology, node) for node in nodes},
         configure_after=(),
         start_after=(),
-        ready_after=(made.name, f"{Service.SWIFT_STORAGE}.ready"),
-        # As text an empty list is answered 204.
+        ready_after=(account_step.name, f"{swift.STORAGE}.ready"),
         ready_node=chosen,
         more_env={"STORAGE": swift.storage(topology)},
         more_secrets=frozenset(swift.HASH),
     )
-    # It has no database.
-    return (made, *(replace(step, secrets=step.secrets - set(SWIFT.schemas.values())) for step in common))
+    # The shared steps ask for a database's password, but Swift has no database.
+    unused = set(SWIFT.schemas.values())
+    return (account_step, *(replace(step, secrets=step.secrets - unused) for step in common))
 
 
 def resource(topology: Topology) -> Resource:
     return openstack.resource(topology, SWIFT, after=(Service.KEYSTONE,))
 
 
-PART = ServicePart(Service.SWIFT_PROXY, steps, resource, lambda topology: openstack.listener(topology, SWIFT))
+PART = ServicePart(SERVICE, steps, resource, lambda topology: openstack.listener(topology, SWIFT))

@@ -1,4 +1,4 @@
-"""swift-storage: the account, container and object servers, and what keeps three copies of all in their places."""
+"""swift-storage: the account, container and object servers, and the daemons that keep three copies of everything."""
 
 from __future__ import annotations
 
@@ -7,17 +7,20 @@ from dataclasses import replace
 from pathlib import Path
 
 from halab.components.model.topology import Node, Topology
+from halab.components.recipes.observing import Holding
 from halab.components.recipes.parts import ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.resetting import folder
 from halab.components.recipes.steps import Step, configured, contents, on
 from halab.components.services import memcached, openstack, swift
+from halab.components.services.interface import service_beside
 from halab.components.services.openstack import Sections
 from halab.components.services.swift import SWIFT
 from halab.components.variant import Service
 
+SERVICE = service_beside(__file__)
 RECIPE = Recipe(Path(__file__).with_name("swift-storage.sh"), (*openstack.SHARED, swift.RINGS))
-#: As the rings have them (files/swift_rings.py).
+#: Each server's port. The rings have the same (swift/files/swift_rings.py).
 PORTS: Mapping[str, int] = {"account": 6202, "container": 6201, "object": 6200}
 _RSYNC_PORT = 6203
 _DEVICES = "/srv/node"
@@ -25,7 +28,7 @@ DEVICE = f"{_DEVICES}/disk"
 _UPKEEP, _RSYNC = "swift-upkeep", "swift-rsync"
 _RSYNC_CONFIG = f"{swift.FOLDER}/rsyncd.conf"
 _PROGRAMS = {name: Path(__file__).parent / "files" / f"{name}.py" for name in ("swift_storage", "swift_upkeep")}
-_UNIT = replace(SWIFT, service=Service.SWIFT_STORAGE, unit="swift-storage", workers=(_UPKEEP, _RSYNC))
+_UNIT = replace(SWIFT, service=SERVICE, unit="swift-storage", workers=(_UPKEEP, _RSYNC))
 #: The daemons that read each server's configuration, and their options.
 _DAEMONS: Mapping[str, Sections] = {
     "account": {"account-replicator": {}, "account-auditor": {}, "account-reaper": {}},
@@ -47,8 +50,8 @@ _DAEMONS: Mapping[str, Sections] = {
 def server(node: Node, kind: str) -> str:
     """The configuration of one of the three servers, and of its daemons.
 
-    Objects leave a fifth of the disk, which is the node's only one, to the other services. In bytes: a container's
-    percent would be of the host's disk.
+    A fifth of the node's only disk is reserved for its other services. The reserve is given in bytes, because in a
+    container a percentage would refer to the host's disk.
     """
     return openstack.ini(
         {
@@ -66,7 +69,7 @@ def server(node: Node, kind: str) -> str:
             },
             "pipeline:main": {"pipeline": f"healthcheck {kind}-server"},
             "filter:healthcheck": {"use": "egg:swift#healthcheck"},
-            # An object's listing learns of it at once, even from a busy guest: later ones are the upkeep's.
+            # With the long timeout, even a busy node lists a new object at once, not after the updater's next pass.
             f"app:{kind}-server": {"use": f"egg:swift#{kind}", "container_update_timeout": "30"},
             **_DAEMONS[kind],
         }
@@ -74,7 +77,7 @@ def server(node: Node, kind: str) -> str:
 
 
 def _client() -> str:
-    """internal-client.conf: how the expirer asks for what is to go."""
+    """internal-client.conf, the proxy through which the expirer lists and deletes expired objects."""
     return openstack.ini(
         {
             "DEFAULT": {"log_level": "WARNING"},
@@ -87,7 +90,7 @@ def _client() -> str:
 
 
 def rsync(topology: Topology, node: Node) -> str:
-    """rsyncd.conf(5): only for the other storage nodes."""
+    """rsyncd.conf(5) for replication. It admits only the storage nodes."""
     modules = "".join(
         f"\n[{kind}]\npath = {_DEVICES}\nread only = false\n"
         f"max connections = 4\nlock file = /run/{_RSYNC}/{kind}.lock\n"
@@ -117,9 +120,12 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """After the gate each node brings what it has to where the rings want it: `spread`, done again for a node that is
-    rebuilt, which then has all of its copies before the next one goes."""
-    nodes = topology.running(Service.SWIFT_STORAGE)
+    """`configure` and `start` on every node, the gate, and then `spread` on every node.
+
+    `spread` replicates a node's data to where the rings place it. It runs again when another node is rebuilt, so that
+    the new node has all its copies before the next one goes.
+    """
+    nodes = topology.running(SERVICE)
     files = {node.name: _files(topology, node) for node in nodes}
     common = {
         "UNIT": _UNIT.unit,
@@ -147,7 +153,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         for node in nodes
     )
     ready = Step(
-        name=f"{Service.SWIFT_STORAGE}.ready",
+        name=f"{SERVICE}.ready",
         node=nodes[0].name,
         recipe=RECIPE,
         action="ready",
@@ -175,6 +181,13 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     return (*configure, *start, ready, *spread)
 
 
-PART = ServicePart(Service.SWIFT_STORAGE, steps)
+PART = ServicePart(SERVICE, steps)
 
-OBJECTS = replace(folder(Service.SWIFT_STORAGE, "swift's objects", DEVICE), upkeep=_UPKEEP)
+OBJECTS = replace(folder(SERVICE, "swift's objects", DEVICE), upkeep=_UPKEEP)
+HOLDING = Holding(
+    SERVICE,
+    check="swift",
+    script=Path(__file__).with_name("holdings.sh"),
+    values={"OBJECTS": DEVICE},
+    nouns={"object": "swift's object"},
+)

@@ -9,3 +9,11 @@ needs:
 set: instances
 settings: sections
 units: [swift-storage, swift-upkeep, swift-rsync]
+keeps_files: true
+keeps:
+  swift-storage: the objects of swift
+copies: 3
+syntax: swift
+fixed_files: [rsyncd.conf, internal-client.conf]
+stops: [swift-storage]
+stop_order: 2

@@ -1,4 +1,4 @@
-"""Trove: databases for users, each in an instance of nova's; its task manager and conductor are one process."""
+"""Trove runs users' databases in nova's instances. Its task manager and its conductor share one process."""
 
 from __future__ import annotations
 
@@ -10,16 +10,31 @@ from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.resetting import Worker
 from halab.components.recipes.steps import Step
 from halab.components.services import messaging, openstack
-from halab.components.services.openstack import CA_FILE, KEYSTONE, TROVE
+from halab.components.services.interface import service_beside
+from halab.components.services.openstack import CA_FILE, KEYSTONE
 from halab.components.variant import Service
+from halab.components.variant.service import api_of
 
+SERVICE = service_beside(__file__)
+TROVE = api_of(SERVICE)
+ACCOUNT = messaging.Account(SERVICE, "trove")
+#: The guest agents in database instances may read their own queues, and write to the conductor.
+GUEST_ACCOUNT = messaging.Account(
+    SERVICE,
+    ACCOUNT.host,
+    configure="^(openstack|guestagent\\..*)$",
+    write="^(openstack|guestagent\\..*|reply_.*|amq\\.default)$",
+    read="^(openstack|guestagent\\..*)$",
+    other="trove-guest",
+    in_instances=True,
+)
 RECIPE = Recipe(Path(__file__).with_name("trove.sh"), openstack.SHARED)
 CONFIG = "/etc/trove/trove.conf"
-#: Seals what its processes tell each other, and what the database has of instances' own keys and of modules.
+#: The secret that encrypts its RPC messages, and the instances' keys and the modules in its database.
 KEY = "TROVE_KEY"
 _WORKERS = Path(__file__).parent / "files" / "trove_workers.py"
-_PLACE = f"/usr/local/lib/halab/{_WORKERS.name}"
-#: Those of keystoneauth's options that trove has.
+_WORKERS_PATH = f"/usr/local/lib/halab/{_WORKERS.name}"
+#: The options of keystoneauth that trove's section `service_credentials` accepts.
 _CREDENTIALS = (
     "auth_url",
     "username",
@@ -29,20 +44,20 @@ _CREDENTIALS = (
     "project_domain_name",
     "region_name",
 )
-#: Its clients know of no option for the CA.
+#: Its clients have no option for the CA, and so get it from the environment.
 _ENVIRONMENT = f"REQUESTS_CA_BUNDLE={CA_FILE}"
 
 
 def config(topology: Topology, node: Node) -> str:
-    """trove.conf. `host`, by which a node's queues are named, has to be an address."""
-    mine = openstack.credentials(topology, TROVE)
+    """trove.conf. Trove names a node's queues after `host`, and requires that to be an address."""
+    credentials = openstack.credentials(topology, TROVE)
     kinds = ("nova_compute", "neutron", "cinder", "glance")
     return openstack.ini(
         {
             "DEFAULT": {
                 "use_stderr": "true",
                 "host": str(node.ip),
-                "transport_url": messaging.url(topology, messaging.TROVE),
+                "transport_url": messaging.url(topology, ACCOUNT),
                 "taskmanager_rpc_encr_key": f"@{{{KEY}}}",
                 "inst_rpc_key_encr_key": f"@{{{KEY}}}",
                 "module_aes_cbc_key": f"@{{{KEY}}}",
@@ -54,7 +69,7 @@ def config(topology: Topology, node: Node) -> str:
             "oslo_messaging_notifications": {"driver": "noop"},
             "oslo_messaging_rabbit": messaging.options(topology),
             "oslo_middleware": {"enable_proxy_headers_parsing": "true"},
-            "service_credentials": {key: mine[key] for key in _CREDENTIALS},
+            "service_credentials": {key: credentials[key] for key in _CREDENTIALS},
         }
     )
 
@@ -63,7 +78,7 @@ def guest(topology: Topology) -> str:
     """trove-guestagent.conf, which trove puts into each database's instance."""
     return openstack.ini(
         {
-            "DEFAULT": {"transport_url": messaging.url(topology, messaging.TROVE_GUEST)},
+            "DEFAULT": {"transport_url": messaging.url(topology, GUEST_ACCOUNT)},
             "oslo_messaging_notifications": {"driver": "noop"},
             "oslo_messaging_rabbit": messaging.options(topology),
             "service_credentials": {
@@ -76,23 +91,23 @@ def guest(topology: Topology) -> str:
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     group = TROVE.user
-    wait = openstack.wait(topology, TROVE, Service.TROVE)
+    wait = openstack.wait(topology, TROVE, SERVICE)
     environment = (_ENVIRONMENT, messaging.process(TROVE.unit))
     (workers,) = TROVE.workers
     return (
         File(CONFIG, config(topology, node), "root", group, 0o640),
         File("/etc/trove/trove-guestagent.conf", guest(topology), "root", group, 0o640),
         openstack.program(TROVE),
-        File(_PLACE, _WORKERS.read_text()),
+        File(_WORKERS_PATH, _WORKERS.read_text()),
         File(openstack.uwsgi_path(TROVE), openstack.uwsgi(TROVE, node), "root", group, 0o640),
         *wait.files,
         openstack.unit(TROVE, before=wait.command, environment=environment),
-        openstack.worker(TROVE, workers, f"/usr/bin/python3 {_PLACE}", environment=(_ENVIRONMENT,)),
+        openstack.worker(TROVE, workers, f"/usr/bin/python3 {_WORKERS_PATH}", environment=(_ENVIRONMENT,)),
     )
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    nodes = topology.running(Service.TROVE)
+    nodes = topology.running(SERVICE)
     chosen = nodes[1 % len(nodes)]
     schema = openstack.schema(topology, TROVE, RECIPE, chosen)
     common = openstack.steps(
@@ -104,7 +119,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         start_after=(schema.name, "messaging.ready"),
         ready_after=(schema.name, "keystone.ready"),
         ready_node=chosen,
-        more_secrets=frozenset({KEY, messaging.TROVE.secret, messaging.TROVE_GUEST.secret}),
+        more_secrets=frozenset({KEY, ACCOUNT.secret, GUEST_ACCOUNT.secret}),
     )
     return (*common, schema)
 
@@ -113,13 +128,13 @@ def resource(topology: Topology) -> Resource:
     return openstack.resource(topology, TROVE, after=(Service.KEYSTONE,))
 
 
-PART = ServicePart(Service.TROVE, steps, resource, lambda topology: openstack.listener(topology, TROVE))
+PART = ServicePart(SERVICE, steps, resource, lambda topology: openstack.listener(topology, TROVE))
 
 #: Of the ids in trove/instance/tasks.py, these stand for work. The others are errors, or wait for the user.
 TASKS = Worker(
-    Service.TROVE,
+    SERVICE,
     TROVE.workers[0],
     work="SELECT CONCAT('database instance ', id, ': ', task_description) FROM trove.instances "
     "WHERE NOT deleted AND task_id IN (2, 3, 4, 5, 6, 8, 9, 10, 11, 12, 89)",
-    queues=messaging.TROVE.host,
+    queues=ACCOUNT.host,
 )

@@ -7,8 +7,9 @@ import secrets as random
 import amqp  # type: ignore[import-untyped]
 
 from halab import debug
-from halab.components.services import cloud, messaging
-from halab.components.services.openstack import GLANCE, TROVE
+from halab.components.services import cloud
+from halab.components.services.openstack import GLANCE
+from halab.components.services.trove import ACCOUNT, SERVICE, TROVE
 from halab.components.variant import Service
 from halab.verify.checks.messaging import connect
 from halab.verify.client import Refused, User, admin, until
@@ -21,12 +22,12 @@ _TASK = 900.0
 _TOPICS = {"taskmanager": "task manager", "trove-conductor": "conductor"}
 
 
-def _deaf(context: Context) -> list[str]:
-    """The workers that do not listen on RabbitMQ."""
-    account, (broker, *_) = messaging.TROVE, context.topology.running(Service.RABBITMQ)
-    with connect(broker, account.name, context.secrets.value(account.secret), account.host) as connection:
+def _not_listening(context: Context) -> list[str]:
+    """A line for each worker that does not consume its queue in RabbitMQ."""
+    broker = context.topology.running(Service.RABBITMQ)[0]
+    with connect(broker, ACCOUNT.name, context.secrets.value(ACCOUNT.secret), ACCOUNT.host) as connection:
         found = []
-        for node in context.topology.running(Service.TROVE):
+        for node in context.topology.running(SERVICE):
             for topic, name in _TOPICS.items():
                 try:
                     queue = connection.channel().queue_declare(f"{topic}.{node.ip}", passive=True)
@@ -41,13 +42,13 @@ def _deaf(context: Context) -> list[str]:
 
 async def workers(context: Context) -> list[Finding]:
     """A task manager and a conductor listen on every node that runs trove."""
-    nodes = context.topology.running(Service.TROVE)
+    nodes = context.topology.running(SERVICE)
     if not nodes:
         return []
     problems = list[str]()
 
     async def listening() -> bool:
-        problems[:] = await aside(lambda: _deaf(context))
+        problems[:] = await aside(lambda: _not_listening(context))
         return not problems
 
     with debug.ignoring(Refused):
@@ -72,7 +73,7 @@ async def _registered(user: User, project: str, name: str) -> str:
 
 async def datastore(context: Context) -> list[Finding]:
     """A datastore is registered, offered, and removed."""
-    if not context.topology.running(Service.TROVE):
+    if not context.topology.running(SERVICE):
         return []
     user, project = await admin(context)
     problems = list[str]()

@@ -11,6 +11,15 @@ needs:
   cinder: databases are stored on volumes
 set: full
 settings: sections
+fixed_files: [trove-guestagent.conf]
+imported: true
+known_as:
+  trove:
+    names: trove
+    port: 8779
+image_lane: 2
+start_package: trove
+overseer: true
 api:
   unit: trove-api
   port: 8779

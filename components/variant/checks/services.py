@@ -13,7 +13,7 @@ from halab.components.variant.model import HOMES, CacheScope, Evacuation, Member
 _NEEDED = (Service.GALERA, Service.RABBITMQ, Service.HAPROXY, Service.KEYSTONE)
 _BESIDE = {service: Service(service.facts.beside) for service in Service if service.facts.beside}
 
-#: What a trial can have on one node; of redis and swift-storage even that needs three.
+#: The services that a trial can have on one node. The others with a `least` need that many even there.
 _TRIABLE = frozenset({Service.HAPROXY, Service.OVN})
 
 

@@ -9,11 +9,8 @@ import os
 import sys
 from _frozen_importlib_external import PathFinder
 
-PACKAGES = (
-    *("keystone", "glance", "placement", "nova", "neutron", "cinder", "heat", "swift"),
-    *("gnocchi", "ceilometer", "aodh", "octavia", "trove", "django"),
-    *("oslo_rootwrap", "oslo_privsep", "oslo_service", "eventlet"),
-)
+#: The image's build appends a line to this file that adds the services' own packages (prepare.sh).
+PACKAGES = ("oslo_rootwrap", "oslo_privsep", "oslo_service", "eventlet")
 #: A step writes this file on emulated VMs, before any service starts.
 EMULATED = "/etc/halab/emulated"
 

@@ -69,8 +69,8 @@ def begin():
 
 
 def use_libyaml(yaml):
-    """The loader that is written in Python is slow even with policies that are all comment, read at each start; and
-    with those 800 KB that horizon reads when the first logs in, a minute's work of an emulated guest."""
+    """The loader that is written in Python is slow. Every service reads its policies with it at each start, and the
+    dashboard reads 800 KB of them at the first login, which takes an emulated node a minute."""
     yaml.SafeLoader = yaml.CSafeLoader
 
 

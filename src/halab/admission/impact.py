@@ -7,29 +7,15 @@ from dataclasses import dataclass
 
 from halab.backend.deployed import DOMAIN, VOLUME
 from halab.components.model.topology import Cluster, Topology, role_of
-from halab.components.services import swift
+from halab.components.recipes.parts import Companion
+from halab.components.services.registry import declared
 from halab.components.variant import Membership, Service
 from halab.labels import name_of, type_of
 
 _COMMAND = "command:remote:Command"
 #: Services whose members vote.
 _VOTING = (Service.GALERA, Service.RABBITMQ, Service.CEPH)
-_OF_A_COMPUTE = {Service.COMPUTE, Service.CEILOMETER_COMPUTE}
-#: Services with what nobody else has a copy of, and whose it is.
-_KEEPERS = {
-    Service.NFS: {
-        Service.GLANCE: "the images of glance",
-        Service.VOLUME: "the volumes of cinder",
-        Service.BACKUP: "their backups",
-    },
-    Service.CEPH: {
-        Service.GLANCE: "the images of glance",
-        Service.COMPUTE: "the instances' disks",
-        Service.VOLUME: "the volumes of cinder",
-    },
-    Service.OVN: {Service.OVN: "the logical networks of neutron"},
-    Service.SWIFT_STORAGE: {Service.SWIFT_STORAGE: "the objects of swift"},
-}
+_OF_A_COMPUTE = {Service.COMPUTE, *(companion.service for companion in declared(Companion))}
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,10 +107,11 @@ def too_many(topology: Topology, change: Change) -> list[str]:
                 f"{what}: {_and(sorted(before & going))} {verb} at once; {stay} of {len(before)} votes stay, and a "
                 f"quorum is {quorum(len(before))}"
             )
-    keepers = [node.name for node in topology.running(Service.SWIFT_STORAGE)]
-    lost = sorted(going & {*keepers, *_removed(topology, change, keepers)})
-    if len(lost) >= swift.COPIES:
-        found.append(f"{Service.SWIFT_STORAGE}: {_and(lost)} leave at once, and may hold all copies of an object")
+    for service in topology.stack.services:
+        keepers = [node.name for node in topology.running(service)]
+        lost = sorted(going & {*keepers, *_removed(topology, change, keepers)})
+        if 0 < service.facts.copies <= len(lost):
+            found.append(f"{service}: {_and(lost)} leave at once, and may hold all copies of an object")
     alone: dict[tuple[str, ...], list[str]] = {}
     for service in topology.stack.services:
         names = tuple(node.name for node in topology.running(service))
@@ -227,12 +214,12 @@ def _single_instances(topology: Topology, change: Change) -> Iterator[str]:
             continue
         for service in node.services:
             if len(topology.running(service)) == 1:
-                kept = f", and {_kept(topology, service)} are deleted" if service in _KEEPERS else ""
+                kept = f", and {_kept(topology, service)} are deleted" if service.facts.keeps else ""
                 yield f"{service}: only {node.name} runs it, so it is unavailable meanwhile{kept}"
 
 
 def _kept(topology: Topology, service: Service) -> str:
-    return _and([words for user, words in _KEEPERS[service].items() if topology.running(user)])
+    return _and([words for user, words in service.facts.keeps.items() if topology.running(Service(user))])
 
 
 def _vips(topology: Topology, change: Change, owners: Mapping[str, str] | None) -> Iterator[str]:
@@ -264,7 +251,7 @@ def _again(topology: Topology, change: Change) -> Iterator[str]:
 def sole_copy(topology: Topology, node: str) -> str:
     """Why a node's disk must not be thrown away, "" if it may: what it holds, nobody else does."""
     for service in topology.node(node).services:
-        if service in _KEEPERS and len(topology.running(service)) == 1:
+        if service.facts.keeps and len(topology.running(service)) == 1:
             return f"{node} alone holds {_kept(topology, service)} ({service})"
     return ""
 
@@ -280,7 +267,7 @@ def short_of_votes(topology: Topology, node: str, healthy: Mapping[str, frozense
     ]
     for service in (*_VOTING, Service.OVN):
         voters = [voter.name for voter in topology.voters(service)]
-        if node in voters and not (service in _KEEPERS and len(voters) == 1):  # `sole_copy` names that case
+        if node in voters and not (service.facts.keeps and len(voters) == 1):  # `sole_copy` names that case
             groups.append((str(service), str(service), voters))
     for what, key, voters in groups:
         left = healthy.get(key, frozenset()) & set(voters) - {node}

@@ -1,11 +1,13 @@
-"""Removes the records of former nodes from nova, placement, neutron, OVN, cinder and heat."""
+"""Removes the records of former nodes from nova, placement, neutron, OVN and the services with workers."""
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Callable
 
+from halab.components.recipes.observing import WorkerTable
 from halab.components.services.openstack import NEUTRON, NOVA, PLACEMENT
+from halab.components.services.registry import declared
 from halab.components.variant import Service
 from halab.departure.control import Control
 from halab.errors import HalabError
@@ -16,11 +18,6 @@ from halab.screen.text import listed
 
 #: Seconds for the evacuation of a former node's servers.
 _EVACUATION = 900.0
-#: Neither has an API for this. These are the statements of `cinder-manage service remove` and of its like in heat.
-_REMOVALS = {
-    "cinder": "UPDATE cinder.services SET deleted = 1, deleted_at = UTC_TIMESTAMP() WHERE deleted = 0 AND host = '{}'",
-    "heat": "UPDATE heat.service SET deleted_at = UTC_TIMESTAMP() WHERE deleted_at IS NULL AND host = '{}'",
-}
 _SOUTHBOUND = "ovn-sbctl --timeout=30 --no-leader-only"
 _CHASSIS = "".join(
     f"{_SOUTHBOUND} --bare --columns=name list {table} || exit\n" for table in ("Chassis", "Chassis_Private")
@@ -67,8 +64,9 @@ async def _forget_workers(control: Control, fleet: Fleet, host: str) -> list[str
         if worker.service == "nova":
             await control.request(NOVA, "DELETE", f"/os-services/{worker.id}", or_status=404)
     services = list(dict.fromkeys(worker.service for worker in workers))
-    for service in _REMOVALS.keys() & services:
-        await control.sql(_REMOVALS[service].format(host))
+    for table in declared(WorkerTable):
+        if table.removal and table.service in services:
+            await control.sql(table.removal.format(host))
     return services
 
 

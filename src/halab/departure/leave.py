@@ -11,7 +11,7 @@ from pathlib import Path
 
 from halab.components.model.topology import Node, Topology, derive
 from halab.components.recipes.recipe import Recipe
-from halab.components.services import ceph, galera, ovn
+from halab.components.services import galera
 from halab.components.variant import Service
 from halab.errors import HalabError
 from halab.stack.connection import Connection
@@ -20,19 +20,9 @@ from halab.stack.workspace import Workspace
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 #: Seconds for a node: its database may have to write everything that it has in memory.
 _TIMEOUT = 600.0
+_STOPPED_LATER = sorted((one for one in Service if one.facts.stops), key=lambda one: one.facts.stop_order)
 #: The units that are stopped after the APIs, in this order. The members of quorums go last.
-_LATER_UNITS = {
-    Service.VOLUME: ("cinder-volume",),
-    Service.SWIFT_STORAGE: ("swift-storage",),
-    Service.COMPUTE: ("nova-compute", ovn.METADATA_AGENT, "ovn-controller"),
-    Service.OVN: ("ovn-controller", "ovn-northd", "ovn-databases"),
-    Service.CEPH: (ceph.OSD, ceph.MANAGER, ceph.MONITOR),
-    Service.GALERA: ("mariadb",),
-    Service.GARBD: ("garb",),
-    Service.REDIS: ("redis-server", "redis-sentinel"),
-    Service.RABBITMQ: ("rabbitmq-server",),
-    Service.TIEBREAKER: ("rabbitmq-server",),
-}
+_LATER_UNITS = {service: service.facts.stops for service in _STOPPED_LATER}
 
 
 def units(topology: Topology, node: Node) -> tuple[str, ...]:

@@ -1,4 +1,4 @@
-"""What nova, placement, cinder and heat have on record at one moment. Pure."""
+"""What nova, placement and the services with workers have on record at one moment. Pure."""
 
 from __future__ import annotations
 

@@ -13,77 +13,60 @@ from typing import Any
 
 from halab.access.console import plain
 from halab.components.model.topology import Topology, role_of
+from halab.components.recipes.observing import WorkerTable
+from halab.components.services.registry import declared
 from halab.components.variant import Role, Service
 from halab.fleet.model import Compute, Fleet, Group, Inventory, Migration, Provider, Server, Worker
 
-_REPORT_AGE = "TIMESTAMPDIFF(SECOND, {}, UTC_TIMESTAMP())"
 _LATELY = "UTC_TIMESTAMP() - INTERVAL 2 MINUTE"
 _SPEC = """JSON_EXTRACT(spec, '$."nova_object.data".{}')"""
 _EXTRA_SPECS = _SPEC.format('flavor."nova_object.data".extra_specs')
 _ENDED = ("completed", "confirmed", "reverted", "cancelled", "error", "failed", "done")
-#: By service, the fields and the source of each kind of row. Users' text is hexadecimal, and so stays on its line.
-_ROWS: Mapping[Service, Mapping[str, tuple[str, str]]] = {
-    Service.NOVA: {
-        "nova": (
-            f"uuid, host, `binary`, disabled, HEX(disabled_reason), forced_down, {_REPORT_AGE.format('last_seen_up')}",
-            "nova.services WHERE deleted = 0",
-        ),
-        "node": ("host, uuid", "nova.compute_nodes WHERE deleted = 0"),
-        "mapped": ("host", "nova_api.host_mappings"),
-        "cell": ("uuid", "nova_api.cell_mappings WHERE disabled"),
-        "zone": (
-            "host, HEX(value)",
-            "nova_api.aggregate_hosts JOIN nova_api.aggregate_metadata USING (aggregate_id) "
-            "WHERE `key` = 'availability_zone'",
-        ),
-        "server": (
-            f"uuid, HEX(display_name), host, vm_state, task_state, HEX({_SPEC.format('availability_zone')}), "
-            f"HEX({_EXTRA_SPECS})",
-            "nova.instances LEFT JOIN nova_api.request_specs ON instance_uuid = uuid WHERE deleted = 0",
-        ),
-        "member": (
-            "instance_uuid, uuid, policy, HEX(rules)",
-            "nova_api.instance_group_member JOIN nova_api.instance_group_policy USING (group_id) "
-            "JOIN nova_api.instance_groups AS server_groups ON server_groups.id = group_id",
-        ),
-        "migration": (
-            "uuid, instance_uuid, source_compute, dest_compute, status",
-            f"nova.migrations WHERE deleted = 0 AND status NOT IN {_ENDED}",
-        ),
-        # A claim is made before its server is, and released after its server or migration has ended.
-        "claimant": (
-            "uuid",
-            "(SELECT instance_uuid AS uuid FROM nova_api.build_requests "
-            f"UNION SELECT uuid FROM nova.instances WHERE deleted_at > {_LATELY} "
-            f"UNION SELECT uuid FROM nova.migrations WHERE updated_at > {_LATELY}) AS claimants",
-        ),
-        "provider": ("id, uuid, HEX(name)", "placement.resource_providers"),
-        "inventory": (
-            "resource_provider_id, name, total, reserved, allocation_ratio, max_unit",
-            "placement.inventories JOIN placement.resource_classes AS classes ON classes.id = resource_class_id",
-        ),
-        "traits": (
-            "resource_provider_id, GROUP_CONCAT(name)",
-            "placement.resource_provider_traits JOIN placement.traits ON traits.id = trait_id "
-            "GROUP BY resource_provider_id",
-        ),
-        "allocation": (
-            "resource_provider_id, consumer_id, name, used",
-            "placement.allocations JOIN placement.resource_classes AS classes ON classes.id = resource_class_id",
-        ),
-    },
-    Service.CINDER: {
-        "cinder": (
-            f"id, host, `binary`, disabled, HEX(disabled_reason), 0, {_REPORT_AGE.format('updated_at')}",
-            "cinder.services WHERE deleted = 0",
-        )
-    },
-    Service.HEAT: {
-        "heat": (
-            f"id, host, `binary`, 0, NULL, 0, {_REPORT_AGE.format('updated_at')}",
-            "heat.service WHERE deleted_at IS NULL",
-        )
-    },
+#: The fields and the source of each kind of row about nova. Users' text is hexadecimal, and so stays on its line.
+_NOVA_ROWS: Mapping[str, tuple[str, str]] = {
+    "node": ("host, uuid", "nova.compute_nodes WHERE deleted = 0"),
+    "mapped": ("host", "nova_api.host_mappings"),
+    "cell": ("uuid", "nova_api.cell_mappings WHERE disabled"),
+    "zone": (
+        "host, HEX(value)",
+        "nova_api.aggregate_hosts JOIN nova_api.aggregate_metadata USING (aggregate_id) "
+        "WHERE `key` = 'availability_zone'",
+    ),
+    "server": (
+        f"uuid, HEX(display_name), host, vm_state, task_state, HEX({_SPEC.format('availability_zone')}), "
+        f"HEX({_EXTRA_SPECS})",
+        "nova.instances LEFT JOIN nova_api.request_specs ON instance_uuid = uuid WHERE deleted = 0",
+    ),
+    "member": (
+        "instance_uuid, uuid, policy, HEX(rules)",
+        "nova_api.instance_group_member JOIN nova_api.instance_group_policy USING (group_id) "
+        "JOIN nova_api.instance_groups AS server_groups ON server_groups.id = group_id",
+    ),
+    "migration": (
+        "uuid, instance_uuid, source_compute, dest_compute, status",
+        f"nova.migrations WHERE deleted = 0 AND status NOT IN {_ENDED}",
+    ),
+    # A claim is made before its server is, and released after its server or migration has ended.
+    "claimant": (
+        "uuid",
+        "(SELECT instance_uuid AS uuid FROM nova_api.build_requests "
+        f"UNION SELECT uuid FROM nova.instances WHERE deleted_at > {_LATELY} "
+        f"UNION SELECT uuid FROM nova.migrations WHERE updated_at > {_LATELY}) AS claimants",
+    ),
+    "provider": ("id, uuid, HEX(name)", "placement.resource_providers"),
+    "inventory": (
+        "resource_provider_id, name, total, reserved, allocation_ratio, max_unit",
+        "placement.inventories JOIN placement.resource_classes AS classes ON classes.id = resource_class_id",
+    ),
+    "traits": (
+        "resource_provider_id, GROUP_CONCAT(name)",
+        "placement.resource_provider_traits JOIN placement.traits ON traits.id = trait_id "
+        "GROUP BY resource_provider_id",
+    ),
+    "allocation": (
+        "resource_provider_id, consumer_id, name, used",
+        "placement.allocations JOIN placement.resource_classes AS classes ON classes.id = resource_class_id",
+    ),
 }
 _END = "end"
 _NODE_NAME = re.compile(r"[a-z-]+-[1-9][0-9]*")
@@ -93,12 +76,11 @@ _Rows = Mapping[str, Sequence[Sequence[Any]]]
 
 def query(topology: Topology) -> str:
     """The SQL for `mysql --raw --skip-column-names` on a database member; "" for a cloud without such services."""
-    statements = [
-        f"SELECT JSON_ARRAY('{kind}', {fields}) FROM {source};"
-        for service, kinds in _ROWS.items()
-        if topology.running(service)
-        for kind, (fields, source) in kinds.items()
-    ]
+    tables = (table for table in declared(WorkerTable) if topology.running(table.service))
+    kinds = {str(table.service): (table.fields, table.source) for table in tables}
+    if topology.running(Service.NOVA):
+        kinds |= _NOVA_ROWS
+    statements = [f"SELECT JSON_ARRAY('{kind}', {fields}) FROM {source};" for kind, (fields, source) in kinds.items()]
     if not statements:
         return ""
     return f"START TRANSACTION WITH CONSISTENT SNAPSHOT; {' '.join(statements)} SELECT '{_END}';"
@@ -113,7 +95,8 @@ def parse(output: str) -> Fleet | None:
     for line in lines:
         kind, *fields = json.loads(line)
         rows[kind].append(fields)
-    workers = tuple(_worker(service, *row) for service in ("nova", "cinder", "heat") for row in rows[service])
+    services = (str(table.service) for table in declared(WorkerTable))
+    workers = tuple(_worker(service, *row) for service in services for row in rows[service])
     providers = _providers(rows)
     migrations = tuple(Migration(*(field or "" for field in row)) for row in rows["migration"])
     servers = _servers(rows, providers)

@@ -22,7 +22,7 @@ WRITTEN = 0.2
 _CONTAINER, _WORKING = 32, 1.15
 #: Bytes that a container writes if it keeps no tenants' files: logs, and the files of its database and its queues.
 _CONTAINER_WRITES = 512 * 1024**2
-_KEEP_FILES = frozenset({Service.NFS, Service.CEPH, Service.SWIFT_STORAGE})
+_KEEP_FILES = frozenset(service for service in Service if service.facts.keeps_files)
 _GIB = 1024**3
 
 

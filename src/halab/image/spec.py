@@ -1,4 +1,6 @@
-"""What an image is made of, and the keys that follow from it. Pure apart from reading the files of `images/`.
+"""What an image is made of, and the keys that follow from it. Pure apart from reading those files.
+
+The files are in `images/`, and in the folder image/ of each service that has a share in the build.
 
 An image is built in layers, each a folder that is cached by its own key: Debian, the common packages, the image's own
 packages, the root that a container runs on, and from that root and the kernel the disk that a VM boots. A change of a
@@ -18,6 +20,7 @@ from pathlib import Path
 from halab import project
 from halab.components.variant import Service
 from halab.components.variant.releases import Build, split_image
+from halab.components.variant.service import BUILT_IN
 
 SOURCES = project.ROOT / "images"
 NAMES = ("controller", "compute", "storage", "gateway", "controller-full", "compute-full", "compute-apis", "ceph")
@@ -31,6 +34,8 @@ EXTENDS: Mapping[str, str] = {
     "compute-full": "compute",
     "compute-apis": "controller-full",
 }
+#: Images that also have the services of an image that they do not extend.
+_ALSO_RUNS: Mapping[str, tuple[str, ...]] = {"compute-apis": ("compute-full",)}
 SUITE = "trixie"
 #: Virtual size of the root disk, bytes: overlays of at least this size fit, larger ones are grown into at boot.
 ROOT_SIZE = 8 << 30
@@ -61,6 +66,7 @@ class Layer:
     """A folder that `script` makes. Its environment has `settings`, and the folder of each layer in `below`.
 
     `reads`: what the script takes from `images/`, but for apt.sh: the way to a package does not change the package.
+    The setting SHARES lists what it takes from the services' folders, which are in the folder SERVICES.
     `build`: the build of OpenStack whose wheels the script installs.
     """
 
@@ -78,7 +84,11 @@ class Layer:
     def key(self, sources: Path = SOURCES) -> str:
         """A hash over everything it is built from: 64 hex digits. Raises FileNotFoundError."""
         below = [layer.key(sources) for layer in self.below.values()]
-        return _digest([BUILDER, *below, *self.settings.values(), *_contents(sources, (self.script, *self.reads))])
+        # Where halab is installed does not change an image.
+        values = [value for name, value in self.settings.items() if name != "SERVICES"]
+        files = _contents(sources, (self.script, *self.reads))
+        shares = _contents(BUILT_IN, self.settings.get("SHARES", "").split())
+        return _digest([BUILDER, *below, *values, *files, *shares])
 
     def package_count(self) -> int:
         """How many packages this layer and those below it ask for."""
@@ -96,7 +106,8 @@ def entries(text: str) -> tuple[str, ...]:
 
 def own_packages(name: str, sources: Path = SOURCES) -> tuple[str, ...]:
     """Debian packages of an image of NAMES and its services, or of another tree. Raises FileNotFoundError."""
-    of_services = (service.facts.packages for service in Service if service.facts.image == name)
+    images = (name, *_ALSO_RUNS.get(name, ()))
+    of_services = (service.facts.packages for service in Service if service.facts.image in images)
     return (*entries((sources / f"{name}.list").read_text()), *chain.from_iterable(of_services))
 
 
@@ -154,16 +165,34 @@ def root(name: str, sources: Path = SOURCES) -> Layer:
 def _plain_root(name: str, sources: Path) -> Layer:
     """That of an image of NAMES."""
     own = [own for own in (f"{name}.sh", name, *_CALLED.get(name, ())) if (sources / own).exists()]
-    settings = {"NAME": name}
-    if "controller" in layers(name):
-        from halab.components.services.openstack import apis
-
-        settings["CATALOG"] = " ".join(f"{api.user}:{kind}" for api in apis() for kind in api.paths)
+    settings = {"NAME": name, **_from_services(name)}
     made = Layer(f"{name}-root", "assemble.sh", (*_ROOT_SOURCES, *own), settings, {"BELOW": installed(name, sources)})
     if name not in WITH_GUEST:
         return made
     below = {"BELOW": replace(made, name=f"{name}-assembled"), "GUEST": guest(sources)}
     return Layer(made.name, "add-guest.sh", ("tree.sh",), below=below)
+
+
+def _from_services(name: str) -> dict[str, str]:
+    """What the script of an image of NAMES needs to know of the services, as variables of assemble.sh."""
+    settings = {}
+    if "start" in _CALLED.get(name, ()):
+        packages = (service.facts.start_package for service in Service)
+        settings["START_PACKAGES"] = " ".join(filter(None, packages))
+    if "controller" not in layers(name):
+        return settings
+    from halab.components.services.openstack import apis
+
+    settings["CATALOG"] = " ".join(f"{api.user}:{kind}" for api in apis() for kind in api.paths)
+    settings["OVERSEERS"] = " ".join(service for service in Service if service.facts.overseer)
+    shares = list(BUILT_IN.glob("*/image/fill_keystone.py"))
+    if "controller-full" in layers(name):
+        shares = [file for file in BUILT_IN.glob("*/image/*") if file.is_file()]
+        for lane, variable in enumerate(("FIRST_LANE", "SECOND_LANE"), start=1):
+            settings[variable] = " ".join(one.folder.name for one in Service if one.facts.image_lane == lane)
+    settings["SERVICES"] = str(BUILT_IN)
+    settings["SHARES"] = " ".join(sorted(str(file.relative_to(BUILT_IN)) for file in shares))
+    return settings
 
 
 def disk(name: str, sources: Path = SOURCES) -> Layer:

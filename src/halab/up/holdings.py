@@ -13,7 +13,9 @@ from pathlib import Path
 
 from halab.admission import impact
 from halab.components.model.topology import Topology
-from halab.components.services import glance, nova_compute, swift_storage
+from halab.components.recipes.observing import Holding
+from halab.components.services import glance, nova_compute
+from halab.components.services.registry import declared
 from halab.components.variant import Service
 from halab.errors import RefusedError
 from halab.screen import text
@@ -23,6 +25,8 @@ from halab.stack.connection.remote import Remote, RemoteError
 from halab.stack.workspace import Workspace
 
 SCRIPT = Path(__file__).with_suffix(".sh")
+#: The checks that services bring in scripts of their own.
+_DECLARED = declared(Holding)
 #: The script's checks, by the service whose data they list.
 _CHECKS = {
     Service.GALERA: ("galera",),
@@ -30,13 +34,13 @@ _CHECKS = {
     Service.TIEBREAKER: ("rabbitmq",),
     Service.KEYSTONE: ("keystone",),
     Service.REDIS: ("redis",),
-    Service.SWIFT_STORAGE: ("swift",),
     Service.COMPUTE: ("instances", "mounts"),
     Service.GLANCE: ("mounts",),
     Service.CEPH: ("osd",),
+    **{holding.service: (holding.check,) for holding in _DECLARED},
 }
 #: Checks whose items other nodes may have copies of.
-_COMPARED = frozenset({"galera", "rabbitmq", "keystone", "swift"})
+_COMPARED = frozenset({"galera", "rabbitmq", "keystone", *(holding.check for holding in _DECLARED)})
 _NOUNS = {
     "rows": "the rows of the non-replicated table",
     "table": "the table",
@@ -47,10 +51,10 @@ _NOUNS = {
     "stream": "the stream",
     "key": "keystone's key",
     "keys": "Redis's keys",
-    "object": "swift's object",
     "copies": "one of the last two copies of",
     "disk": "the local disk",
     "folder": "files outside the shared storage in",
+    **{kind: noun for holding in _DECLARED for kind, noun in holding.nouns.items()},
 }
 #: Seconds for a login and for an answer; rabbitmqctl alone takes an emulated node a minute.
 _LOGIN = 60.0
@@ -162,9 +166,12 @@ def script(checks: Iterable[str]) -> str:
     values = {
         "CHECKS": " ".join(sorted(checks)),
         "MOUNTS": f"{glance.IMAGES} {nova_compute.INSTANCES}",
-        "OBJECTS": swift_storage.DEVICE,
     }
-    return "".join(f"{name}={shlex.quote(value)}\n" for name, value in values.items()) + SCRIPT.read_text()
+    for holding in _DECLARED:
+        values |= holding.values
+    variables = "".join(f"{name}={shlex.quote(value)}\n" for name, value in values.items())
+    functions = "".join(holding.script.read_text() for holding in _DECLARED)
+    return variables + functions + SCRIPT.read_text()
 
 
 def parse(output: str) -> Answer:

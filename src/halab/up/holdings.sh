@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# Lists the data on a node, changing nothing. CHECKS: functions of this file; MOUNTS: folders of the shared storage;
-# OBJECTS: swift's device. A line of the answer has four fields: check, kind, name, version.
+# Lists the data on a node, changing nothing. CHECKS: functions of this file or of a service's; MOUNTS: folders of the
+# shared storage. A line of the answer has four fields: check, kind, name, version.
 set -uo pipefail
 DATA=/var/lib/mysql
 SYSTEM="'mysql', 'information_schema', 'performance_schema', 'sys'"
@@ -78,10 +78,6 @@ redis() {
     if [[ $info == *role:master* && $info != *state=online* && $info == *:keys=* ]]; then
         item keys "on $HOSTNAME, a master without a replica"
     fi
-}
-
-swift() {
-    find "$OBJECTS" -ignore_readdir_race -name '*.data' -path "$OBJECTS/objects*" -printf "$check\tobject\t%P\t\n"
 }
 
 # Ceph answers EBUSY if some placement group would take no writes without the OSD.

@@ -9,8 +9,11 @@ from typing import Any
 from urllib.parse import parse_qs
 
 from halab.components.services import horizon
-from halab.components.services.openstack import GNOCCHI, HEAT, KEYSTONE, TROVE
+from halab.components.services.gnocchi import GNOCCHI
+from halab.components.services.heat import HEAT
+from halab.components.services.openstack import KEYSTONE
 from halab.components.services.swift import SWIFT
+from halab.components.services.trove import TROVE
 from halab.components.variant import Service
 from halab.stack.connection.account import Login
 from halab.verify.context import Response

@@ -71,8 +71,9 @@ def _send(
 def _directions(stack: str, served: Sequence[Site], port: int) -> Iterator[str]:
     width = max(len(site.name) for site in served)
     yield from (f"{site.name:<{width}}  {site.local(port)}/" for site in served)
-    if served[0].name != Service.HORIZON:
-        yield f"{stack} has no Horizon: for that, add horizon to the controllers' services"
+    for service in Service:
+        if service.facts.start_page and served[0].name != service:
+            yield f"{stack} has no {service.title()}: for that, add {service} to the controllers' services"
     yield f"on another machine, first run: {ssh_command(port, os.environ)}"
     yield f"log in as admin; the password: ./halab env --stack {stack} -- printenv OS_PASSWORD"
     yield "Ctrl-C ends it"

@@ -24,12 +24,9 @@ Send = Callable[[Site, str, str, Mapping[str, str], Iterable[bytes] | None], str
 _LOCAL_HOST = re.compile(r"([a-z0-9-]+)\.localhost(?::(\d{1,5}))?")
 _BLOCK = 1 << 16
 _TYPES_WITH_LINKS = ("text/html", "application/json")
-#: The paths of content that users have stored, which passes unchanged: Swift's objects, also through Horizon, and
-#: barbican's payloads.
+#: By site, a pattern for the paths of content that users have stored. Such content passes unchanged.
 _STORED_CONTENT = {
-    Service.SWIFT_PROXY.value: "",
-    Service.HORIZON.value: "^/api/swift/",
-    Service.BARBICAN.value: "/payload$",
+    str(service): service.api.stored_content for service in Service if service.api and service.api.stored_content
 }
 _SWITCHING_PROTOCOLS = 101
 

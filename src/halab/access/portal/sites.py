@@ -39,9 +39,9 @@ class Site:
 
 
 def sites(topology: Topology) -> tuple[Site, ...]:
-    """The services that the portal offers, beginning with Horizon."""
+    """The services that the portal offers, beginning with the web interface."""
     gateways = tuple(str(node.nics[1].ip) for node in topology.running(Service.GATEWAY))
-    listeners = sorted(haproxy.listeners(topology), key=lambda listener: listener.service is not Service.HORIZON)
+    listeners = sorted(haproxy.listeners(topology), key=lambda listener: not listener.service.facts.start_page)
     offered = []
     for listener in listeners:
         if listener.mode == "http" and listener.tls and not listener.inside:

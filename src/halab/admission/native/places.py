@@ -7,12 +7,13 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 
+from halab.components.variant import Service
 from halab.components.variant.own import OPENSTACK
 
 UNKNOWN = "not one of the files that halab reads"
 #: In place of a service: the file with RabbitMQ's policies.
 POLICIES = "policies"
-_PROJECTS = "keystone|glance|placement|nova|neutron|cinder|heat|gnocchi|ceilometer|aodh|octavia|trove|barbican"
+_PROJECTS = "|".join(service for service in Service if service.facts.imported)
 _DROP_INS = r"(\.d/[^/]+\.conf)?"
 #: By a pattern for the end of a path, the key below `settings`. The first that matches counts.
 _SERVICES = (

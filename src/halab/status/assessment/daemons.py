@@ -10,7 +10,6 @@ from halab.status.answers import CloudAnswer, NodeAnswer
 from halab.status.model import REPAIR, Advice, Health, Member, Reason
 
 _EXPORTS = {Service.VOLUME: "/var/lib/cinder/mnt", Service.BACKUP: "/var/lib/cinder/backup"}
-_OWN = (Service.EVACUATOR, Service.CEILOMETER, Service.CEILOMETER_COMPUTE)
 _LIBVIRT_SOCKETS = "libvirtd.socket libvirtd-tls.socket"
 
 
@@ -41,7 +40,7 @@ def findings(
         yield _vrrp(topology, node, answer)
     elif service is Service.GARBD:
         yield _arbitrator(topology, node, answers)
-    elif service in _OWN:
+    elif service.facts.answers:
         yield _own(service, node, answer)
     elif service in _EXPORTS:
         yield _exports(service, node, answer)

@@ -6,7 +6,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from halab.components.model.topology import Node, Topology
-from halab.components.services import cinder_volume, ovn
+from halab.components.recipes.observing import WorkerList
+from halab.components.services import cinder_volume
+from halab.components.services.registry import declared
 from halab.components.variant import Membership, Service
 from halab.fleet.model import Fleet
 from halab.status.answers import UNREACHABLE, CloudAnswer, NodeAnswer, Reply
@@ -15,12 +17,7 @@ from halab.status.model import Health, Member, Reason
 from halab.status.polling.script import PROGRAMS, mounts
 
 #: The units that report in, and the service in whose list they do.
-_REPORTING: Mapping[str, Service] = {
-    **dict.fromkeys(("nova-conductor", "nova-scheduler", "nova-compute"), Service.NOVA),
-    **dict.fromkeys(("cinder-scheduler", "cinder-volume", "cinder-backup"), Service.CINDER),
-    **dict.fromkeys(("ovn-controller", ovn.METADATA_AGENT), Service.NEUTRON),
-    "heat-engine": Service.HEAT,
-}
+_REPORTING: Mapping[str, Service] = {unit: one.service for one in declared(WorkerList) for unit in one.units}
 _RUNNING = ("active", "reloading", "refreshing")
 
 

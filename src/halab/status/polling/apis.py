@@ -10,9 +10,11 @@ from datetime import UTC, datetime
 from typing import Any
 
 from halab.components.model.topology import Node, Topology
+from halab.components.recipes.observing import WorkerList
 from halab.components.services import cloud, openstack
 from halab.components.services.evacuator.files.evacuator import FINISH
-from halab.components.services.openstack import CINDER, HEAT, KEYSTONE, NOVA, PLACEMENT, Api
+from halab.components.services.openstack import CINDER, KEYSTONE, NOVA, PLACEMENT, Api
+from halab.components.services.registry import declared
 from halab.components.variant import Service
 from halab.stack.connection.account import Login
 from halab.stack.connection.keystone import Token
@@ -21,13 +23,7 @@ from halab.status.model import Reason, Trouble
 from halab.status.polling import catalog, clients, users
 from halab.status.polling.session import Session
 
-#: The path of each list of workers, and the field and value that mean alive.
-_LISTS: Mapping[Service, tuple[str, str, object]] = {
-    Service.NOVA: ("/v2.1/os-services", "state", "up"),
-    Service.CINDER: ("/v3/%(project_id)s/os-services", "state", "up"),
-    Service.HEAT: ("/v1/%(project_id)s/services", "status", "up"),
-    Service.NEUTRON: ("/v2.0/agents", "alive", True),
-}
+_LISTS = {workers.service: workers for workers in declared(WorkerList)}
 #: What nova's scheduler asks placement for the smallest flavor.
 _CANDIDATES = (
     "/allocation_candidates?resources=VCPU:{vcpus},MEMORY_MB:{ram},DISK_GB:{disk}&root_required=!COMPUTE_STATUS_DISABLED"
@@ -87,8 +83,8 @@ class Apis:
             elif why := await obstacle(api):
                 self._skip([api], why)
                 return
-            elif api is HEAT and user:
-                await self._check_heat(admin, user)
+            elif api.engine and user:
+                await self._check_through_engine(api, admin, user)
                 return
             else:
                 await self._check_backends(api, admin, user)
@@ -101,16 +97,16 @@ class Apis:
         listing, decision = self._list(api, admin), self._ask_decider(api, admin)
         await asyncio.gather(listing, self._check_endpoints(api, admin, user), decision)
 
-    async def _check_heat(self, admin: Token, user: users.User) -> None:
+    async def _check_through_engine(self, api: Api, admin: Token, user: users.User) -> None:
         """Each request waits half a second for an engine, so all go out together.
 
         The further questions are repeated if one of them may have met a backend that has failed.
         """
-        await asyncio.gather(self._check_backends(HEAT, admin, user), self._ask_further(HEAT, admin, user))
-        if HEAT.service not in self.listed or self._not_failed(HEAT) != self._members(HEAT):
-            self.through_vip.pop(HEAT.service, None)
-            self.endpoints.pop(HEAT.service, None)
-            await self._ask_further(HEAT, admin, user)
+        await asyncio.gather(self._check_backends(api, admin, user), self._ask_further(api, admin, user))
+        if api.service not in self.listed or self._not_failed(api) != self._members(api):
+            self.through_vip.pop(api.service, None)
+            self.endpoints.pop(api.service, None)
+            await self._ask_further(api, admin, user)
 
     def _skip(self, apis: Iterable[Api], why: str) -> None:
         for api in apis:
@@ -201,14 +197,15 @@ class Apis:
         answering = self._not_failed(api)
         if api.service not in _LISTS or not answering:
             return
-        node, (listing, name, alive) = answering[0], _LISTS[api.service]
+        node = answering[0]
+        workers = _LISTS[api.service]
 
         async def read() -> Reply:
-            document = json.loads(clients.accepted(await self._get(api, node, token, listing)).body)
-            for row in document["agents" if api.service is Service.NEUTRON else "services"]:
+            document = json.loads(clients.accepted(await self._get(api, node, token, workers.path)).body)
+            for row in document[workers.key]:
                 key = (row["binary"], row["host"])
-                # heat keeps a row for each earlier engine of a host
-                self.reporting[key] = self.reporting.get(key, False) or row[name] == alive
+                # A service may keep a row for each earlier process of a host.
+                self.reporting[key] = self.reporting.get(key, False) or row[workers.field] == workers.alive
             self.listed.add(api.service)
             if api is NOVA:
                 await self._find_stranded(node, token)

@@ -1,6 +1,7 @@
 # shellcheck shell=bash disable=SC2329
 # What `halab status` reads on a node: sections that begin with "== name". MEMBER, SERVICES, UNITS, CORE (the units
-# that a release covers), MOUNTS, TIMEOUT (seconds), STUCK, FLEET and NEUTRON (SQL) come as exports.
+# that a release covers), ANSWERING (the services with a status socket), MOUNTS, TIMEOUT (seconds), STUCK, FLEET and
+# NEUTRON (SQL) come as exports.
 # Every program here is cheap: no rabbitmqctl, no pcs, and no Python but Ceph's client.
 set -u
 section() { printf '== %s\n' "$1"; }
@@ -95,6 +96,7 @@ for folder in $MOUNTS; do
     aside limited "mount $folder" sh -c 'mountpoint -q "$0" && stat -f -c mounted "$0" &&
         { setpriv --reuid "$1" --regid "$1" --init-groups test -w "$0" || echo read-only; }' "$folder" "${user%%/*}"
 done
+for service in $ANSWERING; do aside own_daemon "$service"; done
 for service in $SERVICES; do
     case $service in
         galera)
@@ -121,7 +123,6 @@ for service in $SERVICES; do
             aside limited ceph-status ceph status --format json
             ;;
         keepalived) aside vrrp ;;
-        evacuator | ceilometer | ceilometer-compute) aside own_daemon "$service" ;;
         nova) aside nova_metadata ;;
         cinder-volume) aside cinder_mounts /var/lib/cinder/mnt ;;
         cinder-backup) aside cinder_mounts /var/lib/cinder/backup ;;

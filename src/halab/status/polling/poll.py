@@ -10,19 +10,14 @@ from dataclasses import dataclass, replace
 from statistics import median_low
 
 from halab.backend.kinds import NodeKind
-from halab.components.model.topology import Node, Topology, Vip
+from halab.components.model.topology import Node, Topology
 from halab.components.services import (
-    galera,
-    horizon,
-    memcached,
     messaging,
-    nova_novncproxy,
     parts_of,
     rabbitmq,
-    redis,
-    swift_storage,
+    registry,
 )
-from halab.components.services.openstack import CHECK_PATH, HEAT, KEYSTONE, Api
+from halab.components.services.openstack import KEYSTONE, Api
 from halab.components.variant import Service
 from halab.stack.connection.remote import Remote, RemoteError
 from halab.stack.keys import Keys
@@ -99,12 +94,12 @@ class Poll:
                     return "the database's VIP does not answer"
                 if api is not KEYSTONE and (await vips[Service.KEYSTONE]).reason:
                     return "keystone's VIP does not answer"
-                if api is HEAT:
-                    answers = [scripts[node.name] for node in self.topology.running(Service.HEAT)]
+                if api.engine:
+                    answers = [scripts[node.name] for node in self.topology.running(api.service)]
                     for answer in asyncio.as_completed(answers):
-                        if _runs(await answer, "heat-engine"):
+                        if _runs(await answer, api.engine):
                             return ""
-                    return "no heat-engine runs"
+                    return f"no {api.engine} runs"
                 return ""
 
             async def schedules() -> bool:
@@ -163,10 +158,11 @@ class Poll:
         answering = [reply for reply in await asyncio.gather(*publishes) if reply.reason is None]
         if self.spacing or len(answering) < max(2, len(hosts)):
             return {}
-        return await asyncio.to_thread(self._broker.cut_off, hosts)
+        return await asyncio.to_thread(self.broker.cut_off, hosts)
 
     @property
-    def _broker(self) -> brokers.Client:
+    def broker(self) -> brokers.Client:
+        """A client of RabbitMQ with halab's own user."""
         return brokers.Client(rabbitmq.PORT, rabbitmq.USER, self.keys.secrets.value(rabbitmq.PASSWORD), self.timeout)
 
     async def _script(self, node: Node) -> NodeAnswer:
@@ -192,29 +188,9 @@ class Poll:
         return await clients.within(self.timeout, request)
 
     def _request(self, service: Service, node: Node) -> Awaitable[Reply] | None:
-        """The request to a member that needs no token, if the service has one."""
-        host, secret = str(node.ip), self.keys.secrets.value
-        match service:
-            case Service.GALERA:
-                return clients.galera_check(host, galera.CHECK_PORT)
-            case Service.RABBITMQ | Service.TIEBREAKER:
-                return asyncio.to_thread(self._broker.publish, host)
-            case Service.MEMCACHED:
-                return clients.memcached(host, memcached.PORT)
-            case Service.REDIS:
-                ports = (redis.PORT, redis.SENTINEL_PORT)
-                return clients.redis(host, *ports, secret(redis.PASSWORD), self.topology.stack.cloud)
-            case Service.GATEWAY:
-                named: list[Node | Vip] = [node, *self.topology.vips]
-                return clients.dns(host, 53, {f"{each.name}.{self.topology.domain}": str(each.ip) for each in named})
-            case Service.HORIZON:
-                headers = {"Host": self.topology.endpoint_host(service), "X-Forwarded-Proto": "https"}
-                return clients.page(host, horizon.HORIZON.port, horizon.LOGIN, headers)
-            case Service.CONSOLE:
-                return clients.page(host, nova_novncproxy.PORT, "/vnc_lite.html")
-            case Service.SWIFT_STORAGE:
-                return clients.page(host, swift_storage.PORTS["object"], CHECK_PATH)
-        return None
+        """The request to a member that needs no token: `ask` of the service's health.py, if it has one."""
+        health = registry.module(service, "health")
+        return health.ask(self, node) if health else None
 
     async def _through_vip(self, service: Service) -> Reply:
         make = parts_of(self.topology.stack)[service].listener

@@ -62,6 +62,7 @@ def script(topology: Topology, node: Node, timeout: float, *, gently: bool = Fal
     values = {
         "MEMBER": "yes" if node.membership is Membership.FULL else "no",
         "SERVICES": " ".join(node.services),
+        "ANSWERING": " ".join(service for service in node.services if service.facts.answers),
         "UNITS": " ".join(unit for service in node.services for unit in service.units),
         "CORE": " ".join(unit for service in node.services for unit in core_units(service)),
         "MOUNTS": " ".join(folder for service, folder in mounts(topology).items() if service in node.services),

@@ -6,12 +6,14 @@ tempest ignores the prefix for the projects, users and domains of its logins. Th
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
+from types import ModuleType
 from typing import Any
-from urllib.parse import quote
 
+from halab.components.model.topology import Topology
+from halab.components.services import registry
 from halab.components.services.openstack import CINDER, GLANCE, KEYSTONE, NEUTRON, NOVA, Api
-from halab.components.services.swift import SWIFT
+from halab.components.variant import Service
 from halab.verify.client import Refused, User
 from halab.verify.context import Context
 
@@ -62,6 +64,12 @@ _KINDS = (
 )
 
 
+def of_services(topology: Topology) -> list[ModuleType]:
+    """The tempest.py of each service that the cloud runs. It has the functions `middleware` and `sweep`."""
+    modules = (registry.module(service, "tempest") for service in Service if topology.running(service))
+    return [module for module in modules if module]
+
+
 async def logins(user: User) -> frozenset[str]:
     """The ids of the projects, users and domains that any run of tempest has made for its logins."""
     found = [item for path in ("/projects", "/users", "/domains") for item in await user.list_all(KEYSTONE, path)]
@@ -80,8 +88,8 @@ async def sweep(context: Context, prefix: str, earlier: frozenset[str]) -> list[
         projects = {one["id"]: one for one in await user.list_all(KEYSTONE, "/projects") if named(one)}
     except (Refused, OSError) as error:
         return [f"the run's projects were not listed: {error}"]
-    if context.topology.running(SWIFT.service):
-        left += await _objects(user, projects.values())
+    for module in of_services(context.topology):
+        left += await module.sweep(user, projects.values())
     for kind in (kind for kind in _KINDS if context.topology.running(kind.api.service)):
         try:
             found = await user.list_all(kind.api, kind.path + kind.listing, kind.key or kind.path[1:])
@@ -121,25 +129,3 @@ async def _release(user: User, kind: _Kind, path: str, item: Any) -> None:
         await user.request(api, "POST", f"{path}/action", {"os-reset_status": status})
     elif kind.path == "/domains":
         await user.request(api, "PATCH", path, {"domain": {"enabled": False}})
-
-
-async def _objects(user: User, projects: Collection[Any]) -> list[str]:
-    """Swift shows a project's containers only to its members, so halab's account joins each project."""
-    left, account = [], user.context.account
-    for project in (one for one in projects if one["domain_id"] == "default" and one["enabled"]):
-        try:
-            who, role = await user.id_of(KEYSTONE, "user", account.user), await user.id_of(KEYSTONE, "role", "member")
-            await user.request_json(KEYSTONE, "PUT", f"/projects/{project['id']}/users/{who}/roles/{role}")
-            member = User(replace(user.context, login=replace(account, project=project["name"])))
-            await _empty(member, f"/AUTH_{project['id']}")
-        except (Refused, OSError) as error:
-            left.append(f"the objects of {project['name']} were not deleted: {error}")
-    return left
-
-
-async def _empty(member: User, account: str) -> None:
-    for container in await member.request_json(SWIFT, "GET", f"{account}?format=json"):
-        path = f"{account}/{quote(container['name'])}"
-        for item in await member.request_json(SWIFT, "GET", f"{path}?format=json"):
-            await member.request(SWIFT, "DELETE", f"{path}/{quote(item['name'])}")
-        await member.request_json(SWIFT, "DELETE", path)

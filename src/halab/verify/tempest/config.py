@@ -13,14 +13,6 @@ from halab.stack.connection.account import Login
 
 #: The files that run.sh puts into the tree's /run.
 CA, DISK = "ca.pem", "guest.raw"
-#: Tempest's names for the services. Horizon has its own check.
-_AVAILABLE = {
-    "cinder": Service.CINDER,
-    "glance": Service.GLANCE,
-    "neutron": Service.NEUTRON,
-    "nova": Service.NOVA,
-    "swift": Service.SWIFT_PROXY,
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,16 +27,18 @@ class Guest:
 
 @dataclass(frozen=True, slots=True)
 class Observed:
-    """What the cloud's APIs say: neutron's extensions and Swift's middleware. `prefix` begins the name of every
-    resource of the run. `url`: of a qcow2 image that glance can download, or "". `formats_enforced`: glance
-    refuses an image whose data does not have its format.
-    """
+    """What tempest must know of a cloud beyond its topology."""
 
+    #: It begins the name of every resource of the run.
     prefix: str
     guest: Guest | None = None
+    #: Neutron's API extensions.
     extensions: tuple[str, ...] = ()
+    #: The object store's middleware.
     middleware: tuple[str, ...] = ()
+    #: The URL of a qcow2 image that glance can download, or "".
     url: str = ""
+    #: Whether glance refuses an image whose data does not have its format.
     formats_enforced: bool = True
 
 
@@ -68,7 +62,6 @@ def _of_instances(topology: Topology, guest: Guest) -> dict[str, dict[str, str]]
             live_migration=computes > 1,
             volume_backed_live_migration=computes > 1,
             vnc_console=topology.running(Service.CONSOLE),
-            attach_encrypted_volume=topology.running(Service.BARBICAN),
         ),
         "network": {"public_network_id": guest.network, "floating_network_name": cloud.OUTER},
         "scenario": {
@@ -129,11 +122,16 @@ def config(topology: Topology, account: Login, seen: Observed, kind: NodeKind) -
         },
         "oslo_concurrency": {"lock_path": "/tmp"},
         "service-clients": {"http_timeout": answer},
-        "service_available": _flags(**{name: topology.running(one) for name, one in _AVAILABLE.items()}, horizon=False),
+        # Horizon has its own check.
+        "service_available": _flags(horizon=False),
         "validation": {**_flags(run_validation=seen.guest), "ssh_timeout": build, "ping_timeout": build},
     }
     for name, options in (_of_volumes(topology) | (_of_instances(topology, seen.guest) if seen.guest else {})).items():
         sections[name] = sections.get(name, {}) | options
+    for service in Service:
+        for name, option in service.facts.tempest_flags.items():
+            if name in sections:
+                sections[name] |= _flags(**{option: topology.running(service)})
     return openstack.ini(sections)
 
 

@@ -15,14 +15,7 @@ from halab.verify.report import Finding, Status, TempestResult
 from halab.verify.tempest.selection import INTEROP, Selection
 
 #: The service that the tests of each area need.
-AREAS = {
-    "identity": Service.KEYSTONE,
-    "image": Service.GLANCE,
-    "compute": Service.NOVA,
-    "network": Service.NEUTRON,
-    "volume": Service.CINDER,
-    "object_storage": Service.SWIFT_PROXY,
-}
+AREAS = {service.facts.tempest_area: service for service in Service if service.facts.tempest_area}
 _AREA = re.compile(r"tempest\.(?:serial_tests\.)?(?:api\.(\w+)|(scenario))")
 _WORDS = {
     Status.SUCCESS: "passed",

@@ -17,7 +17,6 @@ from pathlib import Path
 from halab import children, debug
 from halab.components.services import cloud
 from halab.components.services.openstack import GLANCE, NEUTRON, NOVA
-from halab.components.services.swift import SWIFT
 from halab.components.variant import Service
 from halab.image import SOURCES, namespaces
 from halab.verify.client import Refused, User
@@ -74,11 +73,8 @@ class Run:
         self.earlier = await cleanup.logins(user)
         extensions = await user.list_all(NEUTRON, "/extensions") if topology.running(Service.NEUTRON) else []
         middleware: list[str] = []
-        if topology.running(Service.SWIFT_PROXY):
-            vip, host = topology.vip(SWIFT.service), topology.endpoint_host(SWIFT.service)
-            middleware += (await self.context.http("GET", str(vip.ip), SWIFT.port, "/info", tls_name=host)).json()
-            # Swift does not list this middleware.
-            middleware += ["crossdomain"]
+        for module in cleanup.of_services(topology):
+            middleware += await module.middleware(self.context)
         guest = await self._guest(user, given) if topology.running(Service.COMPUTE) else None
         enforced = not topology.running(Service.GLANCE) or await self._formats_enforced(user)
         return Observed(self.prefix, guest, tuple(one["alias"] for one in extensions), tuple(middleware), url, enforced)

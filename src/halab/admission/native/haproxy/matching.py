@@ -7,28 +7,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from halab.admission.native.haproxy.parsing import Directive, Section
+from halab.components.variant import Service
 
 #: By the lab's proxy, a pattern for the names of real ones, and the usual port. The first name that matches counts.
-_KNOWN = {
-    "galera": (r"galera|maria|mysql|percona", "3306"),
-    "keystone": (r"keystone|identity", "5000"),
-    "glance": (r"glance", "9292"),
-    "placement": (r"placement", "8778"),
-    "nova-metadata": (r"nova.*metadata", "8775"),
-    "nova-novncproxy": (r"novnc", "6080"),
-    "nova": (r"nova.(os)?api|nova.compute.api", "8774"),
-    "neutron": (r"neutron", "9696"),
-    "cinder": (r"cinder", "8776"),
-    "heat": (r"heat", "8004"),
-    "swift-proxy": (r"swift", ""),
-    "barbican": (r"barbican", "9311"),
-    "horizon": (r"horizon|dashboard(?<!ceph.dashboard)", ""),
-    "gnocchi": (r"gnocchi", "8041"),
-    "aodh": (r"aodh", "8042"),
-    "octavia": (r"octavia", "9876"),
-    "trove": (r"trove", "8779"),
-}
-_BY_PORT = {port: proxy for proxy, (_, port) in _KNOWN.items() if port}
+_KNOWN = {proxy: known for service in Service for proxy, known in service.facts.known_as.items()}
+_BY_PORT = {str(known["port"]): proxy for proxy, known in _KNOWN.items() if "port" in known}
 #: A proxy with such a name serves something else, whatever service it is named after.
 _BESIDE = re.compile(r"exporter|metrics|stats|monitor|registry|redirect|cfn|cloudwatch|ec2|search")
 _READERS = re.compile(r"read(?!.?write)|slave|replica|[-_]ro\b")
@@ -82,7 +65,7 @@ def counterpart(proxy: Proxy) -> tuple[str, int]:
         return by_port, 0
     if _READERS.search(names):
         return "", 0
-    if by_name := next((name for name, (pattern, _) in _KNOWN.items() if re.search(pattern, names)), ""):
+    if by_name := next((name for name, known in _KNOWN.items() if re.search(known["names"], names)), ""):
         return by_name, 1
     return _BY_PORT.get(proxy.back.servers[0].port, ""), 2
 

@@ -12,6 +12,7 @@ from halab.admission.native.option import Option, Why
 from halab.admission.native.oslo.parsing import DEFAULT
 from halab.admission.native.screening import Rules
 from halab.components.own.programs import PROJECTS
+from halab.components.variant import Service
 from halab.components.variant.own import OPENSTACK
 
 #: Matched against `section.option`.
@@ -20,7 +21,8 @@ _RULES: Rules = (
     (r".*\.(\w+_)?debug", Why.LOGGING),
     (r".*\.(\w+_)?(workers|processes)|.*\.(reserved_\w+|\w*mtu|\w*allocation_ratio)|.*quota.*", Why.SIZE),
     (r".*\.\w*(_[kmgt]b|_size_cap|_bytes)|.*\.(\w+_)?(min_free|max_disk)\w*", Why.SIZE),
-    (r"(profiler|ldap|federation|openid|saml2?|mapped|vnc|spice|pci|libvirt|ironic|cors|rbd|swift)\..*", Why.LAYOUT),
+    (r"(profiler|ldap|federation|openid|saml2?|mapped|vnc|spice|pci|libvirt|ironic|cors|rbd)\..*", Why.LAYOUT),
+    *((rf"{one.facts.client_section}\..*", Why.LAYOUT) for one in Service if one.facts.client_section),
     (r"(trustee|clients\w*|oslo_(limit|policy|middleware|reports)|healthcheck|backend_defaults)\..*", Why.LAYOUT),
     (r"security_compliance\..*", Why.SECRET),
     (r".*\.(\w+_)?port", Why.ADDRESS),

@@ -8,13 +8,15 @@ from dataclasses import asdict, dataclass
 from halab.admission.native.option import DOUBTS, Key, Option, Why, keys_of
 from halab.admission.native.oslo.scopes import Scope
 from halab.admission.native.programs import rabbitmq
+from halab.components.variant import Service
 from halab.components.variant.own import OPENSTACK
 
 SECTION = "oslo_messaging_rabbit"
 _MIRRORED, _PREFETCH = "rabbit_ha_queues", "rabbit_qos_prefetch_count"
 _NO_MIRRORS = "RabbitMQ 4 mirrors no queues, so the lab has quorum queues in their place"
+_RANKED = {service.facts.queue_rank: str(service) for service in Service if service.facts.queue_rank}
 #: The services whose queues matter most come first.
-_CALLERS = ("nova", "nova-compute", "cinder", "cinder-volume", "neutron", "heat", OPENSTACK)
+_CALLERS = (*(_RANKED[rank] for rank in sorted(_RANKED)), OPENSTACK)
 
 
 @dataclass(frozen=True, slots=True)

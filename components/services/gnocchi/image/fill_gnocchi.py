@@ -1,6 +1,7 @@
-"""Makes ceilometer's kinds of resources, each of them tables, in gnocchi's database: a guest takes minutes for it.
+"""Creates the tables of ceilometer's resource types in gnocchi's database. An emulated node would take minutes.
 
-Gnocchi makes them when its API is asked, which for this once listens here. In: what both take as their options.
+Gnocchi creates them only through its API, so this serves that API on a local port. The arguments are the options of
+both programs.
 """
 
 # Both are in the image only.

@@ -1,0 +1,14 @@
+"""`status` publishes a message through the tiebreaker, as through any other member."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable
+
+from halab.components.model.topology import Node
+from halab.status.answers import Reply
+from halab.status.polling.poll import Poll
+
+
+def ask(poll: Poll, node: Node) -> Awaitable[Reply]:
+    return asyncio.to_thread(poll.broker.publish, str(node.ip))
