@@ -85,7 +85,7 @@ def test_a_datastore_that_nobody_is_offered_is_a_finding(ask: Any, values: dict[
 def test_a_node_whose_task_manager_does_not_listen_is_named(ask: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(datastores, "_TASK", 0.0)
     monkeypatch.setattr(
-        datastores, "_deaf", lambda context: ["controller-2: its task manager does not consume its queue"]
+        datastores, "_not_listening", lambda context: ["controller-2: its task manager does not consume its queue"]
     )
     (finding,) = ask(datastores.workers)[1]
     assert not finding.ok

@@ -69,7 +69,7 @@ def test_what_the_rules_know_of_services_and_images_is_so() -> None:
     assert set(MANAGEABLE) == {service for service, part in PARTS.items() if part.resource}
     assert LEAST_DISK << 30 == ROOT_SIZE
     for service, roles in HOMES.items():
-        assert all({*service.facts.packages.split()} <= {*packages(image(role, [service]))} for role in roles), service
+        assert all({*service.facts.packages} <= {*packages(image(role, [service]))} for role in roles), service
     for membership, package in ((Membership.FULL, "pacemaker"), (Membership.REMOTE, "pacemaker-remote")):
         assert all(package in packages(image(role, [])) for role in MEMBERS[membership])
 

@@ -71,6 +71,7 @@ class Session:
         try:
             issued = await logins.log_in(account, backend, catalog=False)
         except Rejected:
+            debug.handled()
             self._refusal = Reply(f"refuses the password of {account.user}", Reason.LOGIN_REFUSED)
             self._until = time.monotonic() + _REFUSAL
             return self._refusal
