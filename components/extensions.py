@@ -29,7 +29,7 @@ PACKAGE = "__init__"
 def folder_of(extension: Extension) -> Path:
     """Raises ExtensionError for an extension that is gone, or that only an imported snapshot knows of."""
     if not extension.source:
-        rule = f"{extension.service} came with an imported snapshot; name its folder or package there to run its code"
+        rule = f"{extension.service} came with an imported snapshot; name its extension in the stack file, and run up"
         raise ExtensionError("extensions", [rule])
     try:
         return extension.locate()

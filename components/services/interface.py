@@ -98,9 +98,9 @@ class Site:
 
     @property
     def coordination_url(self) -> str:
-        """The URL by which tooz takes locks in Redis. The service needs redis."""
-        if Service.REDIS not in self._service.facts.needs:
-            raise ValueError(f"coordination_url needs redis among the needs in {MANIFEST}")
+        """The URL by which tooz takes locks in Redis. The stack has to run redis."""
+        if not self._topology.running(Service.REDIS):
+            raise ValueError("coordination_url needs a role that runs redis")
         return redis.url(self._topology)
 
 

@@ -246,4 +246,5 @@ def noted(text: str) -> tuple[Extension, ...]:
 def without_code(text: str) -> str:
     """A deployed stack file whose record describes the extensions' services, but no longer says where any code is."""
     services = [Extension("", "", one.service, one.manifest) for one in noted(text) if one.service]
-    return noting(text, services)
+    # Also what is no line of its own yet: the text's line ends may be rewritten later.
+    return noting(_NOTE_LINE.sub("", text).replace(NOTE, "# (no record) "), services)

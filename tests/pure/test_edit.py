@@ -79,3 +79,10 @@ def _at(tree: Any, path: tuple[str, ...]) -> Any:
 def test_what_is_no_mapping_takes_no_keys() -> None:
     with pytest.raises(EditError, match=r"^a: is not a mapping, so it has no key 'b'$"):
         put(ODD, ("a", "b"), 1)
+
+
+@pytest.mark.parametrize("indent", ["", "  "])
+def test_a_list_of_dashes_is_replaced_and_the_comment_after_it_stays(indent: str) -> None:
+    edited = put(f"a:\n  b:\n  {indent}- 1\n  {indent}- 2\n# kept\n", ("a", "b"), [])
+    assert yaml.safe_load(edited) == {"a": {"b": []}}
+    assert edited.endswith("\n# kept\n")

@@ -15,9 +15,14 @@ from typing import Any
 
 import pyrage
 import pytest
+import yaml
 
 from halab import Cloud, RefusedError
 from halab.cli.app import run
+from halab.components.model.topology import derive
+from halab.components.plan import plan
+from halab.components.variant import extension, loading
+from halab.components.variant.loading import noting_defaults
 from halab.embedded.engine.state import Resource
 from halab.embedded.engine.storage.checkpoint import Loaded
 from halab.host.files import write_text
@@ -31,6 +36,7 @@ from halab.snapshot.transfer import vetting
 from halab.snapshot.transfer.unpack import ForeignError, Unpacker
 from halab.stack.keys import Keys
 from halab.stack.workspace import DERIVED, Workspace
+from tests.pure.support import extensions
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="snapshots need root")
 FIXTURES = Path(__file__).parent / "fixtures"
@@ -160,6 +166,29 @@ def test_an_import_replaces_no_snapshot_or_stack_and_never_becomes_golden(hosts:
     hosts.refuses("its snapshot imported exists")
     Workspace.load(ROOT, "collapsed").note(hypervisor="embedded")
     hosts.refuses("this host has a stack of that name")
+
+
+@pytest.mark.parametrize("hidden", ["", "# \r{note}\n", "{note}"], ids=["plain", "after a CR", "without a line end"])
+def test_an_imported_snapshot_keeps_its_extension_s_service_but_names_no_code(
+    hosts: Hosts, monkeypatch: pytest.MonkeyPatch, hidden: str
+) -> None:
+    folder = hosts.folder / "theirs"
+    text = extensions.stack_text(extensions.write(folder))
+    described = noting_defaults(text, loading.described("collapsed", text.encode(), "stack"))
+    (note,) = (line for line in described.splitlines() if line.startswith(extension.NOTE))
+    monkeypatch.setattr(f"{__name__}.DESCRIPTION", described + hidden.format(note=note))
+    hosts.export()
+    description = hosts.import_().folder / "stack.yaml"
+    description.write_text(description.read_text() + "\n")
+
+    stack = loading.load_deployed("collapsed", description)
+    assert stack.brought == ("notes",)
+    assert [(one.source, one.folder) for one in stack.extensions] == [("", "")]
+    assert description.read_text().count(extension.NOTE) == 1
+    assert yaml.safe_load(description.read_text())["config"]["halab:stack"]["extensions"] == []
+    with pytest.raises(extension.ExtensionError, match="notes came with an imported snapshot"):
+        plan(derive(stack))
+    assert not (folder / extensions.RAN).exists()
 
 
 def test_a_full_disk_is_reported_as_that_and_not_as_a_failed_encryption(hosts: Hosts) -> None:

@@ -34,12 +34,23 @@ def put(text: str, path: Sequence[str], value: Any) -> str:
             return _insert(text, node, f"{_flow(key)}: {_flow(value)}")
         node = found
     assert node is not None, "a path has at least one key"
-    begin, end = node.start_mark.index, node.end_mark.index
+    begin = node.start_mark.index
+    end = _last_part(node).end_mark.index
     kept = text[begin:end]
-    # A block's end mark is the start of what follows it.
-    tail = kept[len(kept.rstrip()) :] if not (isinstance(node, yaml.CollectionNode) and node.flow_style) else ""
+    # A block of text ends where the next key begins.
+    tail = kept[len(kept.rstrip()) :]
     space = "" if text[begin - 1].isspace() else " "
+    if isinstance(node, yaml.SequenceNode) and not node.flow_style:
+        space = "  "  # Its dashes may stand in the column of its key, where no other value may.
     return text[:begin] + space + _flow(value) + tail + text[end:]
+
+
+def _last_part(node: yaml.Node) -> yaml.Node:
+    """The last value inside a block. The block's own end lies after the comments that follow it."""
+    while isinstance(node, yaml.CollectionNode) and not node.flow_style:
+        last = node.value[-1]
+        node = last[1] if isinstance(node, yaml.MappingNode) else last
+    return node
 
 
 def put_block(text: str, path: Sequence[str], items: Mapping[str, Any] | list[str]) -> str:

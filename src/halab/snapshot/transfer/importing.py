@@ -132,6 +132,9 @@ def run(offer: Offer, workspace: Workspace, snapshot: Snapshot, reporter: Report
         cache.release_imported()
         with ignoring(OSError):
             snapshot.folder.parent.rmdir()
+    for service in workspace.topology.stack.brought:
+        advice = f"before up or reset, name it in the key extensions of {workspace.description}"
+        reporter.warn(f"{service} is from an extension, whose code halab does not run by itself; {advice}", "note: ")
     if workspace.topology.stack.networks.egress:
         reporter.warn("its stack file has networks.egress, so its nodes can reach this host's network", "note: ")
 
@@ -176,12 +179,18 @@ def _description(offer: Offer, stack: str) -> str:
         changes["hypervisor.domain_type"] = found.kind.value
     if _stack(found.stack, description).networks.host_link:  # A file from elsewhere must not add routes to this host.
         changes["networks.host_link"] = False
-    if "extensions" in document.tree(description.encode())["config"][CONFIG_KEY]:
+    if _names_extensions(description):
         changes["extensions"] = []  # Nor may it choose code that runs here.
-    description = extension.without_code(description)
     for key, value in changes.items():
         description = edit.put(description, ("config", CONFIG_KEY, *key.split(".")), value)
+    description = extension.without_code(description)
+    if _names_extensions(description):
+        raise ForeignError("its key extensions cannot be emptied")
     return DERIVED + description.removeprefix(DERIVED).removeprefix("\ufeff")
+
+
+def _names_extensions(description: str) -> bool:
+    return bool(document.tree(description.encode())["config"][CONFIG_KEY].get("extensions"))
 
 
 def _unpack(offer: Offer, folder: Path, images: Mapping[Path, Path]) -> None:
