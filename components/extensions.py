@@ -18,7 +18,7 @@ from pathlib import Path
 from types import ModuleType
 
 from halab.components.variant.extension import Extension as Extension
-from halab.components.variant.extension import ExtensionError as ExtensionError
+from halab.components.variant.extension.manifest import ExtensionError as ExtensionError
 from halab.components.variant.problems import Problem, StackError, shown
 from halab.components.variant.values import Wrong
 

@@ -15,7 +15,7 @@ from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step
 from halab.components.services import brought, messaging, openstack, redis
 from halab.components.variant import Service
-from halab.components.variant.extension import read_manifest, service_of
+from halab.components.variant.extension.manifest import read_manifest, service_of
 from halab.components.variant.service import BUILT_IN, MANIFEST, api_of
 
 #: How a file's content stands for a secret, which only the node fills in.

@@ -12,7 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from halab import debug
-from halab.components.variant import document, extension
+from halab.components.variant import document
+from halab.components.variant.extension import note as extensions_note
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.components.variant.model import Stack
 from halab.components.variant.places import meant, places, told
@@ -107,7 +108,7 @@ def load_deployed(name: str, file: Path) -> Stack | None:
     try:
         data = file.read_bytes()
         text = data.decode(errors="replace")
-        stack = recall(name, document.tree(data)["config"][CONFIG_KEY], extension.noted(text))
+        stack = recall(name, document.tree(data)["config"][CONFIG_KEY], extensions_note.noted(text))
     except OSError, ValueError, KeyError, TypeError:
         debug.handled()
         return None
@@ -141,7 +142,7 @@ def _noted(text: str, heading: str) -> tuple[tuple[str, Any], ...]:
 
 def noting_defaults(text: str, stack: Stack) -> str:
     """Append comments to a stack file's text that record the cloud's extensions, and what the host has chosen."""
-    text = extension.noting(text, stack.extensions)
+    text = extensions_note.noting(text, stack.extensions)
     plain = re.sub(rf"(?m)^({_VCPUS}|{_BUILDS}).*\n", "", _NOTE.sub("", text)).removesuffix("\n")
     if stack.history != (Build(),):
         plain += f"\n{_BUILDS}{json.dumps([astuple(build) for build in stack.history])}"

@@ -11,7 +11,8 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from halab.components.variant import extension, guests, hosts, own
+from halab.components.variant import guests, hosts, own
+from halab.components.variant.extension import manifest
 from halab.components.variant.keys import SECTIONS, TOP, Key, role_keys
 from halab.components.variant.loading import PULUMI_KEYS
 from halab.components.variant.model import Role, Service
@@ -27,7 +28,7 @@ _OCTET = rf"\.{hosts.OCTET}"
 _PRIVATE = rf"(10{_OCTET}|172\.(1[6-9]|2[0-9]|3[01])|192\.168)({_OCTET}){{2}}"
 _SCALAR: Schema = {"type": ["string", "number", "boolean"], "pattern": r"^[^\x00-\x1f\x7f]*$"}
 #: The name of a service that an extension brings.
-_BROUGHT: Schema = {"type": "string", "pattern": f"^{extension.NAME}$"}
+_BROUGHT: Schema = {"type": "string", "pattern": f"^{manifest.NAME}$"}
 _NULL: Schema = {"type": "null"}
 _NESTED: Schema = {"$ref": "#/definitions/nested"}
 

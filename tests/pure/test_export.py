@@ -21,7 +21,8 @@ from halab import Cloud, RefusedError
 from halab.cli.app import run
 from halab.components.model.topology import derive
 from halab.components.plan import plan
-from halab.components.variant import extension, loading
+from halab.components.variant import StackError, loading
+from halab.components.variant.extension.note import NOTE
 from halab.components.variant.loading import noting_defaults
 from halab.embedded.engine.state import Resource
 from halab.embedded.engine.storage.checkpoint import Loaded
@@ -175,7 +176,7 @@ def test_an_imported_snapshot_keeps_its_extension_s_service_but_names_no_code(
     folder = hosts.folder / "theirs"
     text = extensions.stack_text(extensions.write(folder))
     described = noting_defaults(text, loading.described("collapsed", text.encode(), "stack"))
-    (note,) = (line for line in described.splitlines() if line.startswith(extension.NOTE))
+    (note,) = (line for line in described.splitlines() if line.startswith(NOTE))
     monkeypatch.setattr(f"{__name__}.DESCRIPTION", described + hidden.format(note=note))
     hosts.export()
     description = hosts.import_().folder / "stack.yaml"
@@ -184,9 +185,9 @@ def test_an_imported_snapshot_keeps_its_extension_s_service_but_names_no_code(
     stack = loading.load_deployed("collapsed", description)
     assert stack.brought == ("notes",)
     assert [(one.source, one.folder) for one in stack.extensions] == [("", "")]
-    assert description.read_text().count(extension.NOTE) == 1
+    assert description.read_text().count(NOTE) == 1
     assert yaml.safe_load(description.read_text())["config"]["halab:stack"]["extensions"] == []
-    with pytest.raises(extension.ExtensionError, match="notes came with an imported snapshot"):
+    with pytest.raises(StackError, match="notes came with an imported snapshot"):
         plan(derive(stack))
     assert not (folder / extensions.RAN).exists()
 

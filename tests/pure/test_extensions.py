@@ -20,7 +20,7 @@ from halab.components.own.steps import wanted_in
 from halab.components.plan import managed, plan
 from halab.components.services import haproxy, keystone
 from halab.components.variant import Service, StackError, load, schema
-from halab.components.variant.extension import POSITIONS
+from halab.components.variant.extension.manifest import POSITIONS
 from halab.stack.workspace import Workspace
 from halab.status.polling import apis
 from halab.status.polling.script import script

@@ -70,6 +70,8 @@ def verify(
         owner.hand_back(junit)
     if as_json:
         checks = [asdict(finding) for finding in report.findings]
+        for check in checks:
+            del check["topic"]
         document = {"stack": stack, "ok": report.ok, "checks": checks, "next": report.next_commands}
         print(json.dumps(document | {"tempest": [asdict(result) for result in report.tempest]}, indent=1))
     return DONE if report.ok else FAILED

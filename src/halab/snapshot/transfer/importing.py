@@ -23,7 +23,8 @@ from halab.backend import selection
 from halab.backend.hypervisor.paths import EMBEDDED
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import derive
-from halab.components.variant import CONFIG_KEY, Stack, Variant, document, extension, load_deployed, stack_file
+from halab.components.variant import CONFIG_KEY, Stack, Variant, document, load_deployed, stack_file
+from halab.components.variant.extension.note import without_code
 from halab.debug import ignoring
 from halab.embedded.engine.errors import PassphraseError, StateError
 from halab.errors import RefusedError
@@ -183,7 +184,7 @@ def _description(offer: Offer, stack: str) -> str:
         changes["extensions"] = []  # Nor may it choose code that runs here.
     for key, value in changes.items():
         description = edit.put(description, ("config", CONFIG_KEY, *key.split(".")), value)
-    description = extension.without_code(description)
+    description = without_code(description)
     if _names_extensions(description):
         raise ForeignError("its key extensions cannot be emptied")
     return DERIVED + description.removeprefix(DERIVED).removeprefix("\ufeff")
