@@ -11,10 +11,8 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from halab.components.variant.extension.manifest import POSITIONS, read_manifest, service_of
-from halab.components.variant.hosts import Fields as Fields
-from halab.components.variant.problems import Problem as Problem, StackError as StackError, did_you_mean as did_you_mean, shown as shown
 from halab.components.variant.service import MANIFEST, Service
-from halab.components.variant.values import Flag as Flag, Text as Text, Texts as Texts, Whole as Whole, Wrong
+from halab.components.variant.values import Wrong
 from halab.debug import ignoring
 
 #: The files by which a folder brings something.
