@@ -59,7 +59,7 @@ def assert_a_new_record_resolves_from_an_instance(lab: Cli) -> None:
             answers = [connection.wait(instances.says(user.context, address, page)) for page in pages]
             return bool(answers) and all(f"Address: {ADDRESS}" in answer for answer in answers)
 
-        wait_for(everywhere, "every name server to answer the instance", 120)
+        assert wait_for(everywhere, 120, 2)
 
 
 def assert_is_verified(lab: Cli) -> None:
