@@ -1,4 +1,4 @@
-"""How a service's module says where halab can observe its workers and its data."""
+"""With these classes, a service declares where halab can observe its workers and its data."""
 
 from __future__ import annotations
 
@@ -17,8 +17,9 @@ class WorkerList:
     """The list in which an API shows whether its workers have reported lately. `status` reads it."""
 
     service: Service
-    #: The units that must appear in it, on each of their nodes.
+    #: The units that must appear in the list, once for each node that runs them.
     units: tuple[str, ...]
+    #: The path of the API request that returns the list.
     path: str
     #: The key of the rows in the response.
     key: str = "services"
@@ -43,7 +44,7 @@ class WorkerTable:
 
 @dataclass(frozen=True, slots=True)
 class Holding:
-    """Data of which several nodes have copies. `up` looks for the last copies before it deletes disks."""
+    """Data that a service replicates over several nodes. `up` looks for last copies before it deletes a disk."""
 
     service: Service
     #: The name of the function in `script` that lists a node's items, in the format of halab/up/holdings.sh.
@@ -51,5 +52,5 @@ class Holding:
     script: Path
     #: The variables that the function reads.
     values: Mapping[str, str]
-    #: What messages call each kind of item.
+    #: The word that messages use for each kind of item.
     nouns: Mapping[str, str]

@@ -1,4 +1,4 @@
-"""How a service's module describes it to the rest: its steps, its Pacemaker resource, and its listener in HAProxy."""
+"""With these classes, a service declares its steps, its Pacemaker resource and its listener in HAProxy."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class Resource:
     """A Pacemaker clone, with an instance on each cluster member that runs the service."""
 
     service: Service
-    #: "class:provider:type" or "class:type".
+    #: The resource agent, as "class:provider:type" or "class:type".
     agent: str
     operations: tuple[Operation, ...]
     parameters: Mapping[str, str] = field(default_factory=dict)
@@ -40,7 +40,7 @@ class Resource:
     meta: Mapping[str, str] = field(default_factory=dict)
     #: The services whose clones start first.
     after: tuple[Service, ...] = ()
-    #: The kind of those order constraints.
+    #: The kind of the order constraints that `after` creates.
     ordering: Literal["Mandatory", "Optional"] = "Optional"
     #: The services that must run on the same node.
     together: tuple[Service, ...] = ()
@@ -53,7 +53,7 @@ class Resource:
 
 @dataclass(frozen=True, slots=True)
 class Listener:
-    """How HAProxy serves a service: from `port` on its VIP to `backend_port` on each of its nodes."""
+    """A proxy in HAProxy, which forwards `port` on a service's VIP to `backend_port` on each of its nodes."""
 
     service: Service
     port: int
@@ -95,7 +95,7 @@ class ServicePart:
 
 @dataclass(frozen=True, slots=True)
 class Companion:
-    """A service on computes that has only the step `configure`. nova-compute's start and unit start it as well."""
+    """A service on compute nodes that has only the step `configure`, because it is started with nova-compute."""
 
     service: Service
     recipe: Recipe

@@ -11,7 +11,8 @@ from pathlib import Path
 _LIB = Path(__file__).parent / "lib.sh"
 #: The lines that keep an operator's variables and client files from redirecting a script's clients.
 PLAIN_CLIENTS = (Path(__file__).parent / "plain_clients.sh").read_text()
-#: From a pipe bash reads its script octet by octet, which costs an emulated guest half a second a step.
+#: This first line reads the whole script at once. From a pipe, bash would read it byte by byte, which costs an emulated
+#: guest half a second a step.
 _AT_ONCE = 'eval "$(cat)"\n'
 
 

@@ -1,4 +1,4 @@
-"""How a service's module describes its share of `halab reset`. The tables of its databases need no description."""
+"""With these classes, a service declares what `halab reset` must do for it beyond restoring its database's tables."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from halab.components.model.topology import Topology
 from halab.components.variant import Service
 
 _PROGRAMS = Path(__file__).parents[1] / "stores"
-#: Where a node keeps the baselines' copies of its own folders.
+#: A node keeps each baseline's copies of its folders here.
 _COPIES = "/var/lib/halab/baselines"
 
 
 def _source(service: Service, program: str) -> str:
-    """The text of a program that several services share, or else of one in the service's files/."""
+    """The source of a program that runs on nodes. It is in components/stores/, or else in the service's files/."""
     shared = _PROGRAMS / f"{program}.py"
     return (shared if shared.is_file() else service.folder / "files" / shared.name).read_text()
 
@@ -26,35 +26,37 @@ def _always(topology: Topology) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Bookkeeping:
-    """Columns that a service writes by itself, such as heartbeats. They are neither compared nor put back."""
+    """Columns that a service writes by itself, such as heartbeats. A reset neither compares nor restores them."""
 
     service: Service
-    #: As "database.table".
+    #: The table's name, as "database.table".
     table: str
-    #: None of them stands for the whole table.
+    #: The columns' names. An empty tuple means the whole table.
     columns: tuple[str, ...] = ()
-    #: Whether the service's processes add their own rows, which then stay.
+    #: Whether the service's processes register themselves in the table. A reset keeps the rows that they have added.
     registers: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Store:
-    """Tenants' data outside the database, on the nodes of a service."""
+    """Tenants' data that a service keeps on its nodes, outside the database. A reset restores it from a copy."""
 
     service: Service
-    #: What messages call it.
+    #: The store's name in messages.
     name: str
-    #: The name of its program (components/stores says what that must have), and what the program is told.
+    #: The name of the program that copies and restores the data. components/stores/ describes its functions.
     program: str
+    #: The options that the program gets.
     options: Mapping[str, object] = field(default_factory=dict)
-    #: Whether all nodes reach the same data, so that the first one is enough.
+    #: Whether all nodes reach the same data, so that the program runs only on the first.
     is_shared: bool = False
+    #: Whether a given cloud has this store.
     applies: Callable[[Topology], bool] = _always
-    #: SQL that lists more names for the option `spared`, when a baseline is marked.
+    #: An SQL query that runs when a baseline is marked. Its result adds names to the program's option `spared`.
     spares: str = ""
-    #: Whether it writes to other stores. It is put back before them, and stands still while they are copied.
+    #: Whether the store writes to other stores. It is restored before them, and is frozen while they are copied.
     is_running: bool = False
-    #: A unit whose children rewrite its files from time to time. It is held still during a mark and a reset.
+    #: A systemd unit whose children rewrite the store's files from time to time. A mark and a reset pause it.
     upkeep: str = ""
 
     @property
@@ -64,10 +66,10 @@ class Store:
 
 @dataclass(frozen=True, slots=True)
 class Reaction:
-    """What a service does by itself when data has changed. A mark and a reset wait for its end on each node."""
+    """Work that a service starts by itself when data changes. A mark and a reset wait on each node until it ends."""
 
     service: Service
-    #: The name of a program in the service's files/.
+    #: The name of the program in the service's files/ that reports the work still pending.
     program: str
 
     @property
@@ -77,23 +79,23 @@ class Reaction:
 
 @dataclass(frozen=True, slots=True)
 class Worker:
-    """A systemd unit that is ended for a reset and started again, if it has work or remembers what changes."""
+    """A systemd unit that a reset stops and restarts if the unit has work under way or caches changed tables."""
 
     service: Service
     unit: str
-    #: SQL that gives a line for each piece of work under way.
+    #: An SQL query that returns a row for each piece of work under way.
     work: str = ""
-    #: The tables, as "database.table", of which it keeps something in memory.
+    #: The tables, as "database.table", whose contents the worker caches in memory.
     remembers: tuple[str, ...] = ()
-    #: An RPC request after which it has read those anew. Without one it is restarted.
+    #: An RPC request that makes the worker read those tables again. Without one, the worker is restarted.
     refresh: Mapping[str, object] = field(default_factory=dict, compare=False)
-    #: The name of a store. If the baseline has anything there, the worker is restarted, and acts on it as it starts.
+    #: The name of a store on which the worker acts as it starts. If the baseline has data there, it is restarted.
     tends: str = ""
-    #: RabbitMQ's virtual host whose messages are dropped when it has work.
+    #: The RabbitMQ virtual host whose messages are dropped if the worker has work under way.
     queues: str = ""
-    #: Whether it follows other services: it then always has messages waiting, and writes as soon as it starts.
+    #: Whether the worker reacts to other services. It then always has messages waiting, and writes once it starts.
     follows: bool = False
-    #: Whether it also serves an API, which the load balancers have to take in again.
+    #: Whether the unit also serves an API, which HAProxy has to mark as up again after a restart.
     is_api: bool = False
 
 
@@ -107,5 +109,12 @@ def folder(
     spares: str = "",
     **options: object,
 ) -> Store:
-    """A folder on each node of the service. `options` are those of stores/folder.py."""
-    return Store(service, name, "folder", {"path": path, "copies": copies, **options}, applies=applies, spares=spares)
+    """Declare a folder on each node of a service as a store. `options` go to components/stores/folder.py."""
+    return Store(
+        service=service,
+        name=name,
+        program="folder",
+        options={"path": path, "copies": copies, **options},
+        applies=applies,
+        spares=spares,
+    )

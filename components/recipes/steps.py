@@ -1,4 +1,7 @@
-"""Steps and their dependencies. bootstrap.py turns this graph into resources, and `halab graph` draws it. Pure."""
+"""Defines steps and the graph of their dependencies, without side effects.
+
+bootstrap.py turns the graph into Pulumi resources, and `halab graph` draws it.
+"""
 
 from __future__ import annotations
 
@@ -32,15 +35,15 @@ class Step:
     secrets: frozenset[str] = frozenset()
     #: The names of the steps that it depends on.
     after: frozenset[str] = frozenset()
-    #: Other nodes. Before one of them is rebuilt, `ACTION_down` runs, and afterwards this step runs again.
+    #: The nodes that the step tracks. Before one is rebuilt, `ACTION_down` runs, and afterwards the step runs again.
     members: frozenset[str] = frozenset()
-    #: Seconds.
+    #: The step fails after this many seconds.
     timeout: int = 600
-    #: A step with these runs no script. Instead, the host copies the bundles of these names to the node.
+    #: The names of bundles that the host copies to the node. A step that has any runs no script.
     uploads: tuple[str, ...] = ()
-    #: Whether it waits for a node that goes away meanwhile, and then runs again.
+    #: Whether the step waits for its node to return if that goes away, and then runs again.
     patient: bool = False
-    #: A patient step with this runs no script. Instead, the host copies this build of OpenStack to the node.
+    #: A build of OpenStack that the host copies to the node. Only a patient step has one, and then runs no script.
     build: str = ""
 
     @property
@@ -57,7 +60,7 @@ class Step:
 
 
 def on(recipe: Recipe, action: str, node: str) -> str:
-    """The name of a step that is not a gate."""
+    """The name of the step that runs a recipe's action on a node, such as `galera.start@controller-1`."""
     return f"{recipe.name}.{action}@{node}"
 
 
@@ -113,10 +116,11 @@ def starts(recipe: Recipe, configure: Iterable[Step]) -> tuple[Step, ...]:
 def memberships(
     recipe: Recipe, action: str, members: Mapping[str, Mapping[str, str]], after: str, timeout: int = 600
 ) -> tuple[Step, ...]:
-    """A step for each member of a cluster that runs `action` on the *next* member, with that first member's variables.
+    """The steps that wait for each member of a cluster to join. Each runs `action` on the *next* member, its witness.
 
-    It runs again when the first member is rebuilt, so a surviving node can wait for it. `members` maps the nodes to
-    their variables, in a stable order. A single member gets no step.
+    A step gets the variables of the member that it waits for, and runs again when that member is rebuilt. So a
+    surviving node does the waiting. `members` maps the nodes to their variables, in a stable order. A single member
+    gets no step.
     """
     names = tuple(members)
     if len(names) == 1:
@@ -141,9 +145,11 @@ def one_by_one(
 ) -> tuple[Step, ...]:
     """A chain of steps that run `action` on one member after the other. `members` maps the nodes to their variables."""
     chain: list[Step] = []
+    previous = frozenset(step.name for step in after)
     for node, env in members.items():
-        before = frozenset(step.name for step in chain[-1:] or after)
-        chain.append(Step(on(recipe, action, node), node, recipe, action, env, after=before, timeout=timeout))
+        name = on(recipe, action, node)
+        chain.append(Step(name=name, node=node, recipe=recipe, action=action, env=env, after=previous, timeout=timeout))
+        previous = frozenset({name})
     return tuple(chain)
 
 
@@ -160,7 +166,8 @@ class StepGraph:
     def __post_init__(self) -> None:
         if len(self.by_name) != len(self.steps):
             names = [step.name for step in self.steps]
-            raise GraphError(f"doubled steps: {', '.join(sorted({n for n in names if names.count(n) > 1}))}")
+            doubled = sorted({name for name in names if names.count(name) > 1})
+            raise GraphError(f"doubled steps: {', '.join(doubled)}")
         for step in self.steps:
             missing = step.after - self.by_name.keys()
             if missing:
@@ -185,7 +192,7 @@ class StepGraph:
         return tuple(self.by_name[name] for name in order.static_order())
 
     def waves(self) -> tuple[tuple[Step, ...], ...]:
-        """Steps grouped by depth: each wave could run at once when all before it are done."""
+        """The steps, grouped by depth. The steps of a wave can all run at once when the earlier waves are done."""
         depth: dict[str, int] = {}
         for step in self.topological():
             depth[step.name] = 1 + max((depth[name] for name in step.after), default=-1)
@@ -208,7 +215,7 @@ class StepGraph:
     def critical_path(self, seconds: Mapping[str, float] | None = None) -> tuple[Step, ...]:
         """The longest chain of dependent steps.
 
-        `seconds` has their durations by name, and an unknown one counts as 1.
+        `seconds` maps the steps' names to their durations. A step that it lacks counts as one second.
         """
         order = {step.name: step.after for step in self.topological()}
         return tuple(self.by_name[name] for name in longest_chain(order, lambda name: (seconds or {}).get(name, 1.0)))
@@ -216,13 +223,16 @@ class StepGraph:
 
 def longest_chain(after: Mapping[str, Iterable[str]], seconds: Callable[[str], float]) -> list[str]:
     """The critical path, first to last. `after` maps each name to its dependencies, and is in topological order."""
+    # For each name, this has the longest chain that ends with it, and that chain's duration.
     best: dict[str, tuple[float, list[str]]] = {}
     for name, dependencies in after.items():
-        before = max(((best[other][0], other) for other in dependencies if other in best), default=(0.0, ""))
-        best[name] = (before[0] + seconds(name), [*(best[before[1]][1] if before[1] else ()), name])
+        candidates = [(best[other][0], other) for other in dependencies if other in best]
+        elapsed, slowest = max(candidates, default=(0.0, ""))
+        chain = best[slowest][1] if slowest else []
+        best[name] = (elapsed + seconds(name), [*chain, name])
     return max(best.values(), key=lambda candidate: candidate[0], default=(0.0, []))[1]
 
 
 def merge(parts: Iterable[Iterable[Step]]) -> StepGraph:
-    """One graph of all steps. Raises what StepGraph raises."""
+    """Join the steps of all parts into one graph. Raises GraphError if they cannot be ordered."""
     return StepGraph(tuple(step for part in parts for step in part))

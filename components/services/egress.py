@@ -1,4 +1,4 @@
-"""`networks.egress`: the gateways forward to a router on the outer network, which halab runs on the host."""
+"""Routes a cloud with `networks.egress` outwards, through its gateways and a router that halab runs on the host."""
 
 from __future__ import annotations
 
@@ -12,20 +12,22 @@ from halab.components.services import provider
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
-#: Between the router and slirp4netns. RFC 6890 reserves these addresses, so they hide no server.
+#: This network links the router to slirp4netns. RFC 6890 reserves its addresses, so they hide no real server.
 _TRANSIT = IPv4Network("192.0.0.0/25")
-#: slirp4netns answers pings to the first itself, and passes queries to the second on to the host's name server.
-UPLINK, NAME_SERVER = _TRANSIT[2], _TRANSIT[3]
+#: slirp4netns itself answers pings to this address.
+UPLINK = _TRANSIT[2]
+#: slirp4netns passes DNS queries to this address on to the host's name server.
+NAME_SERVER = _TRANSIT[3]
 _UNIT = "/etc/systemd/system/halab-egress.service"
 
 
 def address(topology: Topology) -> IPv4Address:
-    """The router's address. The host has the one before it."""
+    """The router's address on the outer network. It follows the host's own address there."""
     return topology.outer.cidr[2]
 
 
 def router(topology: Topology) -> dict[str, str]:
-    """The fields of the router's EgressConfig."""
+    """The settings of the router on the host, as the fields of an `EgressConfig`."""
     return {
         "bridge": topology.outer.bridge,
         "address": f"{address(topology)}/{topology.outer.cidr.prefixlen}",
@@ -35,14 +37,19 @@ def router(topology: Topology) -> dict[str, str]:
 
 
 def rules(topology: Topology, chain: str) -> str:
-    """The lines that a chain of the gateway's ruleset gains. Instances are forwarded to the outer network anyway."""
+    """The rules that `networks.egress` adds to one chain of a gateway's nftables ruleset.
+
+    Instances need no forwarding rule here, because their traffic reaches the outer network in any case.
+    """
+    if not topology.stack.networks.egress:
+        return ""
     by_chain = {
         # Neutron gives instances its own node's name server, which is the gateway.
         "input": [f'iifname "{provider.INTERFACE}" {protocol} dport 53 accept' for protocol in ("udp", "tcp")],
         "forward": ["iifname $CLOUD oifname $OUTER accept"],
         "postrouting": [f"oifname $OUTER ip saddr {topology.cloud.cidr} masquerade"],
     }
-    return "".join(f"        {rule}\n" for rule in by_chain[chain]) if topology.stack.networks.egress else ""
+    return "".join(f"        {rule}\n" for rule in by_chain[chain])
 
 
 def _unit(topology: Topology) -> str:

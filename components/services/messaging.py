@@ -1,4 +1,4 @@
-"""What services need of RabbitMQ: a user each with its own rights, and oslo.messaging's options for RabbitMQ 4."""
+"""Gives each service a RabbitMQ user with its own permissions, and the oslo.messaging options that suit RabbitMQ 4."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from halab.components.variant import Service
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 PORT = 5672
 _DEFINITIONS = "/etc/rabbitmq/halab-users.json"
-#: Milliseconds without a reader after which a queue that is left goes.
+#: RabbitMQ deletes an abandoned queue after this many milliseconds without a consumer.
 _EXPIRY = 3_600_000
 
 
@@ -25,12 +25,13 @@ class Account:
     """A RabbitMQ user and the virtual host that it works in. A service declares one as a constant of its module."""
 
     service: Service
+    #: The name of the virtual host.
     host: str
     #: Patterns of the queues and exchanges that it may configure, write to and read (rabbitmqctl(8), set_permissions).
     configure: str = ".*"
     write: str = ".*"
     read: str = ".*"
-    #: A pattern of the queues that nobody comes back to once their reader has ended.
+    #: A pattern of the queues that are abandoned once their consumer has ended. RabbitMQ lets them expire.
     left: str = ""
     #: The user's name, if it is not the service's.
     other: str = ""
@@ -49,8 +50,8 @@ class Account:
 
 
 NOVA = Account(Service.NOVA, "nova")
-#: A compute answers for itself: it reads its own queues and the replies to its own calls. From nova 33 on it
-#: has a second topic, compute-alt.
+#: A compute may read only the computes' queues and the replies to their calls. From nova 33 on, it has a second topic,
+#: compute-alt.
 COMPUTE = Account(
     Service.COMPUTE,
     "nova",
@@ -76,17 +77,18 @@ def _accounts(topology: Topology) -> tuple[Account, ...]:
 
 
 def url(topology: Topology, account: Account) -> str:
-    """oslo.messaging's transport_url: every member, none of them behind a proxy."""
+    """The account's `transport_url` for oslo.messaging. It lists every RabbitMQ member directly, without a proxy."""
     user = f"{account.name}:@{{{account.secret}}}"
     members = ",".join(f"{user}@{node.ip}:{PORT}" for node in topology.running(Service.RABBITMQ))
     return f"rabbit://{members}/{account.host}"
 
 
 def options(topology: Topology) -> dict[str, str]:
-    """The section oslo_messaging_rabbit: nothing that is lost with one member, and no new queue at each restart.
+    """The section `oslo_messaging_rabbit`, with which all queues survive the loss of one member.
 
-    The queue manager names queues after the process, which each unit gives in its environment. No streams for
-    fanouts: a member that joins gets no replica of one, and a service that reads there loops and repeats its messages.
+    The queue manager names queues after the process, so that a restart creates no new ones. Each unit gives that name
+    in its environment. Fanouts do not use streams, because a member that joins gets no replica of a stream, and a
+    service that reads through that member loops and repeats its messages.
     """
     timers = {
         "kombu_reconnect_delay": topology.timing.reconnect_delay,
@@ -107,7 +109,10 @@ def _notifying(topology: Topology) -> Account | None:
 
 
 def notifications(topology: Topology) -> dict[str, str]:
-    """The section oslo_messaging_notifications. Nothing is sent unless a service listens, and no sender waits long."""
+    """The section `oslo_messaging_notifications`.
+
+    Notifications are off unless a service of the stack listens to them. A sender retries twice, so it never waits long.
+    """
     account = _notifying(topology)
     if account is None:
         return {"driver": "noop"}
@@ -115,7 +120,7 @@ def notifications(topology: Topology) -> dict[str, str]:
 
 
 def notifier(topology: Topology) -> frozenset[str]:
-    """The secrets that `notifications` names."""
+    """The names of the secrets that a service needs to send notifications. There are none if no service listens."""
     account = _notifying(topology)
     return frozenset({account.secret} if account else ())
 
@@ -125,69 +130,67 @@ def is_used_by_instances(topology: Topology) -> bool:
 
 
 def process(name: str) -> str:
-    """The variable of a process's environment by which the queue manager names its queues."""
+    """The environment variable, as NAME=VALUE, that tells oslo.messaging's queue manager the name of a process."""
     return f"OS_OSLO_MESSAGING_RABBIT__PROCESSNAME={name}"
 
 
 def _definitions(accounts: tuple[Account, ...], members: int) -> str:
-    """What `rabbitmqctl import_definitions` reads; one that is there already is brought to it.
+    """The virtual hosts, users and policies for `rabbitmqctl import_definitions`, which also updates existing ones.
 
-    A policy gives every queue a replica on all `members`: RabbitMQ reads the same in its file only when it starts.
+    A policy gives every queue a replica on all `members`. rabbitmq.conf says the same, but is read only at a start.
     """
+    hosts = sorted({account.host for account in accounts})
     replicas = {"pattern": "", "apply-to": "quorum_queues", "definition": {"target-group-size": members}, "priority": 0}
     return json.dumps(
         {
-            "vhosts": [{"name": host} for host in sorted({one.host for one in accounts})],
-            "users": [{"name": one.name, "password": f"@{{{one.secret}}}", "tags": []} for one in accounts],
-            "permissions": [
-                {
-                    "user": one.name,
-                    "vhost": one.host,
-                    "configure": one.configure,
-                    "write": one.write,
-                    "read": one.read,
-                }
-                for one in accounts
-            ],
+            "vhosts": [{"name": host} for host in hosts],
+            "users": [{"name": account.name, "password": f"@{{{account.secret}}}", "tags": []} for account in accounts],
+            "permissions": [_permissions(account) for account in accounts],
             "parameters": [
-                {"component": "operator_policy", "name": "replicas", "vhost": host, "value": replicas}
-                for host in sorted({one.host for one in accounts})
+                {"component": "operator_policy", "name": "replicas", "vhost": host, "value": replicas} for host in hosts
             ],
-            "policies": [
-                {
-                    "name": f"{one.name}-left",
-                    "vhost": one.host,
-                    "pattern": one.left,
-                    "apply-to": "queues",
-                    "definition": {"expires": _EXPIRY},
-                    "priority": 0,
-                }
-                for one in accounts
-                if one.left
-            ],
+            "policies": [_expiry_policy(account) for account in accounts if account.left],
         },
         indent=2,
     )
 
 
+def _permissions(account: Account) -> dict[str, str]:
+    return {
+        "user": account.name,
+        "vhost": account.host,
+        "configure": account.configure,
+        "write": account.write,
+        "read": account.read,
+    }
+
+
+def _expiry_policy(account: Account) -> dict[str, object]:
+    return {
+        "name": f"{account.name}-left",
+        "vhost": account.host,
+        "pattern": account.left,
+        "apply-to": "queues",
+        "definition": {"expires": _EXPIRY},
+        "priority": 0,
+    }
+
+
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """`messaging.ready`: the users of the services that the stack has; nothing where none needs one."""
+    """The step `messaging.ready`, which creates the services' users. There is no step if no service needs one."""
     accounts = _accounts(topology)
     if not accounts:
         return ()
     node = topology.running(Service.RABBITMQ)[0]
+    definitions = _definitions(accounts, members=len(topology.voters(Service.RABBITMQ)))
     ready = Step(
         name="messaging.ready",
         node=node.name,
         recipe=RECIPE,
         action="users",
         env={"DEFINITIONS": _DEFINITIONS},
-        files=(
-            File(
-                _DEFINITIONS, _definitions(accounts, len(topology.voters(Service.RABBITMQ))), "root", "rabbitmq", 0o640
-            ),
-        ),
-        secrets=frozenset(one.secret for one in accounts),
+        files=(File(_DEFINITIONS, definitions, group="rabbitmq", mode=0o640),),
+        secrets=frozenset(account.secret for account in accounts),
         after=frozenset({"rabbitmq.ready"}),
         timeout=900,
     )

@@ -1,4 +1,4 @@
-"""Ceph's clients: glance, cinder and nova reach their pools through librbd, each with an account of its own."""
+"""Configures Ceph's clients. Glance, cinder and nova reach their pools through librbd, each with its own account."""
 
 from __future__ import annotations
 
@@ -14,17 +14,24 @@ from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
 CONFIG = "/etc/ceph/ceph.conf"
-POOLS = IMAGES, VOLUMES, DISKS, BACKUPS = "images", "volumes", "vms", "backups"
-#: The monitors' ports for the protocol's versions 2 and 1.
-PORTS = 3300, 6789
+IMAGES = "images"
+VOLUMES = "volumes"
+DISKS = "vms"
+BACKUPS = "backups"
+POOLS = (IMAGES, VOLUMES, DISKS, BACKUPS)
+#: A monitor speaks version 2 of Ceph's protocol on the first port, and version 1 on the second.
+PORTS = (3300, 6789)
 
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """`user` is its name in Ceph and on the node. It `writes` to some pools, and only `reads` others."""
+    """A Ceph client and the pools that it may use."""
 
+    #: The client's name in Ceph, which is also its Unix user on the node.
     user: str
+    #: The pools that it may read and write.
     writes: tuple[str, ...]
+    #: The pools that it may only read.
     reads: tuple[str, ...] = ()
 
     @property
@@ -40,9 +47,9 @@ class Account:
 
 #: Glance looks for an image's clones before it deletes the image. Nova uploads an instance's snapshot, since it may not
 #: write images: a clone would need glance's `show_multiple_locations`, which lets users change an image's data.
-GLANCE = Account("glance", (IMAGES,), (VOLUMES, DISKS))
-CINDER = Account("cinder", (VOLUMES, BACKUPS), (IMAGES,))
-NOVA = Account("nova", (DISKS,), (IMAGES,))
+GLANCE = Account("glance", writes=(IMAGES,), reads=(VOLUMES, DISKS))
+CINDER = Account("cinder", writes=(VOLUMES, BACKUPS), reads=(IMAGES,))
+NOVA = Account("nova", writes=(DISKS,), reads=(IMAGES,))
 ACCOUNTS: Mapping[Service, Account] = {
     Service.GLANCE: GLANCE,
     Service.VOLUME: CINDER,
@@ -66,12 +73,12 @@ def libvirt_secret(topology: Topology, account: Account) -> str:
 
 
 def addresses(node: Node) -> str:
-    """Of the node's monitor."""
+    """The addresses of a node's monitor, in the format of `mon_host`."""
     return f"[v2:{node.ip}:{PORTS[0]},v1:{node.ip}:{PORTS[1]}]"
 
 
 def options(topology: Topology) -> dict[str, str]:
-    """The global options that members and clients share."""
+    """The global options of ceph.conf that Ceph's own nodes and its clients share."""
     found = {
         "fsid": fsid(topology),
         "mon_host": " ".join(map(addresses, topology.running(Service.CEPH))),
@@ -98,29 +105,35 @@ def keyring(entity: str, secret: str, capabilities: Mapping[str, str] | None = N
 
 
 def before(topology: Topology, steps: Iterable[Step]) -> tuple[Step, ...]:
-    """The steps of a client, whose `configure` waits until its node can use the pools."""
+    """A service's steps, changed so that each `configure` waits until its node can use Ceph's pools.
+
+    They are unchanged in a stack without Ceph.
+    """
 
     def waiting(step: Step) -> Step:
-        waits = used(topology) and step.action == "configure"
-        return replace(step, after=step.after | {on(RECIPE, "configure", step.node)}) if waits else step
+        if used(topology) and step.action == "configure":
+            return replace(step, after=step.after | {on(RECIPE, "configure", step.node)})
+        return step
 
     return tuple(map(waiting, steps))
 
 
 def _configure(topology: Topology, node: Node, accounts: Mapping[str, Account]) -> Step:
-    keyrings = (
-        File(f"/etc/ceph/ceph.client.{user}.keyring", keyring(f"client.{user}", one.secret), "root", user, 0o640)
-        for user, one in accounts.items()
-    )
-    files = (File(CONFIG, openstack.ini({"global": options(topology)})), *keyrings)
+    files = [File(CONFIG, openstack.ini({"global": options(topology)}))]
+    for user, account in accounts.items():
+        text = keyring(f"client.{user}", account.secret)
+        files.append(File(f"/etc/ceph/ceph.client.{user}.keyring", text, group=user, mode=0o640))
     secrets = frozenset(account.secret for account in accounts.values())
-    return configured(RECIPE, node.name, {"USERS": " ".join(accounts)}, files, secrets, after=("ceph.ready",))
+    return configured(
+        RECIPE, node.name, env={"USERS": " ".join(accounts)}, files=tuple(files), secrets=secrets, after=("ceph.ready",)
+    )
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """`rbd.configure@N` on every client."""
-    clients = {
-        node: {account.user: account for service, account in ACCOUNTS.items() if service in node.services}
-        for node in topology.nodes
-    }
-    return tuple(_configure(topology, node, accounts) for node, accounts in clients.items() if accounts)
+    """The steps that install ceph.conf and the keyrings on each node that runs a client of Ceph."""
+    found = []
+    for node in topology.nodes:
+        accounts = {account.user: account for service, account in ACCOUNTS.items() if service in node.services}
+        if accounts:
+            found.append(_configure(topology, node, accounts))
+    return tuple(found)

@@ -1,4 +1,4 @@
-"""Ceph: a monitor, a manager and an OSD on each of three nodes. An OSD keeps its data in a sparse file."""
+"""Runs a Ceph monitor, a manager and an OSD on each of three nodes. An OSD keeps its data in a sparse file."""
 
 from __future__ import annotations
 
@@ -13,16 +13,22 @@ from halab.components.services import openstack, rbd
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("ceph.sh"))
-MONITOR, MANAGER, OSD = "ceph-mon", "ceph-mgr", "ceph-osd"
-#: GiB of a node's disk that its OSD leaves to the system and the monitor.
+MONITOR = "ceph-mon"
+MANAGER = "ceph-mgr"
+OSD = "ceph-osd"
+#: An OSD leaves this many GiB of its node's disk to the system and the monitor.
 SYSTEM = 4
-#: Seconds between two monitors' clocks above which Ceph warns, and on several hosts the most as a share of a lease.
-_SKEW, _SKEW_PER_LEASE = 2.0, 0.75
-_ADMIN, _MONITORS = "CEPH_ADMIN_KEY", "CEPH_MON_KEY"
+#: Ceph warns when the clocks of two monitors differ by more than this many seconds.
+_SKEW = 2.0
+#: In a cloud on several hosts, it also warns when they differ by more than this share of a monitor's lease.
+_SKEW_PER_LEASE = 0.75
+_ADMIN = "CEPH_ADMIN_KEY"
+_MONITORS = "CEPH_MON_KEY"
 _ACCOUNTS = "/etc/ceph/halab-accounts.keyring"
 _CLEAN = Path(__file__).parent / "files" / "ceph_clean.py"
 _EVERYTHING = dict.fromkeys(("mon", "mgr", "osd"), "allow *")
-_PURGE, _TRASHED = "halab-ceph-purge", (rbd.VOLUMES, rbd.IMAGES)
+_PURGE = "halab-ceph-purge"
+_TRASHED = (rbd.VOLUMES, rbd.IMAGES)
 _PURGE_TIMER = """[Unit]
 Description=Purge Ceph's trash every two minutes
 
@@ -37,14 +43,15 @@ WantedBy=timers.target
 
 
 def osd_id(node: Node) -> int:
-    """A rebuilt node's OSD gets the same id again."""
+    """The id of a node's OSD. It follows from the node's number, so a rebuilt node gets the same id again."""
     return node.ordinal - 1
 
 
 def _allowed_skew(topology: Topology) -> float:
-    """A monitor that is a whole lease ahead gets only leases that have ended.
+    """The seconds by which the monitors' clocks may differ before Ceph warns.
 
-    The warning cannot come much earlier: a VM's hardware clock lags its host's by up to a second.
+    A monitor whose clock is a whole lease ahead gets only leases that have already expired. The limit cannot be much
+    lower than a lease, because a VM's hardware clock lags its host's by up to a second.
     """
     timers = topology.timing.ceph
     if timers and topology.stack.hypervisor.hosts:
@@ -53,7 +60,7 @@ def _allowed_skew(topology: Topology) -> float:
 
 
 def config(topology: Topology, node: Node) -> str:
-    """ceph.conf of a member. Every pool has a copy on each node, and takes writes while two are up."""
+    """The text of a member's ceph.conf. Every pool has a copy on each node, and takes writes while two nodes are up."""
     return openstack.ini(
         {
             "global": {
@@ -64,7 +71,7 @@ def config(topology: Topology, node: Node) -> str:
                 "osd_pool_default_pg_autoscale_mode": "off",
                 "auth_allow_insecure_global_id_reclaim": "false",
                 "log_to_stderr": "true",
-                # In a container this is the host's disk.
+                # In a container, these limits for free space apply to the host's disk.
                 "mon_data_avail_warn": "2",
                 "mon_data_avail_crit": "1",
                 "mon_clock_drift_allowed": f"{_allowed_skew(topology):g}",
@@ -93,7 +100,10 @@ def config(topology: Topology, node: Node) -> str:
 
 
 def _unit(name: str, description: str, identity: object) -> File:
-    """Debian's units stop restarting after three failures, and their sandbox needs privileges that containers lack."""
+    """The systemd unit of a Ceph daemon, which replaces Debian's.
+
+    Debian's units stop restarting after three failures, and their sandbox needs privileges that containers lack.
+    """
     text = f"""[Unit]
 Description=Ceph {description}
 Wants=network-online.target
@@ -118,9 +128,10 @@ WantedBy=multi-user.target
 
 
 def _purge() -> tuple[File, ...]:
-    """Glance and cinder move a deleted image that has clones to the trash, and leave its removal to Ceph's schedule.
+    """The service and the timer that empty the trash of Ceph's pools.
 
-    That schedule is a manager module, and those do not load (ceph.sh). A purge fails while a clone is left.
+    Glance and cinder move a deleted image that has clones to the trash, and leave its removal to Ceph's purge schedule.
+    That schedule is a manager module, and those do not load here (see ceph.sh). A purge fails while a clone is left.
     """
     purges = "".join(f"ExecStart=-/usr/bin/timeout 600 rbd trash purge --no-progress {pool}\n" for pool in _TRASHED)
     service = f"[Unit]\nDescription=Purge Ceph's trash\n\n[Service]\nType=oneshot\nCPUWeight=20\n{purges}"
@@ -132,7 +143,9 @@ def _purge() -> tuple[File, ...]:
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     admin = rbd.keyring("client.admin", _ADMIN, _EVERYTHING)
-    accounts = (rbd.keyring(f"client.{one.user}", one.secret, one.capabilities) for one in rbd.ACCOUNTS.values())
+    accounts = (
+        rbd.keyring(f"client.{account.user}", account.secret, account.capabilities) for account in rbd.ACCOUNTS.values()
+    )
     return (
         File(rbd.CONFIG, config(topology, node)),
         File("/etc/ceph/ceph.client.admin.keyring", admin, mode=0o600),
@@ -147,10 +160,10 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """Monitors, then managers and OSDs, then the gate with the pools.
+    """The steps that start the monitors, then the managers and OSDs, and then create the pools.
 
-    `refresh` restarts a member's daemons if their files changed. It ends when every object has three copies again,
-    which is also what the rebuild of a node waits for.
+    The step `refresh` restarts a member's daemons if their files changed. It ends when every object has three copies
+    again, which is also what the rebuild of a node waits for.
     """
     nodes = topology.running(Service.CEPH)
     files = {node.name: _files(topology, node) for node in nodes}
@@ -161,9 +174,12 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     }
     env = {node.name: {**common, "OSD": str(osd_id(node))} for node in nodes}
     secrets = frozenset({_ADMIN, _MONITORS, *(account.secret for account in rbd.ACCOUNTS.values())})
-    configure = tuple(configured(RECIPE, name, env[name], files[name], secrets) for name in env)
+    configure = tuple(configured(RECIPE, name, env=env[name], files=files[name], secrets=secrets) for name in env)
     monitors = frozenset(step.name for step in configure)
-    start = tuple(Step(on(RECIPE, "start", name), name, RECIPE, "start", env[name], after=monitors) for name in env)
+    start = tuple(
+        Step(name=on(RECIPE, "start", name), node=name, recipe=RECIPE, action="start", env=env[name], after=monitors)
+        for name in env
+    )
     ready = Step(
         name="ceph.ready",
         node=nodes[0].name,
@@ -173,10 +189,17 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         after=frozenset(step.name for step in start),
         timeout=1800,
     )
-    current = {name: {**env[name], **contents(files[name])} for name in env}
-    return (*configure, *start, ready, *one_by_one(RECIPE, "refresh", current, (ready,), 7200), *rbd.steps(topology))
+    member_envs = {name: {**env[name], **contents(files[name])} for name in env}
+    refresh = one_by_one(RECIPE, "refresh", member_envs, after=(ready,), timeout=7200)
+    return (*configure, *start, ready, *refresh, *rbd.steps(topology))
 
 
 PART = ServicePart(Service.CEPH, steps)
 
-IMAGES = Store(Service.CEPH, "Ceph's pools", "pools", {"pools": rbd.POOLS, "constant": (rbd.IMAGES,)}, is_shared=True)
+IMAGES = Store(
+    service=Service.CEPH,
+    name="Ceph's pools",
+    program="pools",
+    options={"pools": rbd.POOLS, "constant": (rbd.IMAGES,)},
+    is_shared=True,
+)

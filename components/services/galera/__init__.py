@@ -1,8 +1,12 @@
-"""Galera: MariaDB on its node's address, TLS everywhere, one resident check on 9200."""
+"""Runs MariaDB as a Galera cluster.
+
+Each member listens on its node's address and uses TLS. A daemon beside it reports its state over HTTP on port 9200.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from itertools import batched, pairwise
 from pathlib import Path
 
 from halab.components.model.secrets import CA_PEM, ENDPOINT_PEM
@@ -20,16 +24,17 @@ PORT = 3306
 SOCKET = "/run/mysqld/mysqld.sock"
 CHECK_PORT = 9200
 REPLICATION_PORT = 4567
-#: Certificate, CA and key in one file: MariaDB and Galera each take from it what they need.
+#: This file holds the certificate, the CA and the key. MariaDB and Galera each read the parts that they need.
 CERTIFICATE = "/etc/mysql/halab.pem"
 DROP_IN = "/etc/systemd/system/mariadb.service.d/halab.conf"
 CONFIG = "/etc/mysql/mariadb.conf.d/99-halab.cnf"
 _CHECK = Path(__file__).parent / "files" / "galera_check.py"
 AGENT = Path(__file__).parent / "files" / "galera.ocf"
 AGENT_PATH = "/usr/lib/ocf/resource.d/halab/galera"
-#: Under systemd: a member that finds no primary component tries again, for others may be on their way or be recovered;
-#: of what Debian runs after each start nothing is left but that the file which makes a new cluster goes. Where the unit
-#: looks for that file changes with MariaDB's updates, hence a place of our own choice.
+#: The drop-in for a MariaDB that systemd supervises. A member that finds no primary component tries again, because the
+#: other members may still be starting or may be recovered later. Debian's commands after each start are dropped, except
+#: for the removal of the file that bootstraps a new cluster. The drop-in names that file itself, because MariaDB's
+#: updates change where the packaged unit looks for it.
 SUPERVISED = """[Unit]
 StartLimitIntervalSec=0
 
@@ -64,9 +69,10 @@ WantedBy=multi-user.target
 
 
 def _address(topology: Topology) -> str:
-    """Names, not addresses: the agent compares them with Pacemaker's node names.
+    """The value of `wsrep_cluster_address`.
 
-    A trial's only member under systemd gets none, so that it makes its cluster at each start.
+    It lists the members by name, because the resource agent compares them with Pacemaker's node names. It lists none
+    for a single member under systemd, which therefore bootstraps its cluster at each start.
     """
     if len(topology.voters(Service.GALERA)) == 1 and not topology.managed(Service.GALERA):
         return "gcomm://"
@@ -74,30 +80,36 @@ def _address(topology: Topology) -> str:
 
 
 def seed(topology: Topology) -> Node:
-    """The member that makes a new cluster: of equal ones the agent promotes the last of the address first."""
+    """The member that bootstraps a new cluster.
+
+    It is the last one in `wsrep_cluster_address`, which the resource agent promotes first if all have the same data.
+    """
     return topology.running(Service.GALERA)[-1]
 
 
 def timers(timing: Timing) -> dict[str, float]:
-    """Galera's timers in seconds.
-
-    `patient`: a busy emulated guest needs several seconds for a TLS handshake (`gmcast.peer_timeout`). Two members that
-    dial one another at once drop both connections, and wait for `gmcast.time_wait`. All writes can wait for one
-    `evs.keepalive_period` when a member joins.
-    """
-    suspect, evs = timing.galera_suspect, timing.evs
+    """Galera's timers in seconds, by the name of their provider option."""
+    suspect = timing.galera_suspect
+    evs = timing.evs
     if evs is None:
         return {"evs.suspect_timeout": suspect, "evs.inactive_timeout": 3 * suspect, "evs.inactive_check_period": 0.5}
-    contact = max(3, suspect // 2)
-    # The others evict a suspect as soon as they agree; the two longer timeouts are for members that do not agree.
-    longer = max(2 * suspect, evs.inactive)
-    return {
+    # The members evict a suspect as soon as they agree. The inactive and install timeouts apply when they do not agree.
+    inactive = max(2 * suspect, evs.inactive)
+    seconds: dict[str, float] = {
         "evs.suspect_timeout": suspect,
-        "evs.inactive_timeout": longer,
-        "evs.install_timeout": longer * evs.install,
+        "evs.inactive_timeout": inactive,
+        "evs.install_timeout": inactive * evs.install,
         "evs.inactive_check_period": evs.check,
-        **({"evs.keepalive_period": evs.resend, "evs.join_retrans_period": evs.resend} if evs.resend else {}),
+    }
+    if evs.resend:
+        # When a member joins, all writes can stall for one keepalive period.
+        seconds["evs.keepalive_period"] = evs.resend
+        seconds["evs.join_retrans_period"] = evs.resend
+    # With the `patient` timers this allows for a busy emulated guest, which needs several seconds for a TLS handshake.
+    contact = max(3, suspect // 2)
+    return seconds | {
         "gmcast.peer_timeout": contact,
+        # Two members that dial each other at the same moment drop both connections, and then wait this long.
         "gmcast.time_wait": 1,
         "pc.announce_timeout": contact,
         "pc.wait_prim_timeout": max(6 * suspect, evs.wait_primary),
@@ -117,7 +129,7 @@ def provider_options(topology: Topology, node: Node) -> dict[str, str]:
 
 
 def config(topology: Topology, node: Node) -> str:
-    """The file of MariaDB's configuration directory that sorts last."""
+    """A member's MariaDB configuration. Its file name sorts last, so it overrides the packaged files."""
     options = ";".join(f"{key}={value}" for key, value in provider_options(topology, node).items())
     return f"""[client]
 # over the socket only; a handshake costs an emulated guest seconds, the agent's monitor included
@@ -153,30 +165,59 @@ wsrep_provider_options = "{options}"
 
 
 def _start_groups(topology: Topology, first: Node) -> list[tuple[Node, ...]]:
-    """Who starts together, and with other files restarts: the first alone, then as many as leave the others a majority.
+    """Split the members into groups that start one after the other, and restart so when their files change.
 
-    Members that leave at once, even in order, may leave the last ones without a primary component.
+    The member `first` starts alone. Each further group is small enough that the rest keep a majority. If more members
+    left at once, even by a clean shutdown, the rest could lose the primary component.
     """
     others = [node for node in topology.running(Service.GALERA) if node is not first]
     size = max(1, (len(topology.voters(Service.GALERA)) - 1) // 2)
-    return [(first,), *(tuple(others[index : index + size]) for index in range(0, len(others), size))]
+    return [(first,), *batched(others, size, strict=False)]
 
 
 def databases(topology: Topology) -> dict[str, str]:
-    """The databases of the APIs, each with a user for it alone, whose secret is the value."""
+    """Map each database of the running APIs to the name of the secret that holds the password of its own user."""
     apis = (api for api in openstack.apis(topology.stack.services) if topology.running(api.service))
     return {database: secret for api in apis for database, secret in api.schemas.items()}
 
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
+    if topology.managed(Service.GALERA):
+        supervision = File(AGENT_PATH, AGENT.read_text(), mode=0o755)
+    else:
+        supervision = File(DROP_IN, SUPERVISED)
     return (
-        File(CONFIG, config(topology, node), "root", "mysql", 0o640),
+        File(CONFIG, config(topology, node), group="mysql", mode=0o640),
         File("/usr/local/lib/halab/galera_check.py", _CHECK.read_text()),
         File("/etc/systemd/system/galera-check.service", CHECK_UNIT.format(address=node.ip, port=CHECK_PORT)),
         File("/usr/local/lib/halab/mariadbd.sh", AGENT.with_name("mariadbd.sh").read_text(), mode=0o755),
-        File(AGENT_PATH, AGENT.read_text(), mode=0o755)
-        if topology.managed(Service.GALERA)
-        else File(DROP_IN, SUPERVISED),
+        supervision,
+    )
+
+
+def _starts(topology: Topology, env: Mapping[str, str]) -> tuple[Step, ...]:
+    """The steps that start the members under systemd. Each group of members waits for the group before it."""
+    first = seed(topology)
+    previous_starts: dict[str, list[str]] = {first.name: []}
+    for earlier, group in pairwise(_start_groups(topology, first)):
+        for node in group:
+            previous_starts[node.name] = [on(RECIPE, "start", member.name) for member in earlier]
+    return tuple(
+        Step(
+            name=on(RECIPE, "start", node.name),
+            node=node.name,
+            recipe=RECIPE,
+            action="start",
+            env={
+                **env,
+                **contents(_files(topology, node)),
+                "ADDRESS": str(node.ip),
+                "BOOTSTRAP": "yes" if node is first else "",
+            },
+            after=frozenset({on(RECIPE, "configure", node.name), *previous_starts[node.name]}),
+            timeout=1200,
+        )
+        for node in topology.running(Service.GALERA)
     )
 
 
@@ -198,32 +239,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         configured(RECIPE, node.name, env=env, files=_files(topology, node), secrets=frozenset({CA_PEM, ENDPOINT_PEM}))
         for node in nodes
     )
-    start: tuple[Step, ...] = ()
-    if not managed:
-        turns = _start_groups(topology, first)
-        before = {node.name: turns[index - 1] for index, turn in enumerate(turns) if index for node in turn}
-        start = tuple(
-            Step(
-                name=on(RECIPE, "start", node.name),
-                node=node.name,
-                recipe=RECIPE,
-                action="start",
-                env={
-                    **env,
-                    **contents(_files(topology, node)),
-                    "ADDRESS": str(node.ip),
-                    "BOOTSTRAP": "yes" if node is first else "",
-                },
-                after=frozenset(
-                    {
-                        on(RECIPE, "configure", node.name),
-                        *(on(RECIPE, "start", one.name) for one in before.get(node.name, ())),
-                    }
-                ),
-                timeout=1200,
-            )
-            for node in nodes
-        )
+    start = () if managed else _starts(topology, env)
     running = {"pacemaker.ready"} if managed else {step.name for step in start}
     schemas = Step(
         name="database.ready",
@@ -235,40 +251,40 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         after=frozenset(running),
         timeout=1200,
     )
+    ready_after = {schemas.name}
+    if topology.running(Service.GARBD):
+        ready_after.add("garbd.ready")
     ready = Step(
         name="galera.ready",
         node=first.name,
         recipe=RECIPE,
         action="ready",
         env={**env, "SIZE": str(len(topology.voters(Service.GALERA)))},
-        after=frozenset(
-            {
-                schemas.name,
-                *({"garbd.ready"} if topology.running(Service.GARBD) else ()),
-            }
-        ),
+        after=frozenset(ready_after),
         timeout=1200,
     )
-    joined = {node.name: {**env, "ADDRESS": str(node.ip)} for node in nodes}
-    waited = memberships(RECIPE, "member", joined, ready.name, 1200)
-    refresh = _refresh(topology, joined, waited or (ready,)) if managed else ()
-    return (*configure, *start, schemas, ready, *waited, *refresh)
+    member_envs = {node.name: {**env, "ADDRESS": str(node.ip)} for node in nodes}
+    joins = memberships(RECIPE, "member", member_envs, after=ready.name, timeout=1200)
+    refresh = _refresh(topology, member_envs, after=joins or (ready,)) if managed else ()
+    return (*configure, *start, schemas, ready, *joins, *refresh)
 
 
 def _refresh(topology: Topology, members: Mapping[str, Mapping[str, str]], after: Iterable[Step]) -> tuple[Step, ...]:
-    """Pacemaker restarts the members that run with other timers. These two timers determine all others."""
+    """The steps that have Pacemaker restart, one at a time, each member that still runs with outdated timers."""
     seconds = timers(topology.timing)
+    # These two timers determine all others.
     wanted = " ".join(f"{seconds[f'evs.{name}']:f}" for name in ("inactive_check_period", "suspect_timeout"))
-    own = {"TIMERS": wanted, "CLONE": resource(topology).clone}
-    return one_by_one(RECIPE, "refresh", {node: {**env, **own} for node, env in members.items()}, after, 1800)
+    common = {"TIMERS": wanted, "CLONE": resource(topology).clone}
+    member_envs = {node: {**env, **common} for node, env in members.items()}
+    return one_by_one(RECIPE, "refresh", member_envs, after=after, timeout=1800)
 
 
 def resource(topology: Topology) -> Resource:
-    """ocf:heartbeat:galera behind an agent of halab's own, promoted on every member; one that joins restarts nobody.
+    """Galera's Pacemaker clone, which is promoted on every member.
 
-    No role-less monitor: it upsets the scheduler beside the two.
-
-    HAProxy's check finds a database that is down long before a monitor, which asks the same.
+    halab's agent wraps ocf:heartbeat:galera, so that a new member can join without a restart of the others. Each role
+    has a monitor, and a third monitor without a role would upset Pacemaker's scheduler. HAProxy's check asks the same
+    question as the monitors, and notices a failed database long before they do.
     """
     interval = topology.timing.monitors.galera
     return Resource(
@@ -279,8 +295,8 @@ def resource(topology: Topology) -> Resource:
             Operation("stop", timeout=180),
             Operation("promote", timeout=900),
             Operation("demote", timeout=300),
-            Operation("monitor", interval, 90, role="Promoted"),
-            Operation("monitor", interval * 5 // 4, 90, role="Unpromoted"),
+            Operation("monitor", interval=interval, timeout=90, role="Promoted"),
+            Operation("monitor", interval=interval * 5 // 4, timeout=90, role="Unpromoted"),
         ),
         parameters={
             "members_in": CONFIG,
@@ -298,7 +314,16 @@ def resource(topology: Topology) -> Resource:
 
 
 def listener(topology: Topology) -> Listener:
-    return Listener(Service.GALERA, PORT, PORT, "tcp", False, "/", CHECK_PORT, single=True)
+    return Listener(
+        service=Service.GALERA,
+        port=PORT,
+        backend_port=PORT,
+        mode="tcp",
+        tls=False,
+        check="/",
+        check_port=CHECK_PORT,
+        single=True,
+    )
 
 
 PART = ServicePart(Service.GALERA, steps, resource, listener)

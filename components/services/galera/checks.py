@@ -1,4 +1,4 @@
-"""Galera: one component, all in sync, a row that every member reads, and one writer."""
+"""Checks that Galera's members form one synced cluster, replicate a row, and serve the services from one writer."""
 
 from __future__ import annotations
 
@@ -43,13 +43,11 @@ async def component(context: Context) -> list[Finding]:
     size = len(context.topology.voters(Service.GALERA))
     problems = [] if len(uuids) == 1 else [f"{len(uuids)} cluster UUIDs: {', '.join(sorted(uuids))}"]
     for node, values in status.items():
-        seen = (
-            values.get("wsrep_cluster_size"),
-            values.get("wsrep_local_state_comment"),
-            values.get("wsrep_cluster_status"),
-        )
-        if seen != (str(size), "Synced", "Primary"):
-            problems.append(f"{node}: size {seen[0]}, state {seen[1]}, component {seen[2]}")
+        seen_size = values.get("wsrep_cluster_size")
+        state = values.get("wsrep_local_state_comment")
+        cluster_status = values.get("wsrep_cluster_status")
+        if (seen_size, state, cluster_status) != (str(size), "Synced", "Primary"):
+            problems.append(f"{node}: size {seen_size}, state {state}, component {cluster_status}")
     evidence = f"UUID {', '.join(uuids)}, size {size}"
     return [all_of("galera: one UUID, full size, Synced on every node", problems, evidence, topic=Topic.DATABASE)]
 
@@ -72,7 +70,9 @@ async def row(context: Context) -> list[Finding]:
     """A row written through the VIP is read back on each node."""
     nodes = tuple(node.name for node in context.topology.running(Service.GALERA))
     vip = context.topology.vip(Service.GALERA)
-    user, password, value = f"verify_{random.token_hex(4)}", random.token_hex(16), random.token_hex(16)
+    user = f"verify_{random.token_hex(4)}"
+    password = random.token_hex(16)
+    value = random.token_hex(16)
     try:
         await context.run(nodes[0], script(_MAKE, user=user, password=password))
         writer = await aside(lambda: _write(str(vip.ip), user, password, value))
@@ -85,7 +85,7 @@ async def row(context: Context) -> list[Finding]:
 
 
 def _writer(context: Context) -> str:
-    """The member on which a new session through the VIP arrives; "" where none answers."""
+    """The name of the member that a new session through the VIP reaches, or "" if no member answers."""
     user, secret = next(iter(galera.databases(context.topology).items()))
     try:
         with (
@@ -122,15 +122,15 @@ async def one_writer(context: Context) -> list[Finding]:
         return [finding(True, "no service has a session at the moment")]
     writer = await aside(lambda: _writer(context))
     if not writer:
-        # `row` is the check that fails for a silent VIP.
+        # A VIP that does not answer is reported by the check `row`.
         return [finding(len(used) == 1, f"{evidence}; no member answers through the VIP")]
     if set(used) == {writer}:
         return [finding(True, evidence)]
-    kills = (
-        f"{ssh(context, node)} \"mariadb --no-defaults -e '{'; '.join(f'KILL USER {u}' for u in sorted(users))}'\""
-        for node, users in used.items()
-        if node != writer
-    )
+    kills = []
+    for node, users in used.items():
+        if node != writer:
+            statements = "; ".join(f"KILL USER {user}" for user in sorted(users))
+            kills.append(f"{ssh(context, node)} \"mariadb --no-defaults -e '{statements}'\"")
     advice = f"{' && '.join(kills)} (the services reconnect through the VIP)"
     return [finding(False, f"{evidence}; the VIP leads to {writer}", advice=advice)]
 

@@ -1,4 +1,4 @@
-"""`status` asks each member's state check, as HAProxy does."""
+"""`halab status` asks each Galera member for its state over HTTP, as HAProxy's health check does."""
 
 from __future__ import annotations
 

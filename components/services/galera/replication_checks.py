@@ -15,15 +15,16 @@ from halab.verify.copies import Comparison, Copy, compare, listed, ssh
 from halab.verify.report import Finding, Topic, all_of
 
 _READ = Path(__file__).with_suffix(".sh").read_text()
-#: The names of the schema and the account that the check of a written row creates.
+#: This matches the temporary schema and account that `verify` creates when it checks that a row is replicated.
 _SCRATCH = "^verify_[0-9a-f]{8}$"
-_ACCOUNT, _LOADED = "account {} on disk", "account {} in memory"
+_ACCOUNT = "account {} on disk"
+_LOADED = "account {} in memory"
 _NAMES = {"account": _ACCOUNT, "loaded": _LOADED, "grants": "grants of {} on disk"}
 _GRANT_TABLES = "global_priv db tables_priv columns_priv procs_priv roles_mapping"
 
 
 def _parse(text: str) -> Copy:
-    """replication.sh's lines as one digest for each kind and name."""
+    """Reduce a member's listing to one digest for each object, such as an account or a table."""
     lines = defaultdict[str, list[str]](list)
     for line in text.splitlines():
         kind, name, content = line.split("\t", 2)
@@ -47,7 +48,7 @@ def _accounts(copy: Copy, pattern: str) -> set[str]:
 
 
 def _unsaved(copy: Copy) -> set[str]:
-    """The accounts that the member loses at its next restart."""
+    """The accounts that a member has in memory but not on disk, and so loses at its next restart."""
     return _accounts(copy, _LOADED) - _accounts(copy, _ACCOUNT)
 
 
@@ -64,7 +65,8 @@ async def accounts(context: Context) -> list[Finding]:
     found = await _compare(context, "accounts")
     if any(map(_unsaved, found.copies.values())):
         # An account that was created between the two reads of one member is on disk by now.
-        first, found = found, await _compare(context, "accounts")
+        first = found
+        found = await _compare(context, "accounts")
         unsaved = {node: _unsaved(copy) & _unsaved(first.copies[node]) for node, copy in found.copies.items()}
     else:
         unsaved = {}
@@ -87,7 +89,8 @@ async def accounts(context: Context) -> list[Finding]:
 async def schemas(context: Context) -> list[Finding]:
     """Every database member has the same schemas, tables, columns and indexes."""
     found = await _compare(context, "schemas")
-    largest, stack = found.groups[0], context.topology.stack.name
+    largest = found.groups[0]
+    stack = context.topology.stack.name
     if 2 * len(largest) > len(found.copies):
         commands = " && ".join(f"./halab replace --stack {stack} {node}" for node in found.unlike(largest[0]))
         advice = f"{commands} (copies the database from the other members)"

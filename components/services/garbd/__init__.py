@@ -1,4 +1,4 @@
-"""The Galera arbitrator: a vote without data, where the data is on an even number of nodes."""
+"""Runs the Galera arbitrator, which holds no data and breaks ties between an even number of database members."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("garbd.sh"))
 CERTIFICATE = "/etc/halab/garbd.pem"
-#: It ends where it reaches no member, and members come and go.
+#: garbd exits when it reaches no member. Members come and go, so systemd restarts it without a limit.
 DROP_IN = """[Unit]
 StartLimitIntervalSec=0
 
@@ -26,8 +26,8 @@ RestartSec=10
 
 
 def config(topology: Topology, node: Node) -> str:
-    """/etc/default/garb: the same group, timeouts and TLS as the members."""
-    members = " ".join(f"{node.ip}:{galera.REPLICATION_PORT}" for node in topology.running(Service.GALERA))
+    """The text of /etc/default/garb, which gives garbd the same group name, timers and TLS settings as the members."""
+    members = " ".join(f"{member.ip}:{galera.REPLICATION_PORT}" for member in topology.running(Service.GALERA))
     options = {
         **galera.provider_options(topology, node),
         "socket.ssl_cert": CERTIFICATE,
@@ -57,7 +57,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         recipe=RECIPE,
         action="ready",
         env={**env, **contents(files)},
-        # An arbitrator joins a component, it cannot make one; and it does not leave one beside another member.
+        # An arbitrator can join a primary component, but cannot create one. It also waits for the members' starts, so
+        # that it never leaves the cluster at the same time as a member that restarts.
         after=frozenset({configure.name, "database.ready", *started}),
         timeout=600,
     )

@@ -1,4 +1,4 @@
-"""The gateway: names and addresses for the cloud's network, and the only way in from outside."""
+"""Runs the gateway, which provides DNS and DHCP for the cloud's network and is the only way in from outside."""
 
 from __future__ import annotations
 
@@ -15,14 +15,16 @@ from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("gateway.sh"))
 _SYSCTL = "net.ipv4.ip_forward = 1\nnet.ipv4.conf.all.rp_filter = 1\n"
-#: Offsets in the cloud network of the addresses that DHCP gives to machines it does not know: above every role's block.
+#: DHCP gives unknown machines the addresses between these offsets in the cloud network, above the block of every role.
 GUESTS = (1000, 1021)
 
 
 def _open(topology: Topology) -> tuple[Listener, ...]:
-    """What the outside may reach: `networks.open` of the stack."""
+    """The listeners that the stack's `networks.open` makes reachable from outside."""
     wanted = topology.stack.networks.open
-    return tuple(one for one in haproxy.listeners(topology) if one.service in wanted and not one.inside)
+    return tuple(
+        listener for listener in haproxy.listeners(topology) if listener.service in wanted and not listener.inside
+    )
 
 
 def ports(topology: Topology) -> tuple[int, ...]:
@@ -31,10 +33,10 @@ def ports(topology: Topology) -> tuple[int, ...]:
 
 
 def ruleset(topology: Topology, node: Node) -> str:
-    """nftables rules of a gateway, whose seed names its interfaces.
+    """The nftables rules of a gateway. Its cloud-init seed gives the interfaces the names that they use.
 
-    Only what was translated here is forwarded, so that nothing else of the cloud can be reached from outside, whatever
-    routes the outside has. The nodes are forwarded outwards only with `networks.egress`.
+    From outside, only connections to the translated ports are forwarded, so nothing else in the cloud can be reached,
+    whatever routes the outside has. The nodes' own traffic is forwarded outwards only with `networks.egress`.
     """
     outer = node.nics[1].ip
     translate = "".join(
@@ -79,11 +81,14 @@ def _address(topology: Topology, offset: int) -> IPv4Address:
 
 
 def dnsmasq(topology: Topology, node: Node) -> str:
-    """dnsmasq.conf: the cloud's own zone and leases by MAC. It asks another server only with `networks.egress`."""
+    """The text of dnsmasq.conf, with the cloud's DNS zone and a fixed lease for each node's MAC address.
+
+    dnsmasq forwards other queries only if the stack has `networks.egress`.
+    """
     domain = topology.domain
-    hosts = "".join(f"host-record={one.name}.{domain},{one.name},{one.ip}\n" for one in topology.nodes)
+    hosts = "".join(f"host-record={host.name}.{domain},{host.name},{host.ip}\n" for host in topology.nodes)
     vips = "".join(f"host-record={vip.name}.{domain},{vip.ip}\n" for vip in topology.vips)
-    leases = "".join(f"dhcp-host={one.nics[0].mac},{one.ip},{one.name},infinite\n" for one in topology.nodes)
+    leases = "".join(f"dhcp-host={host.nics[0].mac},{host.ip},{host.name},infinite\n" for host in topology.nodes)
     first, last = (_address(topology, offset) for offset in GUESTS)
     upstream = f"server={egress.NAME_SERVER}\n" if topology.stack.networks.egress else ""
     return f"""listen-address=127.0.0.1,{node.ip}
@@ -116,7 +121,10 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         for node in nodes
     )
     configure += egress.steps(topology)
-    checks = {vip.name: vip.ip for vip in topology.vips}
+    exposed = _open(topology)
+    ready_after = {"haproxy.ready", *(step.name for step in configure)}
+    for listener in exposed:
+        ready_after |= openstack.entered(topology, listener.service)
     ready = Step(
         name="gateway.ready",
         node=nodes[0].name,
@@ -125,12 +133,10 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         env={
             "CLOUD_ADDRESS": str(nodes[0].ip),
             "PORTS": " ".join(str(port) for port in ports(topology)),
-            "NAMES": " ".join(f"{name}.{topology.domain}/{ip}" for name, ip in checks.items()),
-            "FRONTS": " ".join(f"{topology.vip(one.service).ip}/{one.port}" for one in _open(topology)),
+            "NAMES": " ".join(f"{vip.name}.{topology.domain}/{vip.ip}" for vip in topology.vips),
+            "FRONTS": " ".join(f"{topology.vip(listener.service).ip}/{listener.port}" for listener in exposed),
         },
-        after=frozenset({*(step.name for step in configure), "haproxy.ready"}).union(
-            *(openstack.entered(topology, one.service) for one in _open(topology))
-        ),
+        after=frozenset(ready_after),
         timeout=900,
     )
     return (*configure, ready)

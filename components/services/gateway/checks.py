@@ -12,10 +12,11 @@ from halab.components.variant import Service
 from halab.verify.context import Context, script
 from halab.verify.report import Finding, all_of
 
-#: Below the 1024 files that a process may usually have open.
+#: The scan opens this many connections at once, which stays below the usual limit of 1024 open files.
 _AT_ONCE = 600
-#: The connection timeout in seconds. For a container, this host's own kernel answers.
-_TIMEOUT, _OF_CONTAINERS = 3.0, 1.2
+#: The connection timeout in seconds. It is shorter for a container, for which this host's own kernel answers.
+_TIMEOUT = 3.0
+_CONTAINER_TIMEOUT = 1.2
 _LOOKUP = 'busybox nslookup -type=a "$name" "$server" || true\n'
 
 
@@ -45,7 +46,8 @@ async def ports(context: Context) -> list[Finding]:
     """From the outer network exactly the declared ports answer."""
     found: list[Finding] = []
     asked = sorted(set(range(1, 1025)) | await _listening(context) | set(gateway.ports(context.topology)))
-    gate, limit = asyncio.Semaphore(_AT_ONCE), _TIMEOUT if context.kind.has_own_kernel else _OF_CONTAINERS
+    gate = asyncio.Semaphore(_AT_ONCE)
+    limit = _TIMEOUT if context.kind.has_own_kernel else _CONTAINER_TIMEOUT
     for node in context.topology.running(Service.GATEWAY):
         answers = await asyncio.gather(*(_open(_outside(node), port, gate, limit) for port in asked))
         seen = {port for port, answered in zip(asked, answers, strict=True) if answered}
@@ -75,8 +77,10 @@ async def names(context: Context) -> list[Finding]:
 
 async def uplink(context: Context) -> list[Finding]:
     """With `networks.egress`, each gateway reaches the router on the host. Nothing is sent beyond the host."""
+    if not context.topology.stack.networks.egress:
+        return []
     found: list[Finding] = []
-    for node in context.topology.running(Service.GATEWAY) if context.topology.stack.networks.egress else ():
+    for node in context.topology.running(Service.GATEWAY):
         answer = await context.run(node.name, f"busybox ping -c 2 -W 3 {egress.UPLINK} || true\n")
         problems = [] if "bytes from" in answer else ["the egress router does not answer; ./halab up restarts it"]
         evidence = f"{egress.UPLINK} answers through {egress.address(context.topology)}"

@@ -1,4 +1,4 @@
-"""`status` has each gateway resolve its own name and those of the VIPs."""
+"""`halab status` has each gateway resolve its own name and the names of the VIPs."""
 
 from __future__ import annotations
 

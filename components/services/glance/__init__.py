@@ -1,4 +1,4 @@
-"""Glance: images in a pool of Ceph, or as files on the NFS export that every node mounts."""
+"""Runs glance, which keeps images in a Ceph pool, or as files on an NFS export that each of its nodes mounts."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ IMAGES = "/var/lib/glance/images"
 
 
 def _store(topology: Topology) -> tuple[str, str, dict[str, str]]:
-    """Its name, its driver and its options."""
+    """The name, the driver and the options of the store in which glance keeps images."""
     if rbd.used(topology):
         options = {"rbd_store_pool": rbd.IMAGES, "rbd_store_user": rbd.GLANCE.user, "rbd_store_ceph_conf": rbd.CONFIG}
         return "ceph", "rbd", {**options, "rbd_thin_provisioning": "true"}
@@ -28,50 +28,58 @@ def _store(topology: Topology) -> tuple[str, str, dict[str, str]]:
 
 
 def config(topology: Topology, node: Node) -> str:
-    """glance-api.conf of a node: `worker_self_reference_url` is how the others reach what only it has staged."""
-    store, driver, options = _store(topology)
-    return openstack.ini(
-        {
-            "DEFAULT": {
-                "use_stderr": "true",
-                "enabled_backends": f"{store}:{driver}",
-                # Not copy-image: with one store, glance accepts such a request and does nothing.
-                "enabled_import_methods": "[glance-direct,web-download]",
-                "worker_self_reference_url": f"http://{node.ip}:{GLANCE.port}",
-                "show_multiple_locations": "false",
-                # With an image's place in Ceph, nova and cinder clone it instead of copying it.
-                **({"show_image_direct_url": "true"} if rbd.used(topology) else {}),
-                "transport_url": openstack.NO_QUEUE,
-            },
-            "database": openstack.database(topology, GLANCE.user),
-            store: options,
-            "glance_store": {"default_backend": store},
-            # The interoperability guideline's tests upload random bytes as images of every format.
-            **({"image_format": {"require_image_format_match": "false"}} if topology.running(Service.NOVA) else {}),
-            "keystone_authtoken": openstack.authtoken(topology, GLANCE, node),
-            "oslo_messaging_notifications": messaging.notifications(topology),
-            "oslo_messaging_rabbit": messaging.options(topology),
-            "oslo_middleware": {"enable_proxy_headers_parsing": "true"},
-            "oslo_policy": {"enforce_new_defaults": "true"},
-            "os_glance_staging_store": {"filesystem_store_datadir": "/var/lib/glance/staging"},
-            "os_glance_tasks_store": {"filesystem_store_datadir": "/var/lib/glance/tasks"},
-            "paste_deploy": {"flavor": "keystone"},
-        }
-    )
+    """The text of a node's glance-api.conf."""
+    store, driver, store_options = _store(topology)
+    defaults = {
+        "use_stderr": "true",
+        "enabled_backends": f"{store}:{driver}",
+        # copy-image is left out, because with one store glance accepts such a request and does nothing.
+        "enabled_import_methods": "[glance-direct,web-download]",
+        # The other nodes use this URL to reach an image that only this node has staged.
+        "worker_self_reference_url": f"http://{node.ip}:{GLANCE.port}",
+        "show_multiple_locations": "false",
+    }
+    if rbd.used(topology):
+        # If nova and cinder know where an image is in Ceph, they clone it instead of copying it.
+        defaults["show_image_direct_url"] = "true"
+    defaults["transport_url"] = openstack.NO_QUEUE
+    sections = {
+        "DEFAULT": defaults,
+        "database": openstack.database(topology, GLANCE.user),
+        store: store_options,
+        "glance_store": {"default_backend": store},
+    }
+    if topology.running(Service.NOVA):
+        # The interoperability guideline's tests upload random bytes as images of every format.
+        sections["image_format"] = {"require_image_format_match": "false"}
+    sections |= {
+        "keystone_authtoken": openstack.authtoken(topology, GLANCE, node),
+        "oslo_messaging_notifications": messaging.notifications(topology),
+        "oslo_messaging_rabbit": messaging.options(topology),
+        "oslo_middleware": {"enable_proxy_headers_parsing": "true"},
+        "oslo_policy": {"enforce_new_defaults": "true"},
+        "os_glance_staging_store": {"filesystem_store_datadir": "/var/lib/glance/staging"},
+        "os_glance_tasks_store": {"filesystem_store_datadir": "/var/lib/glance/tasks"},
+        "paste_deploy": {"flavor": "keystone"},
+    }
+    return openstack.ini(sections)
 
 
 def _mount(topology: Topology) -> str:
+    """The folder at which glance's nodes mount the NFS export, or "" if the images are in Ceph."""
     return "" if rbd.used(topology) else IMAGES
 
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
-    group, mount = GLANCE.user, _mount(topology)
-    return (
-        File("/etc/glance/glance-api.conf", config(topology, node), "root", group, 0o640),
-        File(openstack.uwsgi_path(GLANCE), openstack.uwsgi(GLANCE, node), "root", group, 0o640),
-        *((nfs.mount(topology, nfs.EXPORT, mount),) if mount else ()),
-        openstack.unit(GLANCE, mount, environment=(messaging.process(GLANCE.unit),)),
-    )
+    mount = _mount(topology)
+    files = [
+        File("/etc/glance/glance-api.conf", config(topology, node), group=GLANCE.user, mode=0o640),
+        File(openstack.uwsgi_path(GLANCE), openstack.uwsgi(GLANCE, node), group=GLANCE.user, mode=0o640),
+    ]
+    if mount:
+        files.append(nfs.mount(topology, nfs.EXPORT, mount))
+    files.append(openstack.unit(GLANCE, mounts=mount, environment=(messaging.process(GLANCE.unit),)))
+    return tuple(files)
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:

@@ -1,4 +1,4 @@
-"""keepalived: VRRP between the nodes that run HAProxy; an address leaves a node whose HAProxy is gone."""
+"""Runs keepalived on the nodes with HAProxy. VRRP moves a VIP away from a node whose HAProxy has failed."""
 
 from __future__ import annotations
 
@@ -14,15 +14,19 @@ from halab.components.variant import Service
 from halab.components.variant.timers import Vrrp
 
 RECIPE = Recipe(Path(__file__).with_name("keepalived.sh"))
-#: The recipe makes the file that keepalived reads from the template.
-CONFIG, TEMPLATE = "/etc/keepalived/keepalived.conf", "/etc/keepalived/halab.conf.in"
+#: keepalived reads the first file, which the recipe makes from the second.
+CONFIG = "/etc/keepalived/keepalived.conf"
+TEMPLATE = "/etc/keepalived/halab.conf.in"
 PASSWORD = "VRRP_AUTH"
 _PASSWORD = f"    authentication {{\n        auth_type PASS\n        auth_pass @{{{PASSWORD}}}\n    }}\n"
-#: Debian's unit stays down; an address would stay on a node that no longer says it has it. At a shutdown the addresses
-#: leave before HAProxy stops.
+#: Debian's unit does not restart keepalived, so a VIP would stay on a node that no longer advertises it. The order
+#: after HAProxy makes the VIPs leave a node that shuts down before its HAProxy stops.
 _SUPERVISED = "[Unit]\nAfter=haproxy.service\nStartLimitIntervalSec=0\n\n[Service]\nRestart=always\nRestartSec=1\n"
-#: A HAProxy that ends is noticed at once by its process, one that hangs by its silence. The limit is of microseconds at
-#: work without a pause: of the default, 10 ms, a busy emulated guest makes an end of the process that holds addresses.
+#: keepalived tracks HAProxy's process to notice an exit at once, and runs a script to notice a hang.
+#:
+#: `vrrp_rlimit_rttime` limits the microseconds that keepalived may run without a pause. A busy emulated guest exceeds
+#: the default of 10 ms, which kills the process that holds the VIPs.
+#:
 #: A master that returns from a freeze may announce the VIP before it gives way. Its last advert makes the other master
 #: announce the VIP again, at once and a second later.
 _HEAD = """global_defs {{
@@ -57,21 +61,30 @@ vrrp_script haproxy_answers {{
 
 
 def _version(vrrp: Vrrp) -> int:
-    """Only version 3 has adverts less than a second apart. It has no password, so their senders are checked instead."""
+    """The VRRP version to use. Only version 3 can send adverts less than a second apart."""
     return 3 if vrrp.advert < 1 else 2
 
 
 def _instance(topology: Topology, node: Node, vip: Vip) -> str:
-    """Distinct priorities: two nodes with the same one answer to each other's address after a partition heals."""
+    """The `vrrp_instance` block of one VIP on one node.
+
+    Each node has a different priority, because two nodes with the same one both answer for the VIP after a partition
+    heals.
+    """
     peers = [topology.node(name) for name in vip.nodes if name != node.name]
     rank = vip.nodes.index(node.name)
     preferred = vip.prefers == node.name
     listed = "".join(f"        {peer.ip}\n" for peer in peers)
-    # A trial's only node has nobody to tell; keepalived refuses a list of none.
+    # A single node has no peers, and keepalived refuses an empty list of them.
     unicast = f"    unicast_src_ip {node.ip}\n    unicast_peer {{\n{listed}    }}\n" if peers else ""
     vrrp = topology.timing.vrrp
-    checked = "    check_unicast_src\n" if peers else ""
-    own = _PASSWORD if _version(vrrp) == 2 else f"    down_timer_adverts {vrrp.missed}\n{checked}"
+    if _version(vrrp) == 2:
+        by_version = _PASSWORD
+    else:
+        by_version = f"    down_timer_adverts {vrrp.missed}\n"
+        if peers:
+            # Version 3 has no password, so keepalived checks the sender of each advert instead.
+            by_version += "    check_unicast_src\n"
     return f"""
 vrrp_instance {vip.name} {{
     state BACKUP
@@ -80,7 +93,7 @@ vrrp_instance {vip.name} {{
     virtual_router_id {vip.vrid}
     priority {(200 if preferred else 150) - rank}
     advert_int {vrrp.advert:g}
-{unicast}{own}    virtual_ipaddress {{
+{unicast}{by_version}    virtual_ipaddress {{
         {vip.ip}/{topology.cloud.cidr.prefixlen}
     }}
     track_process {{
@@ -94,7 +107,7 @@ vrrp_instance {vip.name} {{
 
 
 def config(topology: Topology, node: Node) -> str:
-    """keepalived.conf of a node."""
+    """The text of a node's keepalived.conf."""
     instances = [_instance(topology, node, vip) for vip in topology.vips if node.name in vip.nodes]
     vrrp = topology.timing.vrrp
     head = _HEAD.format(name=node.name, check=haproxy.CHECK, version=_version(vrrp), interval=vrrp.check)
@@ -117,7 +130,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         for node in nodes
     )
     # Nodes with different versions of VRRP ignore each other, so all of them reload at the same moment.
-    start = tuple(replace(step, after=frozenset(one.name for one in configure)) for step in starts(RECIPE, configure))
+    all_configured = frozenset(step.name for step in configure)
+    start = tuple(replace(step, after=all_configured) for step in starts(RECIPE, configure))
     ready = Step(
         name="keepalived.ready",
         node=nodes[0].name,

@@ -1,4 +1,4 @@
-"""Keystone: identity, fernet keys that new nodes take from their peers, and the accounts and catalog of the stack."""
+"""Runs keystone, and creates the stack's accounts and catalog. A new node copies the fernet keys from its peers."""
 
 from __future__ import annotations
 
@@ -21,24 +21,27 @@ from halab.components.variant import CacheScope, Service
 
 RECIPE = Recipe(Path(__file__).with_name("keystone.sh"), openstack.SHARED)
 ADMIN = "KEYSTONE_ADMIN"
-#: Of a password's hash, as a power of two: a quarter of the default's cost, OWASP's minimum for bcrypt. A login is a
-#: second of an emulated CPU.
+#: The cost of a password's bcrypt hash, as a power of two. This value is OWASP's minimum and a quarter of the
+#: default's cost. A login takes an emulated CPU a second.
 ROUNDS = 10
 _SCRIPTS = tuple(Path(__file__).parent / "files" / f"keystone_{name}.py" for name in ("accounts", "catalog"))
-#: The sections whose `cache_time` has a default of its own.
+#: These sections of keystone.conf have their own default for `cache_time`, so each needs the lifetime set.
 _CACHED_LONGER = ("domain_config", "identity", "receipt", "revoke")
 
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """A user in keystone, for a stack with the service. The image has all but `HALAB` (fill_keystone.py).
+    """A user in keystone. A service that needs more than its API's user declares each further one as a constant.
 
-    A service declares further ones as constants. `secret` names the password, and `domain` is an id.
+    The image already has all users but `HALAB` (images/controller/fill_keystone.py).
     """
 
     name: str
+    #: The user is for stacks that have this service.
     service: Service
+    #: The name of the secret that holds the password.
     secret: str
+    #: The id of the user's domain.
     domain: str = "default"
 
 
@@ -51,16 +54,12 @@ MEMBER_PROJECT = "68616c61622d68616c61622d68616c61"
 
 
 def _accounts(topology: Topology) -> tuple[Account, ...]:
-    return (
-        ADMINISTRATOR,
-        HALAB,
-        *(
-            Account(api.user, api.service, api.user_secret)
-            for api in openstack.apis(topology.stack.services)
-            if api is not KEYSTONE
-        ),
-        *(account for account in declared(Account) if account.service is not Service.KEYSTONE),
-    )
+    accounts = [ADMINISTRATOR, HALAB]
+    for api in openstack.apis(topology.stack.services):
+        if api is not KEYSTONE:
+            accounts.append(Account(name=api.user, service=api.service, secret=api.user_secret))
+    accounts += [account for account in declared(Account) if account.service is not Service.KEYSTONE]
+    return tuple(accounts)
 
 
 def _cache(timing: memcached.Timing) -> dict[str, dict[str, str]]:
@@ -76,7 +75,7 @@ def _cache(timing: memcached.Timing) -> dict[str, dict[str, str]]:
 
 
 def config(topology: Topology, node: Node) -> str:
-    """keystone.conf; nodes that share their caches have the same."""
+    """The text of a node's keystone.conf. It is the same on all nodes if they share their memcached servers."""
     servers = ",".join(memcached.used(topology, node))
     cache = {"enabled": "true", "backend": "oslo_cache.memcache_pool", "memcache_servers": servers}
     sections = {
@@ -106,10 +105,18 @@ def config(topology: Topology, node: Node) -> str:
 
 
 def catalog(topology: Topology) -> str:
-    """What keystone_accounts.py reads, as JSON: the accounts; the endpoints by type, none where the stack has none."""
+    """The JSON document from which a node creates keystone's accounts and catalog (files/keystone_accounts.py).
+
+    A service type that the stack does not run is listed without endpoints.
+    """
     unlisted = [service.api for service in Service if service.api and not service.api.listed]
     apis = [api for api in (*openstack.apis(topology.stack.services), *unlisted) if api.catalog_type]
-    kinds = [(api, kind, path) for api in apis for kind, path in api.paths.items()]
+    names: dict[str, str] = {}
+    endpoints: dict[str, dict[str, str]] = {}
+    for api in apis:
+        for service_type, path in api.paths.items():
+            names[service_type] = api.user
+            endpoints[service_type] = openstack.interfaces(topology, api, path) if topology.running(api.service) else {}
     return json.dumps(
         {
             "rounds": ROUNDS,
@@ -123,11 +130,8 @@ def catalog(topology: Topology) -> str:
             ],
             "region": openstack.REGION,
             "domain": topology.domain,
-            "names": {kind: api.user for api, kind, _ in kinds},
-            "endpoints": {
-                kind: openstack.interfaces(topology, api, path) if topology.running(api.service) else {}
-                for api, kind, path in kinds
-            },
+            "names": names,
+            "endpoints": endpoints,
         },
         indent=2,
     )
@@ -136,9 +140,9 @@ def catalog(topology: Topology) -> str:
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     group = KEYSTONE.user
     return (
-        File("/etc/keystone/keystone.conf", config(topology, node), "root", group, 0o640),
+        File("/etc/keystone/keystone.conf", config(topology, node), group=group, mode=0o640),
         openstack.program(KEYSTONE),
-        File(openstack.uwsgi_path(KEYSTONE), openstack.uwsgi(KEYSTONE, node), "root", group, 0o640),
+        File(openstack.uwsgi_path(KEYSTONE), openstack.uwsgi(KEYSTONE, node), group=group, mode=0o640),
         openstack.unit(KEYSTONE),
     )
 
@@ -162,7 +166,7 @@ def _with_keys(step: Step, nodes: tuple[Node, ...]) -> Step:
 
 def steps(topology: Topology) -> tuple[Step, ...]:
     nodes = topology.running(Service.KEYSTONE)
-    # Not the first: the cluster's own steps are done there, and each has one CPU.
+    # The second node does the work, because the cluster's own steps run on the first, and a node may have only one CPU.
     chosen = nodes[1 % len(nodes)]
     shares = tuple(_share(node) for node in nodes if len(nodes) > 1)
     common = openstack.steps(
@@ -171,7 +175,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         RECIPE,
         {node.name: _files(topology, node) for node in nodes},
         configure_after=[step.name for step in shares],
-        # It loads without a database, and loading is most of its start.
+        # Keystone can load without a database, and loading takes most of its start.
         start_after=(),
         ready_after=(f"keystone.bootstrap@{chosen.name}", "database.ready"),
         probe="/v3/auth/tokens",
@@ -203,7 +207,10 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    """After all that the others of the cluster need, as the reference implementation has it (keystone.scenario)."""
+    """Keystone's Pacemaker clone, which starts after the infrastructure that the other APIs need too.
+
+    The reference implementation has the same order (keystone.scenario).
+    """
     after = (Service.GALERA, Service.RABBITMQ, Service.MEMCACHED, Service.HAPROXY)
     local = topology.stack.cache is CacheScope.LOCAL
     return openstack.resource(topology, KEYSTONE, after, together=(Service.MEMCACHED,) if local else ())
@@ -211,7 +218,7 @@ def resource(topology: Topology) -> Resource:
 
 PART = ServicePart(Service.KEYSTONE, steps, resource, lambda topology: openstack.listener(topology, KEYSTONE))
 
-LOGINS = Bookkeeping(Service.KEYSTONE, "keystone.user", ("last_active_at",))
+LOGINS = Bookkeeping(Service.KEYSTONE, table="keystone.user", columns=("last_active_at",))
 
 UPGRADE = Procedure(
     Service.KEYSTONE,

@@ -1,4 +1,4 @@
-"""Every keystone has the same keys. Keys stay on the nodes: only their digests are read."""
+"""Checks that every keystone has the same keys. The keys stay on the nodes, and only their digests are read."""
 
 from __future__ import annotations
 
@@ -22,7 +22,8 @@ def _numbers(copy: Copy) -> list[int]:
 
 
 async def _repository(context: Context, kind: str) -> Finding:
-    nodes, folder = tuple(node.name for node in context.topology.running(Service.KEYSTONE)), f"{kind}-keys"
+    nodes = tuple(node.name for node in context.topology.running(Service.KEYSTONE))
+    folder = f"{kind}-keys"
 
     async def read() -> dict[str, Copy]:
         answers = await context.everywhere(nodes, script(_DIGESTS, folder=folder))

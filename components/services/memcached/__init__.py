@@ -1,4 +1,4 @@
-"""memcached on its node's address; clients hold the list of all members, nothing is proxied or replicated."""
+"""Runs memcached on each node's address. Clients list the members themselves, so nothing is proxied or replicated."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ PORT = 11211
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """A client's seconds: an entry's `lifetime`, the `timeout` of a request, and how long it avoids a silent member.
+    """The timers of a memcached client, in seconds.
 
     A silent member misses invalidations and keeps its memory. So `dead_retry` is never shorter than `lifetime`: when a
     client returns to the member, the entries there have expired. oslo.cache's `memcache_pool_flush_on_reconnect` is no
@@ -26,36 +26,50 @@ class Timing:
     late reply puts every later answer on that connection out of step.
     """
 
+    #: How long an entry stays valid.
     lifetime: int
+    #: How long a client waits for the answer to a request.
     timeout: float
+    #: How long a client avoids a member that did not answer.
     dead_retry: int
-    #: keystonemiddleware takes only whole seconds.
+    #: The request timeout of keystonemiddleware, which takes only whole seconds.
     token_timeout: int
 
 
-LIFETIME, DEAD_RETRY = 10, 20
+LIFETIME = 10
+DEAD_RETRY = 20
 EMULATED = Timing(lifetime=60, timeout=3, dead_retry=60, token_timeout=3)
 
 
 def native(topology: Topology) -> Timing:
-    """A login uses five of keystone's connection pools, and each waits for a hung member once."""
-    timing = topology.timing
-    return Timing(LIFETIME, timing.cache_timeout, DEAD_RETRY, timing.token_cache_timeout)
+    """The clients' timers on nodes that are not emulated.
+
+    A login uses five of keystone's connection pools, so it can wait five times the timeout for a hung member.
+    """
+    return Timing(
+        lifetime=LIFETIME,
+        timeout=topology.timing.cache_timeout,
+        dead_retry=DEAD_RETRY,
+        token_timeout=topology.timing.token_cache_timeout,
+    )
 
 
 def places(nodes: Iterable[Node]) -> tuple[str, ...]:
-    """address:port of the memcached on each of the nodes."""
+    """The address of memcached on each of these nodes, as ADDRESS:PORT."""
     return tuple(f"{node.ip}:{PORT}" for node in nodes)
 
 
 def used(topology: Topology, node: Node) -> tuple[str, ...]:
-    """The places of those that an API on the node uses."""
+    """The addresses of the memcached servers that an API on this node uses: all of them, or only the node's own."""
     shared = topology.stack.cache is CacheScope.SHARED
-    return places(one for one in topology.running(Service.MEMCACHED) if shared or one == node)
+    return places(member for member in topology.running(Service.MEMCACHED) if shared or member == node)
 
 
 def config(node: Node) -> str:
-    """memcached.conf as Debian's wrapper reads it: one option a line. UDP is off (amplification)."""
+    """The text of memcached.conf, with one option a line for Debian's wrapper.
+
+    UDP is off, because it allows amplification attacks.
+    """
     return f"-m 64\n-p {PORT}\n-U 0\n-u memcache\n-l {node.ip}\n-c 1024\n-P /var/run/memcached/memcached.pid\n"
 
 
@@ -79,10 +93,17 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    monitor = Operation("monitor", topology.timing.monitors.others, 60)
-    operations = (Operation("start", timeout=300), Operation("stop", timeout=120), monitor)
-    unit = {"unit": "memcached.service"}
-    return Resource(Service.MEMCACHED, UNIT_AGENT, operations, unit, meta={"interleave": "true"})
+    return Resource(
+        service=Service.MEMCACHED,
+        agent=UNIT_AGENT,
+        operations=(
+            Operation("start", timeout=300),
+            Operation("stop", timeout=120),
+            Operation("monitor", interval=topology.timing.monitors.others, timeout=60),
+        ),
+        parameters={"unit": "memcached.service"},
+        meta={"interleave": "true"},
+    )
 
 
 PART = ServicePart(Service.MEMCACHED, steps, resource)

@@ -1,4 +1,4 @@
-"""`status` sends a request to each memcached."""
+"""`halab status` sends a request to each memcached."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The storage node's NFS server: version 4 only; exports for the nodes that need them and no others."""
+"""Runs the storage node's NFS server. It speaks only version 4, and exports a folder only to the nodes that use it."""
 
 from __future__ import annotations
 
@@ -14,21 +14,23 @@ from halab.components.recipes.steps import Step, configured
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("nfs.sh"))
-#: `mount_export` of what `mount` describes.
+#: A client's recipe includes this file for the shell function `mount_export`, which mounts an export.
 MOUNT = Path(__file__).parent / "files" / "mount.sh"
 EXPORT = "/srv/halab/glance"
-#: Debian's reserved uids and gids of the users nova, cinder and glance (base-passwd; Debian bug 884178), the same in
-#: every image.
-NOVA_ID, CINDER_ID, GLANCE_ID = 64_060, 64_061, 64_062
-#: How clients mount an export. Hard: a write waits for the storage node rather than fail half done.
+#: Debian reserves these uids and gids for the users nova, cinder and glance (base-passwd; Debian bug 884178), so they
+#: are the same in every image.
+NOVA_ID = 64_060
+CINDER_ID = 64_061
+GLANCE_ID = 64_062
+#: Clients mount with `hard`, so that a write waits for the storage node instead of failing half done.
 MOUNT_OPTIONS = "nfsvers=4.2,hard,noatime,nosuid,nodev,noexec"
 
 
 def exports(path: str, owner: int, clients: Iterable[Node], *, giving: bool = False) -> str:
-    """exports(5). `owner`: uid and gid of the service whose directory it is.
+    """The lines of exports(5) that export a service's directory to its clients.
 
-    Root on a client is that service here, and nothing more: cinder looks at its volumes as root. Unless it is `giving`
-    the service's files to other users.
+    `owner` is the uid and gid of the service. Root on a client is squashed to that user, because cinder reads its
+    volumes as root. With `giving`, root is not squashed, so that it can give the service's files to other users.
     """
     root = "no_root_squash" if giving else f"root_squash,anonuid={owner},anongid={owner}"
     return "".join(f"{path} {node.ip}(rw,sync,no_subtree_check,{root},sec=sys)\n" for node in clients)
@@ -52,7 +54,7 @@ TimeoutSec=900
 [Install]
 WantedBy=remote-fs.target
 """
-    # systemd wants this name for it (systemd-escape(1)).
+    # systemd requires a mount unit to be named after its mount point (systemd-escape(1)).
     return File(f"/etc/systemd/system/{where.strip('/').replace('/', '-')}.mount", text)
 
 
@@ -66,21 +68,29 @@ def shares(
     giving: bool = False,
     group_writes: bool = False,
 ) -> tuple[Step, ...]:
-    """`STAGE.share@S` on the storage node: one more export, of a directory that is the owner's (uid and gid).
-    Nothing in a stack without NFS, or without clients.
+    """The step `STAGE.share@NODE`, which creates a directory on the storage node and exports it to these clients.
 
-    `giving`: as for `exports`; who is given a file has to find it. `group_writes`: new files belong to the owner's
-    group, also those that root makes in a container, where no server squashes it.
+    There is no step if the stack has no NFS or there are no clients. `owner` is the directory's uid and gid.
+
+    With `giving`, root on a client may give files to other users, who may enter the directory to reach them. With
+    `group_writes`, new files belong to the owner's group. That includes those that root creates in a container, where
+    no NFS server squashes it.
     """
     if not (clients and topology.running(Service.NFS)):
         return ()
     storage = topology.running(Service.NFS)[0].name
+    if giving:
+        mode = "0755"
+    elif group_writes:
+        mode = "2770"
+    else:
+        mode = "0770"
     step = Step(
         name=f"{stage}.share@{storage}",
         node=storage,
         recipe=RECIPE,
         action="share",
-        env={"EXPORT": path, "OWNER": str(owner), "MODE": "0755" if giving else "2770" if group_writes else "0770"},
+        env={"EXPORT": path, "OWNER": str(owner), "MODE": mode},
         files=(File(f"/etc/exports.d/{Path(path).name}.exports", exports(path, owner, clients, giving=giving)),),
         after=frozenset({"nfs.ready"}),
     )
@@ -88,7 +98,10 @@ def shares(
 
 
 def server(topology: Topology) -> str:
-    """nfs.conf: version 4 over TCP on the node's address; a short grace, since a client cannot open files during it."""
+    """The text of nfs.conf, which serves version 4 over TCP on the node's address.
+
+    The grace period is short, because clients cannot open files during it.
+    """
     node = topology.running(Service.NFS)[0]
     return f"""[nfsd]
 host={node.ip}
@@ -131,5 +144,5 @@ PART = ServicePart(Service.NFS, steps)
 
 
 def exported(name: str, path: str, spares: str = "", **options: Any) -> Store:
-    """An export, or a folder in one, as a store of `halab reset`."""
+    """Declare an export, or a folder in one, as data that `halab reset` restores."""
     return folder(Service.NFS, name, path, copies="/srv/halab/baselines", spares=spares, **options)

@@ -1,4 +1,4 @@
-"""Placement: inventories and claims of resources."""
+"""Runs placement, which tracks the inventories of resources and the claims on them."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ RECIPE = Recipe(Path(__file__).with_name("placement.sh"), openstack.SHARED)
 
 
 def config(topology: Topology, node: Node) -> str:
-    """placement.conf. Its database options have a section of their own."""
+    """The text of a node's placement.conf, which has the database options in the section `placement_database`."""
     options = openstack.database(topology, PLACEMENT.user)
-    # That section has no such option: each connection sets it itself.
+    # That section lacks the option mysql_wsrep_sync_wait, so each connection sets the variable itself.
     options["connection"] += f"&init_command=SET+wsrep_sync_wait={options.pop('mysql_wsrep_sync_wait')}"
     return openstack.ini(
         {
@@ -33,7 +33,7 @@ def config(topology: Topology, node: Node) -> str:
     )
 
 
-#: It writes its traits and classes while it loads: the schema comes first.
+#: Placement writes its traits and resource classes to the database while it loads, so it starts after the schema step.
 PART = openstack.part(PLACEMENT, RECIPE, "/etc/placement/placement.conf", config, place=2)
 
 UPGRADE = Procedure(

@@ -1,4 +1,7 @@
-"""RabbitMQ 4: a cluster found through the configuration file, quorum queues, started by an agent of halab's own."""
+"""Runs a RabbitMQ 4 cluster with quorum queues.
+
+The members find each other through the configuration file. Pacemaker starts them with halab's own resource agent.
+"""
 
 from __future__ import annotations
 
@@ -15,16 +18,16 @@ from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("rabbitmq.sh"))
 PORT = messaging.PORT
-#: Where the members talk to each other.
+#: The members talk to each other on this port.
 CLUSTER_PORT = 25672
-#: The operator's own user; services that use the queue bring theirs (messaging.py).
+#: This user is for the operator. Each service that uses RabbitMQ has its own (see messaging.py).
 USER = "halab"
 PASSWORD = "RABBITMQ_HALAB"
 COOKIE = "RABBITMQ_COOKIE"
 AGENT = Path(__file__).parent / "files" / "rabbitmq.ocf"
 AGENT_PATH = "/usr/lib/ocf/resource.d/halab/rabbitmq"
-#: Holds the seconds after which the agent ends a member that hangs, or 0. As a parameter of the resource, a change
-#: would make Pacemaker restart all members at once.
+#: This file holds the seconds after which the agent kills a hung member, or 0. They are not a parameter of the
+#: resource, because Pacemaker would restart all members at once when that changes.
 _HUNG_AFTER = "/etc/halab/rabbitmq-hung-after"
 WATCH_SCRIPT = AGENT.with_name("rabbitmq_watch.sh")
 _WATCH_PATH = "/usr/local/lib/halab/rabbitmq_watch.sh"
@@ -44,10 +47,10 @@ _USER_TIMEOUT = "6,18"
 
 
 def _partition_handling(topology: Topology, node: Node) -> str:
-    """A member that reaches no other member pauses, and a split that is left afterwards is healed.
+    """The lines of rabbitmq.conf that pause a member which reaches no other member, and heal a remaining partition.
 
-    `pause_minority` heals nothing, and a member that was frozen never learns that it was a minority. After a cut
-    between two members it also pauses both of them until the whole cluster is back.
+    The usual `pause_minority` heals nothing, and with it a member that was frozen never learns that it was a minority.
+    After a cut between two members it also pauses both of them until the whole cluster is back.
     """
     others = [peer for peer in topology.voters(Service.RABBITMQ) if peer is not node]
     if not others:
@@ -58,9 +61,10 @@ def _partition_handling(topology: Topology, node: Node) -> str:
 
 
 def _link_timeout(topology: Topology) -> str:
-    """Erlang's arguments by which a connection between members ends when its packets stay unacknowledged.
+    """The Erlang arguments that close a connection between members when its packets stay unacknowledged.
 
-    The peer's kernel acknowledges them even while its RabbitMQ is busy, which a short `net_ticktime` would not forgive.
+    A peer's kernel acknowledges packets even while its RabbitMQ is busy. A short `net_ticktime` would instead take a
+    busy peer for dead.
     """
     seconds = topology.timing.broker_link
     if seconds is None:
@@ -71,9 +75,13 @@ def _link_timeout(topology: Topology) -> str:
 
 
 def config(topology: Topology, node: Node) -> str:
-    """rabbitmq.conf. A virgin start with `default_user` never makes guest. Messages go to the journal: the writer of a
-    log file has five seconds to start (logger_std_h of Erlang's kernel), which a busy guest can miss, as it can the ten
-    of a handshake. Connections are logged where they fail, since each monitor makes one."""
+    """The text of a member's rabbitmq.conf.
+
+    With `default_user`, the first start never creates the user guest. Log messages go to the journal, because Erlang
+    (logger_std_h) gives the writer of a log file five seconds to start, which a busy guest can miss. Such a guest can
+    also miss the default ten seconds for a handshake. Only failed connections are logged, because every run of
+    Pacemaker's monitor opens a connection.
+    """
     peers = "".join(
         f"cluster_formation.classic_config.nodes.{index} = rabbit@{peer.name}\n"
         for index, peer in enumerate(topology.voters(Service.RABBITMQ), start=1)
@@ -101,29 +109,39 @@ vm_memory_high_watermark.relative = 0.3
 
 
 def advanced(topology: Topology) -> str:
-    """advanced.config: a new queue gets a replica on every member, not on three. rabbitmq.conf has no such key."""
+    """The text of advanced.config, which gives a new queue a replica on every member instead of on three.
+
+    rabbitmq.conf has no key for that.
+    """
     return f"[{{rabbit, [{{quorum_cluster_size, {max(3, len(topology.voters(Service.RABBITMQ)))}}}]}}].\n"
 
 
 def environment(topology: Topology, node: Node) -> str:
-    """rabbitmq-env.conf: one scheduler that sleeps when idle, since a busy wait starves an emulated guest;
-    figures of each queue and stream every minute, since these and Raft's heartbeats are most of what an idle member
-    costs; and the start that the image prepared (images/controller/halab_rabbitmq.erl)."""
+    """The text of a member's rabbitmq-env.conf.
+
+    Erlang gets one scheduler that sleeps when idle, because busy waiting starves an emulated guest. Queues and streams
+    update their statistics only once a minute, because those and Raft's heartbeats take most of an idle member's CPU
+    time. The last line selects the start that the image has prepared (images/controller/halab_rabbitmq.erl).
+    """
     address = "{" + ",".join(str(node.ip).split(".")) + "}"
     schedulers = "+S 1:1 +SDcpu 1:1 +SDio 2 +A 1 +sbwt none +sbwtdcpu none +sbwtdio none"
-    seldom = f"-aten heartbeat_interval {topology.timing.raft_heartbeat}"
-    seldom += " -rabbit quorum_tick_interval 60000 stream_tick_interval 60000"
+    intervals = f"-aten heartbeat_interval {topology.timing.raft_heartbeat}"
+    intervals += " -rabbit quorum_tick_interval 60000 stream_tick_interval 60000"
+    kernel = f"-kernel inet_dist_use_interface {address}{_link_timeout(topology)}"
     return f"""NODENAME=rabbit@{node.name}
 ERL_EPMD_ADDRESS={node.ip}
-SERVER_ADDITIONAL_ERL_ARGS="{schedulers} -kernel inet_dist_use_interface {address}{_link_timeout(topology)} {seldom}"
+SERVER_ADDITIONAL_ERL_ARGS="{schedulers} {kernel} {intervals}"
 . /usr/share/halab/rabbitmq/env.conf
 """
 
 
 def drop_in(managed: bool) -> str:
-    """A stop by signal: rabbitmqctl would cost more than the stop. Pacemaker, where it rules, is the one to restart. A
-    crash dump would have every password in the clear, and keep the restart waiting (erl(1)). No limit for the start: a
-    first one that is ended on its way leaves a database without `USER`, and no later one makes it."""
+    """The systemd drop-in for RabbitMQ's unit. If Pacemaker manages the unit, systemd leaves restarts to Pacemaker.
+
+    A signal stops RabbitMQ, because running rabbitmqctl would take longer than the stop itself. Crash dumps are off,
+    because they hold every password in the clear and delay the restart (erl(1)). The start has no time limit, because
+    an interrupted first start leaves a database without the operator's user, and no later start creates it.
+    """
     order = "Before=pacemaker.service\n" if managed else ""
     return f"""[Unit]
 StartLimitIntervalSec=0
@@ -141,12 +159,15 @@ Restart={"no" if managed else "on-failure"}
 
 
 def epmd(node: Node) -> str:
-    """The port mapper on the node's own address and the loopback, before RabbitMQ asks for it."""
+    """The drop-in that binds the socket of Erlang's port mapper to the node's address and the loopback.
+
+    The socket listens before RabbitMQ asks for a port mapper.
+    """
     return f"[Socket]\nListenStream=\nListenStream={node.ip}:4369\nListenStream=127.0.0.1:4369\nFreeBind=yes\n"
 
 
 def _managed(topology: Topology, node: Node) -> bool:
-    """Whether Pacemaker starts it there: a tie-breaker's node is in no cluster of RabbitMQ's."""
+    """Whether Pacemaker starts RabbitMQ on this node. It never starts a member that only breaks ties."""
     return topology.managed(Service.RABBITMQ) and Service.RABBITMQ in node.services
 
 
@@ -162,22 +183,27 @@ def _watch_files(topology: Topology) -> tuple[File, ...]:
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     managed = _managed(topology, node)
-    return (
-        File("/etc/rabbitmq/rabbitmq.conf", config(topology, node), "root", "rabbitmq", 0o640),
-        File("/etc/rabbitmq/rabbitmq-env.conf", environment(topology, node), "root", "rabbitmq", 0o640),
-        File("/etc/rabbitmq/advanced.config", advanced(topology), "root", "rabbitmq", 0o640),
-        File("/etc/rabbitmq/enabled_plugins", "[].\n", "root", "rabbitmq", 0o640),
+    files: tuple[File, ...] = (
+        File("/etc/rabbitmq/rabbitmq.conf", config(topology, node), group="rabbitmq", mode=0o640),
+        File("/etc/rabbitmq/rabbitmq-env.conf", environment(topology, node), group="rabbitmq", mode=0o640),
+        File("/etc/rabbitmq/advanced.config", advanced(topology), group="rabbitmq", mode=0o640),
+        File("/etc/rabbitmq/enabled_plugins", "[].\n", group="rabbitmq", mode=0o640),
         File("/etc/systemd/system/rabbitmq-server.service.d/halab.conf", drop_in(managed)),
         File("/etc/systemd/system/epmd.socket.d/halab.conf", epmd(node)),
         File(AGENT_PATH, AGENT.read_text(), mode=0o755),
         File(_HUNG_AFTER, str(topology.timing.broker_hung or 0)),
-        *(() if managed else _watch_files(topology)),
     )
+    if not managed:
+        files += _watch_files(topology)
+    return files
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """Each member's configuration also names the member before it: one that is rebuilt is forgotten first, since a
-    cluster refuses an empty node that it remembers full (join_cluster in rabbitmqctl(8))."""
+    """The steps that configure and start the members, wait for their cluster, and create the services' users.
+
+    Each member's `configure` step names the previous member, and removes it from the cluster before it is rebuilt. A
+    cluster refuses an empty node that it remembers as a member (join_cluster in rabbitmqctl(8)).
+    """
     nodes = topology.voters(Service.RABBITMQ)
     managed = topology.managed(Service.RABBITMQ)
     before = {node.name: nodes[index - 1].name for index, node in enumerate(nodes) if len(nodes) > 1}
@@ -187,7 +213,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             node.name,
             env={
                 "MEMBER": before.get(node.name, ""),
-                "PEERS": " ".join(f"{one.name}/{one.ip}" for one in nodes if one is not node),
+                "PEERS": " ".join(f"{peer.name}/{peer.ip}" for peer in nodes if peer is not node),
                 "PORT": str(PORT),
                 "WATCH": _WATCH,
                 "WATCHED": "" if _managed(topology, node) else _WATCH_PATH,
@@ -211,6 +237,9 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         for node in nodes
         if not _managed(topology, node)
     )
+    ready_after = {step.name for step in start}
+    if managed:
+        ready_after.add("pacemaker.ready")
     ready = Step(
         name="rabbitmq.ready",
         node=nodes[0].name,
@@ -223,18 +252,19 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             "CLONE": resource(topology).clone if managed else "",
         },
         secrets=frozenset({PASSWORD}),
-        after=frozenset({step.name for step in start} | ({"pacemaker.ready"} if managed else set())),
+        after=frozenset(ready_after),
         timeout=2400,
     )
-    # Undone before the member stands by, so that it is not the one to forget it: a member that still runs would be
-    # started again.
-    joined = {node.name: {"MEMBERS": f"{node.name}/{node.ip}", "PORT": str(PORT)} for node in nodes}
-    waited = memberships(RECIPE, "member", joined, ready.name, ready.timeout)
-    return (*configure, *start, ready, *waited, *_refresh(topology, waited or (ready,)), *messaging.steps(topology))
+    # These steps are undone before Pacemaker puts the member on standby, so they cannot be the ones that remove it from
+    # the cluster: a member that still runs would be started again.
+    member_envs = {node.name: {"MEMBERS": f"{node.name}/{node.ip}", "PORT": str(PORT)} for node in nodes}
+    joins = memberships(RECIPE, "member", member_envs, after=ready.name, timeout=ready.timeout)
+    refresh = _refresh(topology, after=joins or (ready,))
+    return (*configure, *start, ready, *joins, *refresh, *messaging.steps(topology))
 
 
 def _refresh(topology: Topology, after: Iterable[Step]) -> tuple[Step, ...]:
-    """Members whose files have changed restart."""
+    """The steps that restart, one at a time, each member whose files have changed."""
     members = {
         node.name: {
             **contents(_files(topology, node)),
@@ -244,17 +274,22 @@ def _refresh(topology: Topology, after: Iterable[Step]) -> tuple[Step, ...]:
         }
         for node in topology.voters(Service.RABBITMQ)
     }
-    return one_by_one(RECIPE, "refresh", members, after, 2400)
+    return one_by_one(RECIPE, "refresh", members, after=after, timeout=2400)
 
 
 def resource(topology: Topology) -> Resource:
-    """All members start at once (peer discovery needs them together); no failure-timeout: a re-probe costs more."""
-    monitor = Operation("monitor", topology.timing.monitors.rabbitmq, 60)
-    operations = (Operation("start", timeout=900), Operation("stop", timeout=180), monitor)
+    """RabbitMQ's Pacemaker clone. All members start at once, because peer discovery needs them together.
+
+    Failures never expire, because the new probe after an expiry costs more than the expiry gains.
+    """
     return Resource(
-        Service.RABBITMQ,
-        "ocf:halab:rabbitmq",
-        operations,
+        service=Service.RABBITMQ,
+        agent="ocf:halab:rabbitmq",
+        operations=(
+            Operation("start", timeout=900),
+            Operation("stop", timeout=180),
+            Operation("monitor", interval=topology.timing.monitors.rabbitmq, timeout=60),
+        ),
         parameters={"port": str(PORT)},
         meta={"interleave": "true", "failure-timeout": "0"},
     )

@@ -1,4 +1,4 @@
-"""RabbitMQ: a quorum queue works through each member, and every queue has all its replicas."""
+"""Checks that a quorum queue works through each RabbitMQ member, and that every queue has all its replicas."""
 
 from __future__ import annotations
 
@@ -14,15 +14,16 @@ from halab.verify.checks.messaging import SECRET, USER, connect
 from halab.verify.context import Context, aside, converging
 from halab.verify.report import Finding, Topic, all_of
 
-#: Seconds for a confirmation.
+#: A member has this many seconds to confirm a published message.
 _CONFIRM = 30
-#: A queue that a blocked connection could not delete expires (milliseconds).
+#: The test queue expires (in milliseconds), because a blocked connection cannot delete it.
 _QUEUE = {"x-queue-type": "quorum", "x-expires": 600_000}
 
 
 def _round(nodes: tuple[Node, ...], password: str) -> list[str]:
     """Publish through each member and consume through the next one. Returns the problems."""
-    queue, problems = f"verify-{random.token_hex(4)}", list[str]()
+    queue = f"verify-{random.token_hex(4)}"
+    problems: list[str] = []
     connections = [connect(node, USER, password) for node in nodes]
     try:
         channels = [connection.channel() for connection in connections]

@@ -1,4 +1,4 @@
-"""`status` publishes a message through each member."""
+"""`halab status` publishes a message through each RabbitMQ member."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Redis with Sentinel: coordination through tooz, and other services' data. The sentinels choose the master."""
+"""Runs Redis, whose master Sentinel elects. Services use it for coordination through tooz, and for their own data."""
 
 from __future__ import annotations
 
@@ -14,11 +14,13 @@ RECIPE = Recipe(Path(__file__).with_name("redis.sh"))
 PASSWORD = "REDIS_AUTH"
 PORT = 6379
 SENTINEL_PORT = 26379
-_NOTICE = 2
+#: This many sentinels must miss the master to begin an election. The majority of all sentinels then decides it, so the
+#: number need not change when members join or leave.
+_QUORUM = 2
 
 
 def url(topology: Topology) -> str:
-    """The URL by which tooz finds the master through the sentinels. Its timeout keeps a dead one from blocking."""
+    """The URL by which tooz finds the master through the sentinels. A timeout keeps a dead node from blocking it."""
     first, *others = (f"{node.ip}:{SENTINEL_PORT}" for node in topology.running(Service.REDIS))
     options = {"sentinel": topology.stack.cloud, "sentinel_password": f"@{{{PASSWORD}}}", "socket_timeout": "30"}
     query = [f"{key}={value}" for key, value in options.items()] + [f"sentinel_fallback={other}" for other in others]
@@ -26,9 +28,9 @@ def url(topology: Topology) -> str:
 
 
 def config(topology: Topology, node: Node) -> str:
-    """The first redis.conf of a node. Redis rewrites it: it is placed once and then belongs to Redis.
+    """A node's initial redis.conf. It is installed only once, because Redis rewrites the file from then on.
 
-    `hz`: looking after itself ten times a second, its default, is most of what an idle one costs.
+    `hz` is lowered, because the default of ten rounds of housekeeping a second takes most of an idle server's CPU time.
     """
     first = topology.running(Service.REDIS)[0]
     replica = "" if node is first else f"replicaof {first.ip} {PORT}\n"
@@ -45,12 +47,10 @@ hz 1
 
 
 def sentinel(topology: Topology, node: Node) -> str:
-    """The first sentinel.conf of a node, likewise Sentinel's own from then on.
+    """A node's initial sentinel.conf. It is installed only once, because Sentinel rewrites the file from then on.
 
-    `hz`: at its default of ten it asks its allocator for statistics at every turn, which is most of what it costs; at a
-    hundred at every tenth, and costs half.
-    Two sentinels that miss the master begin an election, in which the majority of all decides: so the text is the same
-    whoever joins or leaves later.
+    `hz` is raised, which halves Sentinel's CPU time. Most of that time goes into asking the allocator for statistics,
+    which Sentinel does in every round at the default of 10, but only in every tenth round at 100.
     """
     nodes = topology.running(Service.REDIS)
     return f"""bind {node.ip}
@@ -60,7 +60,7 @@ supervised systemd
 hz 100
 requirepass @{{{PASSWORD}}}
 sentinel sentinel-pass @{{{PASSWORD}}}
-sentinel monitor {topology.stack.cloud} {nodes[0].ip} {PORT} {_NOTICE}
+sentinel monitor {topology.stack.cloud} {nodes[0].ip} {PORT} {_QUORUM}
 sentinel auth-pass {topology.stack.cloud} @{{{PASSWORD}}}
 sentinel down-after-milliseconds {topology.stack.cloud} 10000
 sentinel failover-timeout {topology.stack.cloud} 60000
@@ -74,8 +74,8 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             RECIPE,
             node.name,
             files=(
-                File("/etc/redis/halab-redis.conf", config(topology, node), "root", "redis", 0o640),
-                File("/etc/redis/halab-sentinel.conf", sentinel(topology, node), "root", "redis", 0o640),
+                File("/etc/redis/halab-redis.conf", config(topology, node), group="redis", mode=0o640),
+                File("/etc/redis/halab-sentinel.conf", sentinel(topology, node), group="redis", mode=0o640),
             ),
             secrets=frozenset({PASSWORD}),
         )

@@ -1,4 +1,4 @@
-"""Redis: the sentinels agree on one master that all others follow."""
+"""Checks that the sentinels agree on one Redis master, which all other members follow."""
 
 from __future__ import annotations
 
@@ -7,7 +7,8 @@ from halab.components.variant import Service
 from halab.verify.context import Context, converging, script
 from halab.verify.report import Finding, all_of
 
-#: What the sentinel on a node says of the master; the password goes over the connection, never into an argument.
+#: This script prints what a node's sentinel knows about the master. It sends the password over the connection, and
+#: never puts it into a command's arguments.
 _ASK = """password=$(sed -n 's/^REDIS_AUTH=//p' /etc/halab/secrets.env)
 exec 5<>"/dev/tcp/$address/$port"
 printf 'AUTH %s\\r\\nINFO sentinel\\r\\n' "$password" >&5
@@ -24,17 +25,20 @@ async def sentinels(context: Context) -> list[Finding]:
     nodes = topology.running(Service.REDIS)
     if not nodes:
         return []
-    problems, masters = [], set[str]()
+    problems: list[str] = []
+    masters: set[str] = set()
     for node in nodes:
         values = {"address": str(node.ip), "port": str(redis.SENTINEL_PORT), "name": topology.stack.cloud}
-        fields = dict(
-            part.partition("=")[::2]
-            for part in (await context.run(node.name, script(_ASK, **values))).strip().split(",")
-        )
+        answer = await context.run(node.name, script(_ASK, **values))
+        fields = dict(pair.partition("=")[::2] for pair in answer.strip().split(","))
         masters.add(fields.get("address", "none"))
-        seen = (fields.get("status"), fields.get("slaves"), fields.get("sentinels"))
-        if seen != ("ok", str(len(nodes) - 1), str(len(nodes))):
-            problems.append(f"{node.name}: its sentinel sees status {seen[0]}, {seen[1]} replicas, {seen[2]} sentinels")
+        status = fields.get("status")
+        replicas = fields.get("slaves")
+        watchers = fields.get("sentinels")
+        if (status, replicas, watchers) != ("ok", str(len(nodes) - 1), str(len(nodes))):
+            problems.append(
+                f"{node.name}: its sentinel sees status {status}, {replicas} replicas, {watchers} sentinels"
+            )
     if len(masters) != 1:
         problems.append(f"{len(masters)} masters: {', '.join(sorted(masters))}")
     evidence = f"master {', '.join(masters)}, {len(nodes) - 1} replicas, seen from {len(nodes)} sentinels"

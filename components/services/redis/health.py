@@ -1,4 +1,4 @@
-"""`status` asks each node's server and its sentinel."""
+"""`halab status` asks the Redis server and the sentinel on each node."""
 
 from __future__ import annotations
 
