@@ -1,4 +1,4 @@
-"""What the users of a cloud begin with: a tiny image, flavors, the external network, and a demo project."""
+"""Every new cloud gets a tiny image, flavors, the external network and a demo project. These steps create them."""
 
 from __future__ import annotations
 
@@ -14,13 +14,16 @@ from halab.components.services import evacuator, keystone, openstack, ovn, provi
 from halab.components.services.openstack import CINDER, KEYSTONE, NEUTRON, NOVA
 from halab.components.variant import Service
 
-#: A function for the recipes of those that have something made through the APIs, and the program that it runs.
+#: The shell function `bootstrap`, for every recipe that creates something through OpenStack's APIs.
 BOOTSTRAP = Path(__file__).parent / "files" / "cloud_bootstrap.sh"
+#: The program that this function runs on the node.
 PROGRAM = File("/usr/local/lib/halab/cloud_bootstrap.py", BOOTSTRAP.with_suffix(".py").read_text())
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"), (BOOTSTRAP,))
-#: The name of the image and of its flavor, and of the network that floating IPs come from.
-GUEST, OUTER = "tiny", "outer"
-#: What the guest needs, in nova's units: MiB, virtual CPUs, GiB.
+#: The name of the tiny guest's image, and of its flavor.
+GUEST = "tiny"
+#: The name of the external network, from which floating IPs come.
+OUTER = "outer"
+#: The size of the tiny guest's flavor. Its RAM is in MiB, and its disk in GiB.
 SIZE = {"ram": 128, "vcpus": 1, "disk": 1}
 _FLAVORS = {
     GUEST: SIZE,
@@ -28,40 +31,45 @@ _FLAVORS = {
     "medium": {"ram": 512, "vcpus": 1, "disk": 4},
     "large": {"ram": 1024, "vcpus": 2, "disk": 8},
 }
-#: Instances are often emulated. Without its hardening and self-tests the kernel then boots a quarter sooner.
+#: The tiny guest's kernel command line. Instances are often emulated, and then boot a quarter sooner without the
+#: kernel's hardening and self-tests.
 _COMMAND_LINE = (
     "console=ttyS0 quiet mitigations=off nokaslr noreplace-smp init_on_alloc=0 rodata=off lsm=capability "
     "cryptomgr.notests"
 )
-#: The account in the guest that takes the keypair, and may use sudo.
+#: The account in the tiny guest that gets the keypair's public key, and may use sudo.
 GUEST_USER = "tiny"
-#: The project that has a network and a router from the start, its member of the same name, and that member's password.
-DEMO, DEMO_PASSWORD = "demo", "DEMO_USER"
+#: The name of the demo project and of its only member. The project has a network and a router from the start.
+DEMO = "demo"
+#: The name of the secret that holds that member's password.
+DEMO_PASSWORD = "DEMO_USER"
 
 
 def _users(topology: Topology) -> dict[str, str]:
-    """The users of services that have no API of their own, each with the secret of its password."""
+    """Map the keystone user of each service that has no API of its own to the secret that holds its password."""
     return {evacuator.USER: evacuator.PASSWORD} if topology.running(Service.EVACUATOR) else {}
 
 
-def _private(topology: Topology) -> IPv4Network:
-    """Addresses for projects' networks that the stack's own networks do not have."""
-    candidates = (IPv4Network(f"10.{number}.0.0/16") for number in range(1, 256))
-    free = (one for one in candidates if not any(one.overlaps(own.cidr) for own in topology.networks))
-    return next(free, IPv4Network("100.64.0.0/16"))
+def _subnet_pool(topology: Topology) -> IPv4Network:
+    """An address range for the projects' subnets that overlaps none of the stack's own networks."""
+    for number in range(1, 256):
+        candidate = IPv4Network(f"10.{number}.0.0/16")
+        if not any(candidate.overlaps(network.cidr) for network in topology.networks):
+            return candidate
+    return IPv4Network("100.64.0.0/16")
 
 
 def _networking(topology: Topology) -> dict[str, object]:
-    """The accounts and networks for cloud_bootstrap.py; bodies of requests as OpenStack's APIs know them."""
+    """The users, roles and networks that the step `cloud.networks` creates. Networks are given as neutron's bodies."""
     network = provider.network(topology)
     # Only admins may send nova events about other projects' instances. And only they see those projects' subnets,
     # without which nova drops an instance's addresses at its next refresh.
-    trusted = {api.user: ["admin"] for api in (NOVA, NEUTRON, CINDER) if topology.running(api.service)}
+    roles = {api.user: ["admin"] for api in (NOVA, NEUTRON, CINDER) if topology.running(api.service)}
     # Only services may delete a port's binding.
-    trusted |= {name: ["admin", "service"] for name in _users(topology)}
+    roles |= {name: ["admin", "service"] for name in _users(topology)}
     return {
         "users": list(_users(topology)),
-        "roles": trusted,
+        "roles": roles,
         "network": {
             "name": OUTER,
             "router:external": True,
@@ -77,7 +85,7 @@ def _networking(topology: Topology) -> dict[str, object]:
         },
         "pool": {
             "name": "default",
-            "prefixes": [str(_private(topology))],
+            "prefixes": [str(_subnet_pool(topology))],
             "default_prefixlen": 24,
             "shared": True,
             "is_default": True,
@@ -86,7 +94,10 @@ def _networking(topology: Topology) -> dict[str, object]:
     }
 
 
-def _step(topology: Topology, action: str, wanted: dict[str, object], after: set[str], *passwords: str) -> Step:
+def _step(
+    topology: Topology, action: str, *, wanted: dict[str, object], after: set[str], passwords: tuple[str, ...] = ()
+) -> Step:
+    """The step `cloud.ACTION`, which creates what `wanted` describes. `passwords` names the new users' secrets."""
     path = f"/etc/halab/cloud-{action}.json"
     login = {
         "keystone": openstack.endpoint(topology, KEYSTONE),
@@ -107,7 +118,10 @@ def _step(topology: Topology, action: str, wanted: dict[str, object], after: set
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """Each part as soon as its API answers; after `cloud.ready` an instance can be asked for."""
+    """The steps that create the image, the networks and the flavors, each as soon as its API answers.
+
+    After the last one, `cloud.ready`, users can create instances.
+    """
     guest = {
         "name": GUEST,
         "folder": "/usr/share/halab/guest",
@@ -116,6 +130,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     }
     flavors = [{"name": name, **size} for name, size in _FLAVORS.items()]
     passwords = (*_users(topology).values(), DEMO_PASSWORD)
-    image = _step(topology, "image", {"guest": guest}, {"glance.ready"})
-    networks = _step(topology, "networks", _networking(topology), {"neutron.ready"}, *passwords)
-    return (image, networks, _step(topology, "ready", {"flavors": flavors}, {"nova.ready", image.name, networks.name}))
+    image = _step(topology, "image", wanted={"guest": guest}, after={"glance.ready"})
+    networks = _step(topology, "networks", wanted=_networking(topology), after={"neutron.ready"}, passwords=passwords)
+    ready = _step(topology, "ready", wanted={"flavors": flavors}, after={"nova.ready", image.name, networks.name})
+    return (image, networks, ready)

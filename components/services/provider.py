@@ -1,7 +1,7 @@
-"""The network between the gateway and OVN's gateway chassis: a VLAN on the cloud's network, where floating IPs are.
+"""The provider network carries the floating IPs. It is a VLAN between the gateway node and OVN's gateway chassis.
 
-They are the upper half of the outer network: the gateway answers for them there and routes them here, so that who is
-outside needs no route, and no node but the gateway has a foot there.
+The floating IPs are the upper half of the outer network. The gateway answers ARP for them there, and routes their
+traffic into this VLAN. So outside clients need no route, and only the gateway is attached to the outer network.
 """
 
 from __future__ import annotations
@@ -17,68 +17,76 @@ from halab.components.services import messaging
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_suffix(".sh"))
-#: The interface on every node that has it.
+#: The name of the provider network's interface on a node.
 INTERFACE = "provider"
 _VLAN = 100
 _UNIT = "/etc/systemd/system/provider.service"
 
 
 def network(topology: Topology) -> IPv4Network:
-    """The floating IPs'."""
+    """The range of the floating IPs, which is the upper half of the outer network."""
     return tuple(topology.outer.cidr.subnets())[1]
 
 
 def router(topology: Topology) -> IPv4Address:
-    """The gateway's address among them."""
+    """The gateway's address on the provider network."""
     return network(topology)[1]
 
 
 def gateway(topology: Topology) -> Node:
-    """Of several gateways the first: an address has one owner."""
+    """The gateway node that routes the floating IPs. It is always the first, because an address has only one owner."""
     return topology.running(Service.GATEWAY)[0]
 
 
 def nodes(topology: Topology) -> tuple[Node, ...]:
-    """Those with the interface."""
-    return (*topology.running(Service.OVN), gateway(topology)) if topology.running(Service.OVN) else ()
+    """The nodes on the provider network, which are the gateway chassis and the gateway. Without OVN there are none."""
+    if not topology.running(Service.OVN):
+        return ()
+    return (*topology.running(Service.OVN), gateway(topology))
+
+
+def _addresses(topology: Topology, service: Service) -> str:
+    """The addresses of the service's nodes, as the elements of an nftables set."""
+    return ", ".join(str(node.ip) for node in topology.running(service))
 
 
 def forwarding(topology: Topology, node: Node) -> str:
-    """What nftables lets through the gateway between outside and floating IPs; "" elsewhere.
+    """The nftables rules that forward the floating IPs' traffic, or "" for a node outside the provider network.
 
-    Instances are guarded by their security groups. They also reach the services that have clients in them.
+    All traffic passes between the outside and the floating IPs, because security groups guard the instances. Instances
+    may also reach those services of the cloud whose clients run inside instances.
     """
     if node not in nodes(topology):
         return ""
-    rules = (
-        f'        iifname $OUTER oifname "{INTERFACE}" accept\n        iifname "{INTERFACE}" oifname $OUTER accept\n'
-    )
+    from_instances = f'iifname "{INTERFACE}"'
+    matches = [f'iifname $OUTER oifname "{INTERFACE}"', f"{from_instances} oifname $OUTER"]
     if messaging.is_used_by_instances(topology):
-        brokers = ", ".join(str(one.ip) for one in topology.running(Service.RABBITMQ))
-        to = f"oifname $CLOUD ip daddr {{ {brokers} }} tcp dport {messaging.PORT}"
-        rules += f'        iifname "{INTERFACE}" {to} accept\n'
+        brokers = _addresses(topology, Service.RABBITMQ)
+        matches.append(f"{from_instances} oifname $CLOUD ip daddr {{ {brokers} }} tcp dport {messaging.PORT}")
     for service in topology.stack.services:
         if service.facts.instance_ports and topology.running(service):
-            addresses = ", ".join(str(one.ip) for one in topology.running(service))
+            addresses = _addresses(topology, service)
             ports = ", ".join(map(str, service.facts.instance_ports))
-            to = f"oifname $CLOUD ip daddr {{ {addresses} }} meta l4proto {{ tcp, udp }} th dport {{ {ports} }}"
-            rules += f'        iifname "{INTERFACE}" {to} accept\n'
-    return rules
+            destination = f"ip daddr {{ {addresses} }} meta l4proto {{ tcp, udp }} th dport {{ {ports} }}"
+            matches.append(f"{from_instances} oifname $CLOUD {destination}")
+    return "".join(f"        {match} accept\n" for match in matches)
 
 
 def pings(topology: Topology, node: Node) -> str:
-    """The input rule by which instances can ping their external network's gateway; "" elsewhere."""
-    rule = f'        iifname "{INTERFACE}" ip daddr {router(topology)} icmp type echo-request accept\n'
-    return rule if node in nodes(topology) else ""
+    """The nftables rule that lets instances ping the gateway, or "" for a node outside the provider network."""
+    if node not in nodes(topology):
+        return ""
+    return f'        iifname "{INTERFACE}" ip daddr {router(topology)} icmp type echo-request accept\n'
 
 
-def _unless_nic(command: str) -> str:
-    """A container has a NIC of that name in the VLAN's place."""
+def _except_in_container(command: str) -> str:
+    """Wrap a command so that a container skips it. A container has a NIC of its own in place of the VLAN interface."""
     return f"/bin/sh -c 'systemd-detect-virt --quiet --container || {command}'"
 
 
 def _commands(topology: Topology, node: Node) -> Iterator[str]:
-    yield _unless_nic(f"ip link add link eth0 name {INTERFACE} type vlan id {_VLAN}")
+    """The commands that create the node's interface on the provider network and bring it up."""
+    yield _except_in_container(f"ip link add link eth0 name {INTERFACE} type vlan id {_VLAN}")
     if node == gateway(topology):
         yield f"/sbin/ip address replace {router(topology)}/{network(topology).prefixlen} dev {INTERFACE}"
         yield "/sbin/sysctl -q -w net.ipv4.conf.eth1.proxy_arp=1 net.ipv4.neigh.eth1.proxy_delay=0"
@@ -86,7 +94,7 @@ def _commands(topology: Topology, node: Node) -> Iterator[str]:
 
 
 def unit(topology: Topology, node: Node) -> str:
-    """The unit that makes the interface at every boot."""
+    """The text of the systemd unit that creates the interface at every boot."""
     commands = "".join(f"ExecStart={command}\n" for command in _commands(topology, node))
     return f"""[Unit]
 Description=VLAN of the floating IPs
@@ -96,7 +104,7 @@ Wants=networking.service
 [Service]
 Type=oneshot
 RemainAfterExit=yes
-{commands}ExecStop={_unless_nic(f"ip link delete {INTERFACE}")}
+{commands}ExecStop={_except_in_container(f"ip link delete {INTERFACE}")}
 
 [Install]
 WantedBy=multi-user.target
@@ -104,7 +112,7 @@ WantedBy=multi-user.target
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """`provider.configure@N` on the gateway and on every gateway chassis."""
+    """The steps that set up the interface on the gateway and on every gateway chassis."""
     return tuple(
         configured(RECIPE, node.name, env={"UNIT": _UNIT}, files=(File(_UNIT, unit(topology, node)),))
         for node in nodes(topology)

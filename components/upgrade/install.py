@@ -36,9 +36,9 @@ def extend(topology: Topology, plan: StepGraph) -> StepGraph:
 
 
 def _with_uploads_in_lanes(steps: list[Step]) -> list[Step]:
-    """The steps, with the uploads chained so that only a few run at once.
+    """Chain the uploads among these steps, so that only a few run at once.
 
-    The nodes share their host's disk, which all uploads at once would take from the running services.
+    The nodes share their host's disk. All uploads at once would leave the running services too little of its time.
     """
     uploads = [step.name for step in steps if step.build]
     lanes = math.ceil(len(uploads) / _UPLOADS_IN_A_ROW)
@@ -53,7 +53,7 @@ def _with_uploads_in_lanes(steps: list[Step]) -> list[Step]:
 
 
 def _after_install(step: Step) -> Step:
-    """The step, which waits for `release.install` on its node if it is the first step of a service there."""
+    """Make the step wait for `release.install` on its node, if it is the first step of a service there."""
     return with_services_after(on(RECIPE, "install", step.node), step)
 
 
@@ -67,9 +67,17 @@ def _node_steps(topology: Topology, plan: StepGraph, node: Node) -> Iterator[Ste
     build_in_image = stack.history[0]
     if stack.build != build_in_image:
         upload = on(RECIPE, "upload", node.name)
-        yield Step(upload, node.name, RECIPE, "upload", after=after, build=stack.build.name, patient=True)
+        yield Step(
+            name=upload,
+            node=node.name,
+            recipe=RECIPE,
+            action="upload",
+            after=after,
+            build=stack.build.name,
+            patient=True,
+        )
         after |= {upload}
-    # The node deletes every other build.
+    # The node keeps its image's build and the last two builds, and deletes all others.
     kept_builds = (build_in_image, *stack.history[-2:])
     core_units = []
     for program in core_programs:

@@ -28,7 +28,7 @@ EXPAND = "expand"
 CONTRACT = "contract"
 UNPIN = "unpin"
 MIGRATIONS = "migrations"
-#: Every phase in its order, with what it does.
+#: The phases in the order in which they run, each with a description of what it does.
 PHASES: Mapping[str, str] = {
     CHECKS: "the new release's upgrade checks",
     EXPAND: "additions to the schemas, while the old code serves",
@@ -39,14 +39,14 @@ PHASES: Mapping[str, str] = {
 }
 _STAGE = "upgrade-"
 _DRAIN = "drain_compute"
-#: The group of units that `Procedure.groups` has for a project's API.
+#: The name of the group in `Procedure.groups` that holds a project's API.
 _API_GROUP = "api"
-#: Seconds for one step.
+#: The timeout of each step, in seconds.
 _TIMEOUT = 14_400
 
 
 def phase_of(step: str) -> str:
-    """The phase of the step with this name; "" for a step that is no part of an upgrade."""
+    """The phase of the step with this name, or "" if the step is no part of an upgrade."""
     stage = step.partition(".")[0]
     return stage.removeprefix(_STAGE) if stage.startswith(_STAGE) else ""
 
@@ -87,7 +87,7 @@ class _Upgrade:
     """Makes the steps of one cloud's upgrade. They come without `after`, which `extend` sets."""
 
     topology: Topology
-    #: Each core program, with its node.
+    #: The programs of OpenStack's core projects, each paired with the node that runs it.
     programs: tuple[tuple[Node, Program], ...]
 
     @classmethod
@@ -111,7 +111,7 @@ class _Upgrade:
         yield from self._identify_switches(EXPAND)
         for project in projects:
             yield from self._roll(project)
-        # The old neutron has made further networks while the new one was rolled out.
+        # This runs again, because the old neutron may have created more networks while the new one was rolled out.
         yield from self._identify_switches(CONTRACT)
         for project, procedure in projects.items():
             yield from self._commands(CONTRACT, project, procedure.contract)
@@ -122,7 +122,7 @@ class _Upgrade:
             yield from self._commands(MIGRATIONS, project, procedure.migrations)
 
     def _refuse_full_computes(self) -> Iterator[Step]:
-        """If the new release's daemons need more memory, a step on each compute fails unless that much is free."""
+        """The steps that fail on a compute with too little free memory, if the new release's daemons need more."""
         previous, present = (RELEASES[build.release] for build in self.topology.stack.history[-2:])
         growth = present.compute_daemons - previous.compute_daemons
         if growth > 0:
@@ -137,7 +137,7 @@ class _Upgrade:
         return self._step(f"{CHECKS}.{project}-nodes", self._first_node(project), "refuse_former_nodes", env)
 
     def _identify_switches(self, phase: str) -> Iterator[Step]:
-        """On a cloud with OVN, a step that gives each logical switch the id of its network."""
+        """The step that gives each of OVN's logical switches the id of its network. A cloud without OVN has none."""
         if self.topology.running(Service.OVN):
             node = self._first_node(Service.OVN)
             yield self._step(f"{phase}.ovn", node, "identify_switches", {"PROGRAM": ovn.SWITCH_IDS})
@@ -174,9 +174,10 @@ class _Upgrade:
     def _restart(self, phase: str, group: str, node: Node, program: Program, action: str) -> Iterator[Step]:
         """The step that restarts the program's units on the node.
 
-        For a compute, one step before it keeps new servers away, and one after it lets them come again. Those two run
-        on a controller, from where they can ask nova.
+        A compute gets two more steps. The first keeps new servers off it, and the last admits them again. Both run on
+        a controller, from where they can reach nova's API.
         """
+        # Units without health checks serve no API. Their restart neither waits for peers nor sends a test request.
         if not program.checks:
             program = replace(program, peers=(), request=("", ""))
         restart = self._step(f"{phase}.{group}", node, action, {"LINE": program.line, "PROJECT": program.project})

@@ -1,4 +1,4 @@
-"""Cinder: the API and the scheduler; the volumes themselves are cinder-volume's."""
+"""Cinder's API and scheduler. The volumes themselves are managed by cinder-volume, which is a separate service here."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.observing import AGE, WorkerList, WorkerTable
-from halab.components.recipes.parts import Resource, ServicePart
+from halab.components.recipes.parts import Listener, Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.resetting import Bookkeeping, Worker
 from halab.components.recipes.steps import Step
@@ -23,33 +23,39 @@ _POLICY = "/etc/cinder/halab-policy.yaml"
 
 
 def secrets(topology: Topology) -> frozenset[str]:
-    """Those that `common` names for the services which a stack may lack."""
-    return messaging.notifier(topology) | ({redis.PASSWORD} if topology.running(Service.REDIS) else set())
+    """The names of the secrets that cinder's configuration needs for notifications and Redis, if the cloud has them."""
+    names = messaging.notifier(topology)
+    if topology.running(Service.REDIS):
+        names |= {redis.PASSWORD}
+    return names
 
 
 def has_snapshots(topology: Topology) -> bool:
-    """Whether volumes can have snapshots: on NFS, unless the stack's own settings keep cinder from working as root."""
+    """Whether volumes can have snapshots.
+
+    With Ceph they always can. On NFS they can unless the stack's settings turn snapshots off, or keep cinder from
+    working as root.
+    """
     if rbd.used(topology):
         return True
-    given = {
+    nfs_settings = {
         setting.option: str(setting.value).lower()
         for setting in topology.stack.settings
         if setting.service in (Service.CINDER, Service.VOLUME) and setting.section == "nfs"
     }
-    works_as_root = given.get("nas_secure_file_operations", "false") == "false"
-    return works_as_root and given.get("nfs_snapshot_support", "true") not in ("false", "no", "off", "0")
+    works_as_root = nfs_settings.get("nas_secure_file_operations", "false") == "false"
+    return works_as_root and nfs_settings.get("nfs_snapshot_support", "true") not in ("false", "no", "off", "0")
 
 
 def common(topology: Topology, node: Node) -> dict[str, dict[str, str]]:
-    """What the configuration of every process of cinder's has."""
-    mine = openstack.credentials(topology, CINDER)
-    return {
+    """The sections of cinder.conf that all of cinder's processes share."""
+    sections = {
         "DEFAULT": {
             "use_stderr": "true",
             "host": node.name,
             "my_ip": str(node.ip),
             "transport_url": messaging.url(topology, messaging.CINDER),
-            # By default what it tells goes to an exchange of everybody's, to which the notifier has no right.
+            # By default, notifications go to an exchange that all services share, where their sender has no rights.
             "control_exchange": "cinder",
             "rpc_response_timeout": str(topology.timing.work.call),
             "rpc_ping_enabled": "true",
@@ -61,7 +67,7 @@ def common(topology: Topology, node: Node) -> dict[str, dict[str, str]]:
         },
         "database": openstack.database(topology, CINDER.user),
         "keystone_authtoken": openstack.authtoken(topology, CINDER, node),
-        "nova": {**mine, "interface": "internal"},
+        "nova": {**openstack.credentials(topology, CINDER), "interface": "internal"},
         "oslo_concurrency": {"lock_path": "/var/lib/cinder/tmp"},
         "oslo_messaging_notifications": messaging.notifications(topology),
         "oslo_messaging_rabbit": messaging.options(topology),
@@ -71,34 +77,44 @@ def common(topology: Topology, node: Node) -> dict[str, dict[str, str]]:
         },
         "service_user": {"send_service_user_token": "true", **openstack.login(topology, CINDER)},
         "oslo_policy": {"policy_file": _POLICY},
-        # Without Redis a lock holds on its own node only.
-        **({"coordination": {"backend_url": redis.url(topology)}} if topology.running(Service.REDIS) else {}),
-        **openstack.added(topology, Service.CINDER),
     }
+    # Without Redis, a lock holds only on its own node.
+    if topology.running(Service.REDIS):
+        sections["coordination"] = {"backend_url": redis.url(topology)}
+    return sections | openstack.added(topology, Service.CINDER)
 
 
 def config(topology: Topology, node: Node) -> str:
-    """cinder.conf: that of the API and of all that works beside it."""
+    """The text of cinder.conf, which the API, the scheduler and cinder-backup read."""
     sections = common(topology, node)
     return openstack.ini({**sections, "DEFAULT": {**sections["DEFAULT"], **cinder_backup.options(topology)}})
 
 
 def _api(topology: Topology) -> Api:
-    """Cinder's API with all that works beside it here."""
-    backups = (Service.BACKUP,) if topology.running(Service.BACKUP) else ()
-    return replace(CINDER, workers=(*CINDER.workers, *backups, lost_work.VOLUMES))
+    """Cinder's API, with all the workers that start and stop with it in this cloud."""
+    workers = list(CINDER.workers)
+    if topology.running(Service.BACKUP):
+        workers.append(Service.BACKUP)
+    return replace(CINDER, workers=(*workers, lost_work.VOLUMES))
+
+
+def _policy(topology: Topology) -> str:
+    """The policy file, which forbids snapshots if the backend has none.
+
+    Cinder would otherwise accept each snapshot, and then put it into `error`.
+    """
+    return "{}" if has_snapshots(topology) else '"volume:create_snapshot": "!"\n'
 
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
-    group, api = CINDER.user, _api(topology)
+    """The configuration files, programs and systemd units of cinder on one node."""
+    api = _api(topology)
     wait = openstack.wait(topology, CINDER, Service.CINDER)
-    uwsgi = openstack.uwsgi(CINDER, node)
     return (
-        File(CONFIG, config(topology, node), "root", group, 0o640),
-        # Otherwise each snapshot would be accepted, and end in `error`.
-        File(_POLICY, "{}" if has_snapshots(topology) else '"volume:create_snapshot": "!"\n', "root", group, 0o640),
+        File(CONFIG, config(topology, node), group=CINDER.user, mode=0o640),
+        File(_POLICY, _policy(topology), group=CINDER.user, mode=0o640),
         openstack.program(CINDER),
-        File(openstack.uwsgi_path(CINDER), uwsgi, "root", group, 0o640),
+        File(openstack.uwsgi_path(CINDER), openstack.uwsgi(CINDER, node), group=CINDER.user, mode=0o640),
         *wait.files,
         openstack.unit(api, before=wait.command, environment=(messaging.process(CINDER.unit),)),
         *(openstack.worker(CINDER, name) for name in api.workers if name != lost_work.VOLUMES),
@@ -107,16 +123,20 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
+    """The steps that configure and start cinder on its nodes, set up its database, and wait until it answers.
+
+    They also prepare the storage of cinder-backup, which starts with the API.
+    """
     nodes = topology.running(Service.CINDER)
-    chosen = nodes[1 % len(nodes)]
-    schema = openstack.schema(topology, CINDER, RECIPE, chosen)
-    backups = topology.running(Service.BACKUP)
-    shares = nfs.shares(topology, RECIPE.name, cinder_backup.EXPORT, nfs.CINDER_ID, backups)
-    common = openstack.steps(
+    schema_node = nodes[1 % len(nodes)]
+    schema = openstack.schema(topology, CINDER, RECIPE, schema_node)
+    backup_nodes = topology.running(Service.BACKUP)
+    shares = nfs.shares(topology, RECIPE.name, cinder_backup.EXPORT, owner=nfs.CINDER_ID, clients=backup_nodes)
+    api_steps = openstack.steps(
         topology,
         _api(topology),
         RECIPE,
-        {node.name: _files(topology, node) for node in nodes},
+        files={node.name: _files(topology, node) for node in nodes},
         configure_after=tuple(share.name for share in shares),
         start_after=(schema.name, "messaging.ready"),
         ready_after=(schema.name, "keystone.ready"),
@@ -125,30 +145,37 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             "REPORTING": " ".join(CINDER.workers),
             "COUNT": str(len(nodes)),
         },
-        ready_node=chosen,
+        ready_node=schema_node,
         more_secrets=frozenset({messaging.CINDER.secret}) | secrets(topology),
     )
-    return (*shares, *(rbd.before(topology, common) if backups else common), schema)
+    if backup_nodes:
+        api_steps = rbd.before(topology, api_steps)
+    return (*shares, *api_steps, schema)
 
 
 def resource(topology: Topology) -> Resource:
     return openstack.resource(topology, CINDER, after=(Service.KEYSTONE,))
 
 
-PART = ServicePart(Service.CINDER, steps, resource, lambda topology: openstack.listener(topology, CINDER))
+def _listener(topology: Topology) -> Listener:
+    return openstack.listener(topology, CINDER)
 
-_HEARTBEAT = ("report_count", "updated_at", "modified_at", "rpc_current_version", "object_current_version")
-HEARTBEATS = Bookkeeping(Service.CINDER, "cinder.services", _HEARTBEAT, registers=True)
+
+PART = ServicePart(Service.CINDER, steps, resource=resource, listener=_listener)
+
+_HEARTBEAT_COLUMNS = ("report_count", "updated_at", "modified_at", "rpc_current_version", "object_current_version")
+HEARTBEATS = Bookkeeping(Service.CINDER, table="cinder.services", columns=_HEARTBEAT_COLUMNS, registers=True)
 _TRANSITIONS = (
     "'creating', 'deleting', 'downloading', 'uploading', 'extending', 'retyping', 'reverting', 'backing-up', "
     "'restoring', 'restoring-backup', 'updating', 'managing', 'unmanaging', 'maintenance'"
 )
+#: This query lists the volumes, snapshots, backups and groups that cinder is still working on.
 WORK = " UNION ".join(
     f"SELECT CONCAT('{kind} ', id, ': ', status) FROM cinder.{kind}s WHERE NOT deleted AND status IN ({_TRANSITIONS})"
     for kind in ("volume", "snapshot", "backup", "group", "group_snapshot")
 )
-SCHEDULER = Worker(Service.CINDER, "cinder-scheduler", WORK, queues=messaging.CINDER.host)
-BACKUPS = Worker(Service.BACKUP, str(Service.BACKUP), WORK, queues=messaging.CINDER.host)
+SCHEDULER = Worker(Service.CINDER, unit="cinder-scheduler", work=WORK, queues=messaging.CINDER.host)
+BACKUPS = Worker(Service.BACKUP, unit=str(Service.BACKUP), work=WORK, queues=messaging.CINDER.host)
 
 UPGRADE = Procedure(
     Service.CINDER,
@@ -165,7 +192,7 @@ UPGRADE = Procedure(
 )
 
 WORKER_LIST = WorkerList(
-    Service.CINDER, ("cinder-scheduler", "cinder-volume", "cinder-backup"), "/v3/%(project_id)s/os-services"
+    Service.CINDER, units=("cinder-scheduler", "cinder-volume", "cinder-backup"), path="/v3/%(project_id)s/os-services"
 )
 WORKER_TABLE = WorkerTable(
     Service.CINDER,

@@ -1,4 +1,4 @@
-"""cinder-backup: volumes as files on NFS, or in a pool of Ceph. It works beside cinder's API, on the same nodes."""
+"""cinder-backup stores backups of volumes on NFS or in a Ceph pool. It runs beside cinder's API, on the same nodes."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("cinder-backup.sh"), (openstack.DATABASE,))
 EXPORT = "/srv/halab/backup"
-#: Bytes of a volume that are read at once, and kept as a file of their own: cinder's default is 2 GB, all in memory.
-_PIECE = 32 << 20
+#: A backup reads and stores a volume in chunks of this many bytes. Cinder's default is 2 GB, all held in memory.
+_CHUNK_SIZE = 32 << 20
 
 
 def options(topology: Topology) -> dict[str, str]:
-    """What cinder.conf's section DEFAULT has of it; nothing where the stack does not run it."""
+    """The backup options for cinder.conf's section DEFAULT. There are none in a cloud without cinder-backup."""
     if not topology.running(Service.BACKUP):
         return {}
     if rbd.used(topology):
@@ -26,23 +26,23 @@ def options(topology: Topology) -> dict[str, str]:
             "backup_driver": "cinder.backup.drivers.ceph.CephBackupDriver",
             "backup_ceph_user": rbd.CINDER.user,
             "backup_ceph_pool": rbd.BACKUPS,
-            "backup_ceph_chunk_size": str(_PIECE),
+            "backup_ceph_chunk_size": str(_CHUNK_SIZE),
         }
     return {
         "backup_driver": "cinder.backup.drivers.nfs.NFSBackupDriver",
         "backup_share": f"{topology.running(Service.NFS)[0].name}:{EXPORT}",
-        # It mounts when it starts and never again: so it waits for the storage node, for a week if need be.
+        # cinder-backup mounts the share only when it starts. So the mount waits for the storage node, up to a week.
         "backup_mount_options": f"{nfs.MOUNT_OPTIONS},retry=10000",
         "backup_mount_point_base": "/var/lib/cinder/backup",
-        "backup_file_size": str(_PIECE),
-        # A quarter of what the default, zlib, takes.
+        "backup_file_size": str(_CHUNK_SIZE),
+        # zstd takes a quarter of the time that the default, zlib, takes.
         "backup_compression_algorithm": "zstd",
         "backup_native_threads_pool_size": "20",
     }
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """The gate: cinder's own steps configure and start it."""
+    """The only step waits until cinder-backup is up on every node. Cinder's own steps configure and start it."""
     nodes = topology.running(Service.BACKUP)
     ready = Step(
         name=f"{Service.BACKUP}.ready",

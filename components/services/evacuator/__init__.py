@@ -1,5 +1,7 @@
-"""The evacuator: when the cluster has fenced a compute, its instances move to others. Ready on every node that has it,
-at work on one."""
+"""The evacuator moves the instances of a compute to other computes, once Pacemaker has fenced it.
+
+It is configured on each of its nodes, and Pacemaker runs it on one of them at a time.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +18,17 @@ from halab.components.services.openstack import KEYSTONE, NEUTRON, NOVA
 from halab.components.variant import Evacuees, Service
 
 RECIPE = Recipe(Path(__file__).with_name("evacuator.sh"))
-#: Its user in keystone, and the secret with that one's password.
-USER, PASSWORD = "evacuator", "EVACUATOR_USER"
+#: The evacuator's user in keystone.
+USER = "evacuator"
+#: The name of the secret that holds that user's password.
+PASSWORD = "EVACUATOR_USER"
 CONFIG = "/etc/halab/evacuator.json"
 _FILES = Path(__file__).parent / "files"
-_PROGRAM, _AWAIT = "/usr/local/lib/halab/evacuator.py", "/usr/local/lib/halab/await_release.sh"
+_PROGRAM = "/usr/local/lib/halab/evacuator.py"
+_AWAIT_RELEASE = "/usr/local/lib/halab/await_release.sh"
 _UNIT = "evacuator.service"
-#: Pacemaker answers its own user. A stop waits for the request that is out (evacuator.py, _ANSWER).
+#: The evacuator runs as Pacemaker's user, who may query the cluster. The stop timeout lets it finish an API request
+#: that is under way, which may take 120 s (`_ANSWER` in files/evacuator.py).
 _UNIT_TEXT = f"""[Unit]
 Description=Evacuator of fenced computes
 Wants=network-online.target
@@ -43,8 +49,8 @@ ProtectHome=yes
 
 
 def config(topology: Topology) -> str:
-    """What evacuator.py reads, as JSON."""
-    wanted = topology.stack.evacuation
+    """The evacuator's configuration file, as JSON."""
+    evacuation = topology.stack.evacuation
     return json.dumps(
         {
             "keystone": openstack.endpoint(topology, KEYSTONE),
@@ -53,9 +59,9 @@ def config(topology: Topology) -> str:
             "ca": openstack.CA_FILE,
             "user": USER,
             "password": f"@{{{PASSWORD}}}",
-            "marked": wanted.instances is Evacuees.MARKED,
-            "computes": wanted.computes,
-            "window": wanted.window,
+            "marked": evacuation.instances is Evacuees.MARKED,
+            "computes": evacuation.computes,
+            "window": evacuation.window,
             "poll": topology.timing.evacuator_poll,
         },
         indent=2,
@@ -63,18 +69,19 @@ def config(topology: Topology) -> str:
 
 
 def wait(topology: Topology, node: Node) -> openstack.Wait:
-    """What a compute's nova-compute waits for: that the node is back, and nothing is on its way from it any more."""
+    """The command that delays nova-compute's start until the node is back in the cluster and its evacuation is over."""
     if not topology.running(Service.EVACUATOR):
         return openstack.Wait()
-    file = File(_AWAIT, (_FILES / "await_release.sh").read_text())
-    # As root, whom the cluster answers there.
-    return openstack.Wait(f"+/bin/bash {_AWAIT} {node.name}", (file,))
+    script = File(_AWAIT_RELEASE, (_FILES / "await_release.sh").read_text())
+    # The "+" makes systemd run the command as root, who may query the cluster from a compute.
+    return openstack.Wait(command=f"+/bin/bash {_AWAIT_RELEASE} {node.name}", files=(script,))
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
+    """The steps that configure the evacuator on each of its nodes, and check that it can see the cluster and nova."""
     nodes = topology.running(Service.EVACUATOR)
     files = (
-        File(CONFIG, config(topology), "root", "haclient", 0o640),
+        File(CONFIG, config(topology), group="haclient", mode=0o640),
         File(_PROGRAM, (_FILES / "evacuator.py").read_text()),
         openstack.ANSWERING,
         File(f"/etc/systemd/system/{_UNIT}", _UNIT_TEXT),
@@ -94,10 +101,19 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    monitor = Operation("monitor", topology.timing.monitors.others, 60)
-    operations = (Operation("start", timeout=120), Operation("stop", timeout=180), monitor)
-    after = (Service.HAPROXY,)
-    return Resource(Service.EVACUATOR, UNIT_AGENT, operations, {"unit": _UNIT}, {"clone-max": "1"}, after=after)
+    """The Pacemaker resource, which runs the evacuator on one node at a time."""
+    return Resource(
+        Service.EVACUATOR,
+        agent=UNIT_AGENT,
+        operations=(
+            Operation("start", timeout=120),
+            Operation("stop", timeout=180),
+            Operation("monitor", interval=topology.timing.monitors.others, timeout=60),
+        ),
+        parameters={"unit": _UNIT},
+        meta={"clone-max": "1"},
+        after=(Service.HAPROXY,),
+    )
 
 
 PART = ServicePart(Service.EVACUATOR, steps, resource)

@@ -1,4 +1,7 @@
-"""Neutron over OVN: the API, and what repairs the northbound database where it differs from neutron's own."""
+"""Neutron with the OVN driver.
+
+Each node runs the API, and the workers that repair OVN's northbound database where it differs from neutron's own.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from pathlib import Path
 from halab.components.model.secrets import OVN_PEM
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.observing import WorkerList
-from halab.components.recipes.parts import Resource, ServicePart
+from halab.components.recipes.parts import Listener, Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.resetting import Bookkeeping, Reaction
 from halab.components.recipes.steps import Step
@@ -18,38 +21,51 @@ from halab.components.services.openstack import NEUTRON
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("neutron.sh"), (*openstack.SHARED, ovn.SHARED))
-CONFIG, PLUGIN = "/etc/neutron/neutron.conf", "/etc/neutron/plugins/ml2/ml2_conf.ini"
+CONFIG = "/etc/neutron/neutron.conf"
+PLUGIN = "/etc/neutron/plugins/ml2/ml2_conf.ini"
 
 POLICY = "/etc/neutron/policy.d/halab.yaml"
-#: nova gives a port its device as a service; neutron has no rule for that, and its default knows admins only.
+#: Nova sets a port's device with the role `service`. Neutron has no rule for that, and its default admits only admins.
 _RULES = '"default": "rule:admin_or_owner or rule:service_api"\n'
-_STACKS = File("/usr/local/lib/halab/thread_stacks.py", (Path(__file__).parent / "files/thread_stacks.py").read_text())
+#: uwsgi loads this module beside the API. Through it, a reset sees whether neutron is still handling OVN's events.
+_THREAD_STACKS = File(
+    "/usr/local/lib/halab/thread_stacks.py", (Path(__file__).parent / "files/thread_stacks.py").read_text()
+)
 _API = replace(NEUTRON, workers=(*NEUTRON.workers, lost_work.RING))
 
 
+def _default_section(topology: Topology, node: Node) -> dict[str, str]:
+    """The section DEFAULT of neutron.conf."""
+    options = {
+        "use_stderr": "true",
+        "host": node.name,
+        # There is only one process, but with a higher number here neutron rereads its hash ring for each event.
+        # Otherwise it would leave events to a lost member for a minute after that member has left the ring.
+        "api_workers": "2",
+        "core_plugin": "ml2",
+        # With the default domain, neutron ignores the DNS names of ports.
+        "dns_domain": f"tenants.{topology.domain}.",
+    }
+    if topology.stack.hosts:
+        options["global_physnet_mtu"] = str(topology.mtu)
+    options |= {
+        "service_plugins": "ovn-router,qos,trunk,port_forwarding",
+        "transport_url": messaging.url(topology, messaging.NEUTRON),
+        "dhcp_agent_notification": "false",
+        "notify_nova_on_port_status_changes": "true",
+        "notify_nova_on_port_data_changes": "true",
+    }
+    if topology.timing.port_events is not None:
+        options["send_events_interval"] = str(topology.timing.port_events)
+    return options
+
+
 def config(topology: Topology, node: Node) -> str:
-    """neutron.conf. There are no agents that it speaks with through RabbitMQ: it only announces there what it did."""
-    events = topology.timing.port_events
+    """The text of neutron.conf. No agent talks to neutron through RabbitMQ, so it only sends notifications there."""
     login = {**openstack.credentials(topology, NEUTRON), "endpoint_type": "internal"}
     return openstack.ini(
         {
-            "DEFAULT": {
-                "use_stderr": "true",
-                "host": node.name,
-                # With more than the one process that it has, neutron reads its hash ring anew for each event. Otherwise
-                # it would leave events to a lost member for a minute after that has left the ring.
-                "api_workers": "2",
-                "core_plugin": "ml2",
-                # With its default, neutron ignores the DNS names of ports.
-                "dns_domain": f"tenants.{topology.domain}.",
-                **({"global_physnet_mtu": str(topology.mtu)} if topology.stack.hosts else {}),
-                "service_plugins": "ovn-router,qos,trunk,port_forwarding",
-                "transport_url": messaging.url(topology, messaging.NEUTRON),
-                "dhcp_agent_notification": "false",
-                "notify_nova_on_port_status_changes": "true",
-                "notify_nova_on_port_data_changes": "true",
-                **({} if events is None else {"send_events_interval": str(events)}),
-            },
+            "DEFAULT": _default_section(topology, node),
             "database": openstack.database(topology, NEUTRON.user, threads=True),
             "keystone_authtoken": openstack.authtoken(topology, NEUTRON, node),
             "nova": login,
@@ -67,7 +83,7 @@ def config(topology: Topology, node: Node) -> str:
 
 
 def plugin(topology: Topology) -> str:
-    """ml2_conf.ini: projects' networks are Geneve tunnels, floating IPs are on the provider network."""
+    """The text of ml2_conf.ini. Projects' networks are Geneve tunnels, and floating IPs are on a flat network."""
     return openstack.ini(
         {
             "ml2": {
@@ -78,7 +94,7 @@ def plugin(topology: Topology) -> str:
                 "overlay_ip_version": "4",
             },
             "ml2_type_flat": {"flat_networks": ovn.PHYSICAL_NETWORK},
-            # Each network that there could be is a row of the database, written by the first start.
+            # The range is small, because neutron's first start writes a database row for every VNI in it.
             "ml2_type_geneve": {"vni_ranges": "1:1000", "max_header_size": "38"},
             "ovn": {
                 **ovn.client(topology),
@@ -91,17 +107,17 @@ def plugin(topology: Topology) -> str:
 
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
-    group = NEUTRON.user
+    """The configuration files, programs and systemd units of neutron on one node."""
     wait = openstack.wait(topology, NEUTRON, Service.NEUTRON)
-    # Which of its processes is whose is told by when they were started.
-    uwsgi = openstack.uwsgi(NEUTRON, node, {"set-placeholder": "start-time=%t", "import": _STACKS.path})
+    # Neutron tells by uwsgi's start time which of its processes belong together.
+    uwsgi = openstack.uwsgi(NEUTRON, node, extra={"set-placeholder": "start-time=%t", "import": _THREAD_STACKS.path})
     return (
-        File(CONFIG, config(topology, node), "root", group, 0o640),
-        File(PLUGIN, plugin(topology), "root", group, 0o640),
-        File(POLICY, _RULES, "root", group, 0o640),
+        File(CONFIG, config(topology, node), group=NEUTRON.user, mode=0o640),
+        File(PLUGIN, plugin(topology), group=NEUTRON.user, mode=0o640),
+        File(POLICY, _RULES, group=NEUTRON.user, mode=0o640),
         openstack.program(NEUTRON),
-        _STACKS,
-        File(openstack.uwsgi_path(NEUTRON), uwsgi, "root", group, 0o640),
+        _THREAD_STACKS,
+        File(openstack.uwsgi_path(NEUTRON), uwsgi, group=NEUTRON.user, mode=0o640),
         *wait.files,
         openstack.unit(_API, before=wait.command, environment=(messaging.process(NEUTRON.unit),)),
         *(openstack.worker(NEUTRON, name) for name in NEUTRON.workers),
@@ -110,42 +126,52 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
+    """The steps that configure and start neutron on its nodes, set up its database, and wait until it answers."""
     nodes = topology.running(Service.NEUTRON)
-    chosen = nodes[0]
-    schema = openstack.schema(topology, NEUTRON, RECIPE, chosen)
-    common = openstack.steps(
+    schema_node = nodes[0]
+    schema = openstack.schema(topology, NEUTRON, RECIPE, schema_node)
+    api_steps = openstack.steps(
         topology,
         _API,
         RECIPE,
-        {node.name: _files(topology, node) for node in nodes},
+        files={node.name: _files(topology, node) for node in nodes},
         configure_after=(),
-        # It reads both databases, its own and OVN's, while it loads.
+        # Neutron reads both its own database and OVN's while it loads.
         start_after=(schema.name, "ovn.ready", "messaging.ready"),
         ready_after=(schema.name, "keystone.ready"),
-        ready_node=chosen,
+        ready_node=schema_node,
         more_env={"PEM": ovn.PEM, "CA": ovn.CA},
         more_secrets=frozenset({messaging.NEUTRON.secret, OVN_PEM}) | messaging.notifier(topology),
     )
-    return (*common, schema)
+    return (*api_steps, schema)
 
 
 def resource(topology: Topology) -> Resource:
     return openstack.resource(topology, NEUTRON, after=(Service.KEYSTONE,))
 
 
-PART = ServicePart(Service.NEUTRON, steps, resource, lambda topology: openstack.listener(topology, NEUTRON))
+def _listener(topology: Topology) -> Listener:
+    return openstack.listener(topology, NEUTRON)
 
-RING = Bookkeeping(Service.NEUTRON, "neutron.ovn_hash_ring")
-EVENTS = Reaction(Service.NEUTRON, "neutron_events")
+
+PART = ServicePart(Service.NEUTRON, steps, resource=resource, listener=_listener)
+
+RING = Bookkeeping(Service.NEUTRON, table="neutron.ovn_hash_ring")
+EVENTS = Reaction(Service.NEUTRON, program="neutron_events")
 
 UPGRADE = Procedure(
     Service.NEUTRON,
-    # A pending contraction would need all servers to stop at once.
+    # The second check fails if a contract migration is pending, for which all neutron servers would have to stop.
     checks=("neutron-status upgrade check", "neutron-db-manage has_offline_migrations"),
     expand=("neutron-db-manage upgrade --expand",),
     groups={"api": (), "agent": (ovn.METADATA_AGENT,)},
 )
 
 WORKER_LIST = WorkerList(
-    Service.NEUTRON, ("ovn-controller", ovn.METADATA_AGENT), "/v2.0/agents", key="agents", field="alive", alive=True
+    Service.NEUTRON,
+    units=("ovn-controller", ovn.METADATA_AGENT),
+    path="/v2.0/agents",
+    key="agents",
+    field="alive",
+    alive=True,
 )

@@ -1,8 +1,12 @@
-"""Nova on the controllers: its API and that of the metadata, conductor and scheduler; one cell beside cell0."""
+"""Nova on the controllers: the compute API, the metadata API, the conductor and the scheduler.
+
+The cloud has one cell besides cell0.
+"""
 
 from __future__ import annotations
 
 import uuid
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
@@ -19,25 +23,22 @@ from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("nova.sh"), (*openstack.SHARED, nova_novncproxy.PEM))
 CONFIG = "/etc/nova/nova.conf"
-#: By it nova believes what a compute's metadata agent says of who asks.
+#: The secret with which the computes' metadata agents sign the id of the instance that a request comes from.
 METADATA_SECRET = "NOVA_METADATA"
-#: What instances read of themselves, through the metadata agents of the computes.
+#: The metadata API. Instances reach it through the metadata agent of their compute.
 METADATA = replace(NOVA, unit="nova-metadata", port=8775, wsgi="/usr/bin/nova-metadata-wsgi", listed=False)
 _METADATA_UWSGI = "/etc/nova/halab-metadata-uwsgi.ini"
-#: uwsgi's threads are real ones, between which eventlet's own cannot switch.
-_THREADS = "OS_NOVA_DISABLE_EVENTLET_PATCHING=yes"
+#: Turns off eventlet's monkey patching. uwsgi uses native threads, and eventlet's green threads cannot switch between
+#: those.
+_NO_EVENTLET = "OS_NOVA_DISABLE_EVENTLET_PATCHING=yes"
 _CELLS = "/etc/nova/halab-cells.sql"
-#: Those of its workers that tell the database of themselves.
+#: The workers that write heartbeats to nova's table `services`.
 _REPORTING = ("nova-conductor", "nova-scheduler")
 
 
 def common(topology: Topology, node: Node, account: messaging.Account) -> dict[str, dict[str, str]]:
-    """What nova.conf has on every node; nothing of it is a way to a database.
-
-    A compute is taken for down when it was silent for `service_down_time`: busy emulated ones are slow to tell.
-    """
-    mine = openstack.credentials(topology, NOVA)
-    client = {"region_name": openstack.REGION, "cafile": openstack.CA_FILE, "valid_interfaces": "internal"}
+    """The sections of nova.conf that controllers and computes share. None of them gives access to a database."""
+    credentials = openstack.credentials(topology, NOVA)
     return {
         "DEFAULT": {
             "use_stderr": "true",
@@ -48,6 +49,7 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> dict[s
             "rpc_response_timeout": str(topology.timing.work.call),
             "rpc_ping_enabled": "true",
             "report_interval": "20",
+            # Nova takes a compute for down after this many silent seconds. A busy emulated compute is slow to report.
             "service_down_time": "120",
         },
         "cinder": {
@@ -55,27 +57,29 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> dict[s
             "os_region_name": openstack.REGION,
             **openstack.login(topology, NOVA),
         },
-        # The scheduler asks the database when it has to know; computes have no business with its queue.
+        # The scheduler reads a host's instances from the database, so computes need no access to its queue.
         "filter_scheduler": {"track_instance_changes": "false"},
-        "glance": client,
-        "neutron": {**mine, "valid_interfaces": "internal"},
+        "glance": {"region_name": openstack.REGION, "cafile": openstack.CA_FILE, "valid_interfaces": "internal"},
+        "neutron": {**credentials, "valid_interfaces": "internal"},
         "oslo_concurrency": {"lock_path": "/var/lib/nova/tmp"},
         "oslo_messaging_notifications": messaging.notifications(topology),
         "oslo_messaging_rabbit": messaging.options(topology),
-        "placement": {**mine, "valid_interfaces": "internal"},
+        "placement": {**credentials, "valid_interfaces": "internal"},
         "service_user": {"send_service_user_token": "true", **openstack.login(topology, NOVA)},
         **openstack.added(topology, Service.NOVA),
     }
 
 
 def _api(topology: Topology) -> Api:
-    """Nova's API with all that works beside it here."""
-    consoles = (Service.CONSOLE,) if topology.running(Service.CONSOLE) else ()
-    return replace(NOVA, workers=(*NOVA.workers, *consoles, lost_work.SERVERS))
+    """Nova's API, with all the workers that start and stop with it in this cloud."""
+    workers = list(NOVA.workers)
+    if topology.running(Service.CONSOLE):
+        workers.append(Service.CONSOLE)
+    return replace(NOVA, workers=(*workers, lost_work.SERVERS))
 
 
 def config(topology: Topology, node: Node) -> str:
-    """nova.conf of a controller. The scheduler finds new computes itself: `nova-manage` takes a guest a minute."""
+    """The text of nova.conf on a controller."""
     sections = common(topology, node, messaging.NOVA)
     return openstack.ini(
         {
@@ -95,6 +99,7 @@ def config(topology: Topology, node: Node) -> str:
                 "enable_proxy_headers_parsing": "true",
                 "max_request_body_size": str(openstack.BODY_LIMIT),
             },
+            # The scheduler discovers new computes itself, because a run of `nova-manage` takes a node a minute.
             "scheduler": {"workers": "1", "discover_hosts_in_cells_interval": "5"},
             "vnc": nova_novncproxy.proxying(topology, node),
         }
@@ -102,14 +107,18 @@ def config(topology: Topology, node: Node) -> str:
 
 
 def cells(topology: Topology) -> str:
-    """The rows that `nova-manage cell_v2 map_cell0` and `create_cell` would write, which a changed address renews."""
-    first = uuid.UUID(bytes=digest("cell", topology.stack.cloud)[:16], version=4)
+    """The SQL that maps both cells, in place of `nova-manage cell_v2 map_cell0` and `create_cell`.
+
+    If the rows exist already, it updates their URLs, so that they follow a changed address.
+    """
+    cell1_uuid = uuid.UUID(bytes=digest("cell", topology.stack.cloud)[:16], version=4)
     rows = (
         (uuid.UUID(int=0), "cell0", "none:///", openstack.connection(topology, "nova_cell0")),
-        (first, "cell1", messaging.url(topology, messaging.NOVA), openstack.connection(topology, "nova")),
+        (cell1_uuid, "cell1", messaging.url(topology, messaging.NOVA), openstack.connection(topology, "nova")),
     )
     values = ",\n".join(
-        f"(UTC_TIMESTAMP(), '{key}', '{name}', '{queue}', '{data}', 0)" for key, name, queue, data in rows
+        f"(UTC_TIMESTAMP(), '{cell_uuid}', '{name}', '{transport_url}', '{database_url}', 0)"
+        for cell_uuid, name, transport_url, database_url in rows
     )
     return (
         "INSERT INTO cell_mappings (created_at, uuid, name, transport_url, database_connection, disabled) VALUES\n"
@@ -118,39 +127,57 @@ def cells(topology: Topology) -> str:
     )
 
 
-def _files(topology: Topology, node: Node) -> tuple[File, ...]:
-    group = NOVA.user
-    api, wait = _api(topology), openstack.wait(topology, NOVA, Service.NOVA)
-    consoles = (openstack.worker(NOVA, Service.CONSOLE, kind="exec"),) if Service.CONSOLE in api.workers else ()
-    # A compute's start mostly waits for the workers' answers. Begun early, it falls into the starts of the other APIs.
+def _files(topology: Topology, node: Node) -> Iterator[File]:
+    """The configuration files, programs and systemd units of nova on one controller."""
+    api = _api(topology)
+    wait = openstack.wait(topology, NOVA, Service.NOVA)
+    yield File(CONFIG, config(topology, node), group=NOVA.user, mode=0o640)
+    yield openstack.program(NOVA)
+    yield File(openstack.uwsgi_path(NOVA), openstack.uwsgi(NOVA, node), group=NOVA.user, mode=0o640)
+    yield File(_METADATA_UWSGI, openstack.uwsgi(METADATA, node), group=NOVA.user, mode=0o640)
+    yield from wait.files
+    yield openstack.unit(api, before=wait.command, environment=(messaging.process(NOVA.unit), _NO_EVENTLET))
+    metadata_command = f"/usr/bin/uwsgi_python3 --ini {_METADATA_UWSGI}"
+    yield openstack.worker(NOVA, METADATA.unit, command=metadata_command, environment=(_NO_EVENTLET,))
+    # A starting compute mostly waits for these workers' answers. If they start together with nova's API, the compute's
+    # start overlaps with the starts of the other APIs.
     starts_early = len(topology.running(Service.NOVA)) == 1 and not topology.managed(Service.NOVA)
-    return (
-        File(CONFIG, config(topology, node), "root", group, 0o640),
-        openstack.program(NOVA),
-        File(openstack.uwsgi_path(NOVA), openstack.uwsgi(NOVA, node), "root", group, 0o640),
-        File(_METADATA_UWSGI, openstack.uwsgi(METADATA, node), "root", group, 0o640),
-        *wait.files,
-        openstack.unit(api, before=wait.command, environment=(messaging.process(NOVA.unit), _THREADS)),
-        openstack.worker(
-            NOVA, METADATA.unit, f"/usr/bin/uwsgi_python3 --ini {_METADATA_UWSGI}", environment=(_THREADS,)
-        ),
-        *(openstack.worker(NOVA, name, early=starts_early) for name in _REPORTING),
-        *consoles,
-        *lost_work.servers(topology, CONFIG),
+    for name in _REPORTING:
+        yield openstack.worker(NOVA, name, early=starts_early)
+    if Service.CONSOLE in api.workers:
+        yield openstack.worker(NOVA, Service.CONSOLE, kind="exec")
+    yield from lost_work.servers(topology, CONFIG)
+
+
+def _schema(topology: Topology, node: Node) -> Step:
+    """The step that brings nova's databases up to date and maps the cells."""
+    step = openstack.schema(topology, NOVA, RECIPE, node)
+    return replace(
+        step,
+        env={**step.env, "CELLS": _CELLS},
+        files=(File(_CELLS, cells(topology), group=NOVA.user, mode=0o640),),
+        secrets=frozenset({messaging.NOVA.secret, *NOVA.schemas.values()}),
     )
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
+    """The steps that configure and start nova on its nodes, set up its databases, and wait until it answers."""
     nodes = topology.running(Service.NOVA)
-    chosen = nodes[2 % len(nodes)]
-    schema = openstack.schema(topology, NOVA, RECIPE, chosen)
-    common = openstack.steps(
+    schema_node = nodes[2 % len(nodes)]
+    schema = _schema(topology, schema_node)
+    secrets = {
+        METADATA_SECRET,
+        messaging.NOVA.secret,
+        *nova_novncproxy.secrets(topology),
+        *messaging.notifier(topology),
+    }
+    api_steps = openstack.steps(
         topology,
         _api(topology),
         RECIPE,
-        {node.name: _files(topology, node) for node in nodes},
+        files={node.name: tuple(_files(topology, node)) for node in nodes},
         configure_after=(),
-        # It writes down that it is there while it loads; its workers end where there is no placement.
+        # The API registers in the database while it loads, and the workers exit if they cannot reach placement.
         start_after=(schema.name, "messaging.ready", "placement.ready"),
         ready_after=(schema.name, "keystone.ready"),
         ready_env={
@@ -158,40 +185,41 @@ def steps(topology: Topology) -> tuple[Step, ...]:
             "REPORTING": " ".join(_REPORTING),
             "COUNT": str(len(nodes)),
         },
-        ready_node=chosen,
+        ready_node=schema_node,
         more_env=nova_novncproxy.placed(topology, NOVA.user),
-        more_secrets=frozenset({METADATA_SECRET, messaging.NOVA.secret})
-        | nova_novncproxy.secrets(topology)
-        | messaging.notifier(topology),
+        more_secrets=frozenset(secrets),
     )
-    mapped = File(_CELLS, cells(topology), "root", NOVA.user, 0o640)
-    secrets = frozenset({messaging.NOVA.secret, *NOVA.schemas.values()})
-    return (*common, replace(schema, env={**schema.env, "CELLS": _CELLS}, files=(mapped,), secrets=secrets))
+    return (*api_steps, schema)
 
 
 def resource(topology: Topology) -> Resource:
     return openstack.resource(topology, NOVA, after=(Service.KEYSTONE, Service.PLACEMENT))
 
 
-def _metadata(topology: Topology) -> Listener:
+def _listener(topology: Topology) -> Listener:
+    return openstack.listener(topology, NOVA)
+
+
+def _metadata_listener(topology: Topology) -> Listener:
     return replace(openstack.listener(topology, METADATA), name=METADATA.unit, inside=True)
 
 
-PART = ServicePart(Service.NOVA, steps, resource, lambda topology: openstack.listener(topology, NOVA), _metadata)
+PART = ServicePart(Service.NOVA, steps, resource=resource, listener=_listener, beside=_metadata_listener)
 
-_HEARTBEAT = ("report_count", "updated_at", "last_seen_up")
-HEARTBEATS = Bookkeeping(Service.NOVA, "nova.services", _HEARTBEAT, registers=True)
-API_HEARTBEATS = Bookkeeping(Service.NOVA, "nova_cell0.services", _HEARTBEAT, registers=True)
+_HEARTBEAT_COLUMNS = ("report_count", "updated_at", "last_seen_up")
+HEARTBEATS = Bookkeeping(Service.NOVA, table="nova.services", columns=_HEARTBEAT_COLUMNS, registers=True)
+API_HEARTBEATS = Bookkeeping(Service.NOVA, table="nova_cell0.services", columns=_HEARTBEAT_COLUMNS, registers=True)
+#: This query lists the servers that nova is still scheduling, building or changing.
 WORK = (
     "SELECT CONCAT('server ', instance_uuid, ': scheduling') FROM nova_api.build_requests "
     "UNION SELECT CONCAT('server ', uuid, ': ', IFNULL(task_state, vm_state)) FROM nova.instances "
     "WHERE NOT deleted AND (task_state IS NOT NULL OR vm_state = 'building')"
 )
-CONDUCTOR = Worker(Service.NOVA, "nova-conductor", WORK, queues=messaging.NOVA.host)
+CONDUCTOR = Worker(Service.NOVA, unit="nova-conductor", work=WORK, queues=messaging.NOVA.host)
 SCHEDULER = Worker(
     Service.NOVA,
-    "nova-scheduler",
-    WORK,
+    unit="nova-scheduler",
+    work=WORK,
     remembers=("nova_api.aggregates", "nova_api.aggregate_hosts", "nova_api.aggregate_metadata"),
     queues=messaging.NOVA.host,
 )
@@ -199,7 +227,7 @@ SCHEDULER = Worker(
 UPGRADE = Procedure(
     Service.NOVA,
     checks=(),
-    # Its check reads the new schema.
+    # Nova's upgrade check reads the new schema, so it can run only after the schema is expanded.
     expand=("nova-manage api_db sync", "nova-manage db sync", "nova-status upgrade check"),
     groups={
         "conductor": ("nova-conductor", "nova-scheduler", lost_work.SERVERS),
@@ -210,7 +238,9 @@ UPGRADE = Procedure(
     migrations=("nova-manage db online_data_migrations",),
 )
 
-WORKER_LIST = WorkerList(Service.NOVA, ("nova-conductor", "nova-scheduler", "nova-compute"), "/v2.1/os-services")
+WORKER_LIST = WorkerList(
+    Service.NOVA, units=("nova-conductor", "nova-scheduler", "nova-compute"), path="/v2.1/os-services"
+)
 WORKER_TABLE = WorkerTable(
     Service.NOVA,
     fields=f"uuid, host, `binary`, disabled, HEX(disabled_reason), forced_down, {AGE.format('last_seen_up')}",

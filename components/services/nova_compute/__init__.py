@@ -1,7 +1,8 @@
-"""nova-compute on its node: libvirt, QEMU, and the agent through which instances read their metadata."""
+"""A compute node runs nova-compute, libvirt, QEMU, and the agent through which instances read their metadata."""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from pathlib import Path
 
 from halab.components.model.secrets import CA_PEM, LIBVIRT_PEM, NOVA_SSH, OVN_PEM
@@ -27,19 +28,23 @@ from halab.components.services.registry import declared
 from halab.components.variant import Service
 
 RECIPE = Recipe(Path(__file__).with_name("nova-compute.sh"), (openstack.DATABASE, nova_novncproxy.PEM, nfs.MOUNT))
-#: The folder of instances, and its NFS export: a compute that is lost or left takes no disk with it. With Ceph the
-#: folder is the compute's own, and has no disks.
-INSTANCES, EXPORT = "/var/lib/nova/instances", "/srv/halab/nova"
+#: Nova's folder of instances. It is mounted from NFS, so that no disk is lost with a compute that fails or is removed.
+#: With Ceph, each compute has a local folder, which holds no disks.
+INSTANCES = "/var/lib/nova/instances"
+#: The NFS export that is mounted there.
+EXPORT = "/srv/halab/nova"
 _MODULES = "/etc/modules-load.d/halab-compute.conf"
-#: For the others' libvirt, which hands over running instances.
-_LISTENING, _WANTING = (
-    "/etc/systemd/system/libvirtd-tls.socket.d/halab.conf",
-    "/etc/systemd/system/libvirtd.service.d/halab.conf",
-)
-_HOOK, _HOOK_PATH = Path(__file__).parent / "files" / "taps_up.sh", "/etc/libvirt/hooks/qemu.d/halab-taps-up"
-_AGENT = "/etc/neutron/halab-metadata-agent.conf"
-_PROGRAM = Path(__file__).parent / "files" / "ovn_metadata_agent.py"
-_PROGRAM_PATH = "/usr/local/lib/halab/ovn_metadata_agent.py"
+#: These two drop-ins make libvirt listen with TLS, so that other computes can live-migrate instances to this one.
+_TLS_SOCKET_DROP_IN = "/etc/systemd/system/libvirtd-tls.socket.d/halab.conf"
+_LIBVIRTD_DROP_IN = "/etc/systemd/system/libvirtd.service.d/halab.conf"
+_HOOK_SOURCE = Path(__file__).parent / "files" / "taps_up.sh"
+_HOOK_PATH = "/etc/libvirt/hooks/qemu.d/halab-taps-up"
+_AGENT_CONFIG = "/etc/neutron/halab-metadata-agent.conf"
+_AGENT_SOURCE = Path(__file__).parent / "files" / "ovn_metadata_agent.py"
+_AGENT_PROGRAM = "/usr/local/lib/halab/ovn_metadata_agent.py"
+_REGISTER = f"{Service.COMPUTE}.register"
+#: Seconds for a step that starts a service on a compute.
+_START_TIMEOUT = openstack.START_LIMIT + 60
 _AGENT_UNIT = """[Unit]
 Description=OpenStack Networking metadata agent
 Wants=network-online.target
@@ -62,7 +67,8 @@ WantedBy=multi-user.target
 """
 
 
-def _disks(topology: Topology) -> dict[str, str]:
+def _disk_options(topology: Topology) -> dict[str, str]:
+    """The options in nova.conf's section `libvirt` for keeping disks on NFS or in Ceph."""
     if not rbd.used(topology):
         return {"nfs_mount_options": nfs.MOUNT_OPTIONS}
     return {
@@ -74,12 +80,13 @@ def _disks(topology: Topology) -> dict[str, str]:
     }
 
 
-def _mount(topology: Topology) -> str:
+def _mount_point(topology: Topology) -> str:
+    """The folder that a compute mounts from NFS, or "" in a cloud with Ceph."""
     return "" if rbd.used(topology) else INSTANCES
 
 
 def config(topology: Topology, node: Node) -> str:
-    """nova.conf of a compute: no way to a database, and a RabbitMQ user that can only answer for the compute."""
+    """The text of nova.conf on a compute. It names no database, and its RabbitMQ user has only a compute's rights."""
     sections = nova.common(topology, node, messaging.COMPUTE)
     return openstack.ini(
         {
@@ -88,17 +95,19 @@ def config(topology: Topology, node: Node) -> str:
                 **sections["DEFAULT"],
                 "compute_driver": "libvirt.LibvirtDriver",
                 "vif_plugging_timeout": str(topology.timing.work.port),
-                # A busy emulated guest takes its time to make a file system.
+                # A busy emulated node is slow to make a file system.
                 "block_device_allocate_retries": "300",
-                # Seconds. An instance is counted when it comes; to count all anew takes a dozen requests.
+                # Nova counts an instance's resources when it arrives. A full recount takes a dozen requests, so it
+                # runs only every ten minutes.
                 "update_resources_interval": "600",
-                # Nobody else runs them by then: nova-compute starts when all that leave have left.
+                # This cannot start an instance twice, because nova-compute starts only after its evacuation is over.
                 "resume_guests_state_on_host_boot": "true",
             },
             "libvirt": {
                 "hw_machine_type": "x86_64=pc",
-                **_disks(topology),
-                # Through libvirt's own connection: a key of QEMU's would be an instance's that breaks out of it.
+                **_disk_options(topology),
+                # Migrations go through libvirt's own connection. Otherwise QEMU would need a key for them, which an
+                # instance could take by breaking out into QEMU.
                 "live_migration_tunnelled": "true",
                 "live_migration_scheme": "tls",
                 "live_migration_inbound_addr": f"{node.name}.{topology.domain}",
@@ -109,12 +118,15 @@ def config(topology: Topology, node: Node) -> str:
 
 
 def config_path(node: Node) -> str:
-    """Where that is: beside the API's own, which knows its database, where the node runs both."""
+    """The path of nova-compute's configuration.
+
+    On a node that also runs nova's API it is a separate file, because nova.conf there gives access to the database.
+    """
     return "/etc/nova/nova-compute.conf" if Service.NOVA in node.services else nova.CONFIG
 
 
 def agent(topology: Topology) -> str:
-    """The metadata agent's configuration: it asks nova through the VIP, and signs for which instance."""
+    """The metadata agent's configuration. The agent forwards requests to nova's VIP, and signs the instance's id."""
     return openstack.ini(
         {
             "DEFAULT": {
@@ -141,187 +153,221 @@ def agent(topology: Topology) -> str:
     )
 
 
-def _stopped(topology: Topology, node: Node) -> str:
-    """Its cluster fences a compute whose nova-compute did not stop.
+def _fence_if_stuck(topology: Topology, node: Node) -> str:
+    """The `ExecStopPost` command that has the compute fenced if nova-compute did not stop, or "" outside a cluster.
 
-    systemd gives the command MAINPID only where not even SIGKILL has ended the process (systemd.exec(5)).
+    systemd sets MAINPID for the command only if not even SIGKILL has ended the process (systemd.exec(5)).
     """
-    fenced = any(node in one.remotes for one in topology.clusters)
-    return f"""+/bin/sh -c '[ -z "$MAINPID" ] || exec stonith_admin --reboot {node.name}'""" if fenced else ""
+    if not any(node in cluster.remotes for cluster in topology.clusters):
+        return ""
+    return f"""+/bin/sh -c '[ -z "$MAINPID" ] || exec stonith_admin --reboot {node.name}'"""
 
 
 def _companions(node: Node) -> list[Companion]:
+    """The node's other services that are started together with nova-compute."""
     return [companion for companion in declared(Companion) if companion.service in node.services]
 
 
-def _files(topology: Topology, node: Node) -> tuple[File, ...]:
+def _files(topology: Topology, node: Node) -> Iterator[File]:
+    """The configuration files, programs and systemd units of nova-compute, libvirt and the metadata agent."""
     wait = evacuator.wait(topology, node)
-    needs = next((str(companion.service) for companion in _companions(node)), ovn.METADATA_AGENT)
-    own = config_path(node)
-    command = f"/usr/bin/nova-compute --config-file {own} --config-file {virtualization.CONFIG}"
-    return (
-        File(own, config(topology, node), "root", NOVA.user, 0o640),
-        # Nova takes a host with another identity for another compute of the same name, and refuses it.
-        File("/var/lib/nova/compute_id", f"{node.uuid}\n", NOVA.user, NOVA.user, 0o640),
-        # QEMU, as a user of its own, goes through the folders of instances.
-        openstack.worker(
-            NOVA,
-            Service.COMPUTE,
-            command,
-            independent=True,
-            before=wait.command,
-            umask="0022",
-            needs=needs,
-            mounts=_mount(topology),
-            stopped=_stopped(topology, node),
-        ),
-        *wait.files,
-        openstack.sudoers(NOVA),
-        *virtualization.fitting(topology, node),
-        nova_novncproxy.qemu(topology),
-        *((nfs.mount(topology, EXPORT, INSTANCES),) if _mount(topology) else ()),
-        File(_LISTENING, f"[Socket]\nListenStream=\nListenStream={node.ip}:16514\nFreeBind=yes\n"),
-        File(_WANTING, "[Unit]\nWants=libvirtd-tls.socket\nAfter=libvirtd-tls.socket\n"),
-        # QEMU's network cards: libvirt does not load it, and the image's boot makes no devices that would.
-        File(_MODULES, "tun\n"),
-        File(_HOOK_PATH, _HOOK.read_text(), mode=0o755),
-        File(_AGENT, agent(topology), "root", "neutron", 0o640),
-        File(_PROGRAM_PATH, _PROGRAM.read_text()),
-        File(
-            f"/etc/systemd/system/{ovn.METADATA_AGENT}.service",
-            _AGENT_UNIT.format(program=_PROGRAM_PATH, config=_AGENT, limit=openstack.START_LIMIT),
-        ),
+    companions = _companions(node)
+    # The units start in a chain: the metadata agent, a companion if there is one, and then nova-compute.
+    previous_unit = str(companions[0].service) if companions else ovn.METADATA_AGENT
+    yield File(config_path(node), config(topology, node), group=NOVA.user, mode=0o640)
+    # The id survives a rebuild. Nova refuses a compute that comes back with a known name and a new id.
+    yield File("/var/lib/nova/compute_id", f"{node.uuid}\n", owner=NOVA.user, group=NOVA.user, mode=0o640)
+    yield openstack.worker(
+        NOVA,
+        Service.COMPUTE,
+        command=f"/usr/bin/nova-compute --config-file {config_path(node)} --config-file {virtualization.CONFIG}",
+        independent=True,
+        before=wait.command,
+        # QEMU runs as another user, and has to enter the instances' folders.
+        umask="0022",
+        needs=previous_unit,
+        mounts=_mount_point(topology),
+        stopped=_fence_if_stuck(topology, node),
+    )
+    yield from wait.files
+    yield openstack.sudoers(NOVA)
+    yield from virtualization.fitting(topology, node)
+    yield nova_novncproxy.qemu(topology)
+    if _mount_point(topology):
+        yield nfs.mount(topology, EXPORT, INSTANCES)
+    yield File(_TLS_SOCKET_DROP_IN, f"[Socket]\nListenStream=\nListenStream={node.ip}:16514\nFreeBind=yes\n")
+    yield File(_LIBVIRTD_DROP_IN, "[Unit]\nWants=libvirtd-tls.socket\nAfter=libvirtd-tls.socket\n")
+    # QEMU's network cards need the module tun. libvirt does not load it, and the image's boot creates no device file
+    # that would load it on demand.
+    yield File(_MODULES, "tun\n")
+    yield File(_HOOK_PATH, _HOOK_SOURCE.read_text(), mode=0o755)
+    yield File(_AGENT_CONFIG, agent(topology), group="neutron", mode=0o640)
+    yield File(_AGENT_PROGRAM, _AGENT_SOURCE.read_text())
+    agent_unit = _AGENT_UNIT.format(program=_AGENT_PROGRAM, config=_AGENT_CONFIG, limit=openstack.START_LIMIT)
+    yield File(f"/etc/systemd/system/{ovn.METADATA_AGENT}.service", agent_unit)
+
+
+def _ceph_accounts(topology: Topology) -> tuple[rbd.Account, ...]:
+    """The Ceph users whose keys libvirt needs. It opens instances' disks as nova, and their volumes as cinder."""
+    return (rbd.NOVA, rbd.CINDER) if rbd.used(topology) else ()
+
+
+def _variables(topology: Topology, node: Node) -> dict[str, str]:
+    """The variables that nova-compute.sh reads on a compute."""
+    has_nfs_volumes = topology.running(Service.VOLUME) and not rbd.used(topology)
+    ceph_keys = [f"{rbd.libvirt_secret(topology, account)}={account.secret}" for account in _ceph_accounts(topology)]
+    return {
+        "CA_FILE": openstack.CA_FILE,
+        "VIRTUALIZATION": virtualization.CONFIG,
+        "DROP_IN": virtualization.DROP_IN,
+        "AGENT": _AGENT_CONFIG,
+        "VOLUMES": f"cinder:{nfs.CINDER_ID}" if has_nfs_volumes else "",
+        **nova_novncproxy.placed(topology, "libvirt-qemu"),
+        "LIBVIRT": f"{nova_novncproxy.QEMU} {_TLS_SOCKET_DROP_IN} {_LIBVIRTD_DROP_IN} {_HOOK_PATH}",
+        "INSTANCES": _mount_point(topology),
+        "CEPH_KEYS": " ".join(ceph_keys),
+        "CONFIG": config_path(node),
+    }
+
+
+def _secrets(topology: Topology) -> frozenset[str]:
+    """The names of the secrets that a compute gets."""
+    names = {CA_PEM, LIBVIRT_PEM, NOVA_SSH, OVN_PEM, NOVA.user_secret, nova.METADATA_SECRET, messaging.COMPUTE.secret}
+    names |= {account.secret for account in _ceph_accounts(topology)}
+    names |= nova_novncproxy.secrets(topology)
+    names |= messaging.notifier(topology)
+    return frozenset(names)
+
+
+def _node_steps(topology: Topology, node: Node, shares: tuple[Step, ...]) -> tuple[Step, ...]:
+    """The steps that configure one compute, start libvirt and the metadata agent, and then start nova-compute."""
+    env = _variables(topology, node)
+    files = tuple(_files(topology, node))
+    configure = configured(
+        RECIPE, node.name, env=env, files=files, secrets=_secrets(topology), after=(share.name for share in shares)
+    )
+    choose_accelerator = virtualization.step(topology, node)
+    # The services start only after the compute has joined its Pacemaker cluster. A compute that is too busy to answer
+    # the cluster's first contact within ten seconds would be fenced.
+    joined = {f"remote.joined@{cluster.members[0].name}" for cluster in topology.clusters if node in cluster.remotes}
+    start_agent = Step(
+        name=on(RECIPE, "agent", node.name),
+        node=node.name,
+        recipe=RECIPE,
+        action="agent",
+        env={**env, **contents(files)},
+        after=frozenset({configure.name, choose_accelerator.name, "chassis.ready", *joined}),
+        timeout=_START_TIMEOUT,
+    )
+    companion_files: list[File] = []
+    companion_steps: list[str] = []
+    for companion in _companions(node):
+        companion_files += companion.files(topology, node)
+        companion_steps.append(on(companion.recipe, "configure", node.name))
+    start = Step(
+        name=on(RECIPE, "start", node.name),
+        node=node.name,
+        recipe=RECIPE,
+        action="start",
+        env={
+            **env,
+            **contents((*files, *companion_files)),
+            "TELEMETRY": " ".join(file.path for file in companion_files),
+        },
+        after=frozenset({start_agent.name, _REGISTER, *companion_steps}),
+        timeout=_START_TIMEOUT,
+    )
+    return (configure, choose_accelerator, start_agent, start)
+
+
+def _database_variables(topology: Topology) -> dict[str, str]:
+    return {"CA_FILE": openstack.CA_FILE, "DATABASE_HOST": topology.endpoint_host(Service.GALERA)}
+
+
+def _register(topology: Topology) -> Step:
+    """The step that enters the computes in nova's database before they start. It runs once a conductor is there."""
+    controllers = topology.running(Service.NOVA)
+    if topology.managed(Service.NOVA):
+        conductors_started = {"nova.ready"}
+    else:
+        conductors_started = {on(nova.RECIPE, "start", node.name) for node in controllers}
+    computes = " ".join(node.name for node in topology.running(Service.COMPUTE))
+    return Step(
+        name=_REGISTER,
+        node=controllers[0].name,
+        recipe=RECIPE,
+        action="register",
+        env={**_database_variables(topology), "COMPUTES": computes},
+        after=frozenset(conductors_started),
+        timeout=900,
+    )
+
+
+def _ready(topology: Topology) -> Step:
+    """The step that waits on a controller until every compute sends heartbeats and is mapped to the cell."""
+    starts = [on(RECIPE, "start", node.name) for node in topology.running(Service.COMPUTE)]
+    return Step(
+        name=f"{Service.COMPUTE}.ready",
+        node=topology.running(Service.NOVA)[0].name,
+        recipe=RECIPE,
+        action="ready",
+        env={**_database_variables(topology), "COUNT": str(len(starts))},
+        after=frozenset({"nova.ready", "neutron.ready", *starts}),
+        timeout=900,
+    )
+
+
+def _events(node: Node, ready: Step) -> Step:
+    """The step that restarts nova-compute if its log says that it gets no events from libvirt."""
+    return Step(
+        name=on(RECIPE, "events", node.name),
+        node=node.name,
+        recipe=RECIPE,
+        action="events",
+        after=frozenset({ready.name}),
+        timeout=_START_TIMEOUT,
     )
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """`configure`, `agent`, `start` and `events` on every compute; `register` and the gate where nova's database is."""
-    nodes, asked = topology.running(Service.COMPUTE), topology.running(Service.NOVA)[0]
-    # libvirt opens instances' disks as nova, and their volumes as cinder.
-    accounts = (rbd.NOVA, rbd.CINDER) if rbd.used(topology) else ()
-    everywhere = {
-        "CA_FILE": openstack.CA_FILE,
-        "VIRTUALIZATION": virtualization.CONFIG,
-        "DROP_IN": virtualization.DROP_IN,
-        "AGENT": _AGENT,
-        "VOLUMES": f"cinder:{nfs.CINDER_ID}" if topology.running(Service.VOLUME) and not accounts else "",
-        **nova_novncproxy.placed(topology, "libvirt-qemu"),
-        "LIBVIRT": f"{nova_novncproxy.QEMU} {_LISTENING} {_WANTING} {_HOOK_PATH}",
-        "INSTANCES": _mount(topology),
-        "CEPH_KEYS": " ".join(f"{rbd.libvirt_secret(topology, one)}={one.secret}" for one in accounts),
-    }
-    conductors = (
-        {"nova.ready"}
-        if topology.managed(Service.NOVA)
-        else {on(nova.RECIPE, "start", node.name) for node in topology.running(Service.NOVA)}
-    )
-    database = {"CA_FILE": openstack.CA_FILE, "DATABASE_HOST": topology.endpoint_host(Service.GALERA)}
-    register = Step(
-        name=f"{Service.COMPUTE}.register",
-        node=asked.name,
-        recipe=RECIPE,
-        action="register",
-        env={**database, "COMPUTES": " ".join(node.name for node in nodes)},
-        after=frozenset(conductors),
-        timeout=900,
-    )
-    shares = nfs.shares(topology, RECIPE.name, EXPORT, nfs.NOVA_ID, nodes, giving=True)
-    found = list(shares)
+    """The steps that bring up all computes, and those that create the cloud's first image, flavors and networks."""
+    nodes = topology.running(Service.COMPUTE)
+    shares = nfs.shares(topology, RECIPE.name, EXPORT, owner=nfs.NOVA_ID, clients=nodes, giving=True)
+    setup = list(shares)
     for node in nodes:
-        env = {**everywhere, "CONFIG": config_path(node)}
-        files = _files(topology, node)
-        telemetry = [file for companion in _companions(node) for file in companion.files(topology, node)]
-        configure = configured(
-            RECIPE,
-            node.name,
-            env=env,
-            files=files,
-            secrets=frozenset(
-                {
-                    CA_PEM,
-                    LIBVIRT_PEM,
-                    NOVA_SSH,
-                    OVN_PEM,
-                    NOVA.user_secret,
-                    nova.METADATA_SECRET,
-                    messaging.COMPUTE.secret,
-                    *(account.secret for account in accounts),
-                }
-            )
-            | nova_novncproxy.secrets(topology)
-            | messaging.notifier(topology),
-            after=(share.name for share in shares),
-        )
-        configures = {on(companion.recipe, "configure", node.name) for companion in _companions(node)}
-        # A compute that is too busy to greet its cluster within ten seconds is fenced.
-        joined = {f"remote.joined@{one.members[0].name}" for one in topology.clusters if node in one.remotes}
-        accelerator = virtualization.step(topology, node)
-        agent_start = Step(
-            name=on(RECIPE, "agent", node.name),
-            node=node.name,
-            recipe=RECIPE,
-            action="agent",
-            env={**env, **contents(files)},
-            after=frozenset({configure.name, accelerator.name, "chassis.ready", *joined}),
-            timeout=openstack.START_LIMIT + 60,
-        )
-        start = Step(
-            name=on(RECIPE, "start", node.name),
-            node=node.name,
-            recipe=RECIPE,
-            action="start",
-            env={**env, **contents((*files, *telemetry)), "TELEMETRY": " ".join(file.path for file in telemetry)},
-            after=frozenset({agent_start.name, register.name, *configures}),
-            timeout=openstack.START_LIMIT + 60,
-        )
-        found += [configure, accelerator, agent_start, start]
-    ready = Step(
-        name=f"{Service.COMPUTE}.ready",
-        node=asked.name,
-        recipe=RECIPE,
-        action="ready",
-        env={**database, "COUNT": str(len(nodes))},
-        after=frozenset({"nova.ready", "neutron.ready", *(on(RECIPE, "start", node.name) for node in nodes)}),
-        timeout=900,
-    )
-    events = (
-        Step(
-            name=on(RECIPE, "events", node.name),
-            node=node.name,
-            recipe=RECIPE,
-            action="events",
-            after=frozenset({ready.name}),
-            timeout=openstack.START_LIMIT + 60,
-        )
-        for node in nodes
-    )
-    return (*rbd.before(topology, found), register, ready, *events, *cloud.steps(topology))
+        setup += _node_steps(topology, node, shares)
+    ready = _ready(topology)
+    events = [_events(node, ready) for node in nodes]
+    return (*rbd.before(topology, setup), _register(topology), ready, *events, *cloud.steps(topology))
 
 
 PART = ServicePart(Service.COMPUTE, steps)
 
-#: nova-compute counts these anew at a reset, and every ten minutes.
+#: nova-compute recomputes these columns at a reset, and every ten minutes.
 USAGE = Bookkeeping(
     Service.COMPUTE,
-    "nova.compute_nodes",
-    (
+    table="nova.compute_nodes",
+    columns=(
         *("updated_at", "stats", "metrics", "current_workload", "running_vms", "vcpus_used", "cpu_info"),
         *("memory_mb", "memory_mb_used", "free_ram_mb", "numa_topology", "pci_stats", "hypervisor_version"),
         *("local_gb", "local_gb_used", "free_disk_gb", "disk_available_least", "vcpus"),
     ),
 )
-DOMAINS = Store(Service.COMPUTE, "instances", "domains", is_running=True)
-#: The cache of images is a folder of its own, and nova lists there the computes that use the instances' folder.
+DOMAINS = Store(Service.COMPUTE, name="instances", program="domains", is_running=True)
+#: These entries of the instances' folder belong to no instance. The first is the image cache, which is reset
+#: separately. In the second, nova lists the computes that use the folder.
 _BESIDE_INSTANCES = ("_base", "compute_nodes")
-#: A baseline's images stay in that cache, so that their servers boot as fast after a reset.
+#: This query lists the cache's file names for the active images. A reset keeps those of a baseline in the cache, so
+#: that servers boot from them as fast as before.
 _CACHED = "SELECT SHA1(id) FROM glance.images WHERE status = 'active'"
 SHARED_DISKS = nfs.exported("instances' disks", EXPORT, spared=_BESIDE_INSTANCES)
-SHARED_CACHE = nfs.exported("cached images", f"{EXPORT}/_base", _CACHED, linked=True, touched=True)
+SHARED_CACHE = nfs.exported("cached images", f"{EXPORT}/_base", spares=_CACHED, linked=True, touched=True)
 OWN_FILES = folder(Service.COMPUTE, "instances' files", INSTANCES, applies=rbd.used, spared=_BESIDE_INSTANCES)
 OWN_CACHE = folder(
     Service.COMPUTE, "cached kernels", f"{INSTANCES}/_base", applies=rbd.used, spares=_CACHED, linked=True, touched=True
 )
-#: Work without a task state, such as attaching a volume. An event that a crash has left open counts for ten minutes.
+#: This query lists the work that sets no task state, such as attaching a volume. It looks back only ten minutes,
+#: because a crash can leave an action's event open for ever.
 _ACTIONS = (
     "SELECT CONCAT('server ', instance_uuid, ': ', action) FROM nova.instance_actions AS actions "
     "LEFT JOIN nova.instance_actions_events AS events ON action_id = actions.id "
@@ -330,10 +376,11 @@ _ACTIONS = (
 )
 MANAGER = Worker(
     Service.COMPUTE,
-    str(Service.COMPUTE),
-    f"{nova.WORK} UNION {_ACTIONS}",
+    unit=str(Service.COMPUTE),
+    work=f"{nova.WORK} UNION {_ACTIONS}",
     remembers=("nova.instances",),
-    # Its periodic task. A start takes ten seconds, since oslo.messaging looks for each reply only twice a second.
+    # This request runs nova-compute's periodic recount. A restart would take ten seconds instead, because
+    # oslo.messaging looks for each reply only twice a second.
     refresh={"method": "update_available_resource", "version": "6.0", "_context_is_admin": True},
     tends=DOMAINS.name,
     queues=messaging.NOVA.host,

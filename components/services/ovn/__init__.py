@@ -1,8 +1,13 @@
-"""OVN: its databases as one Raft cluster, northd, and a chassis on every node that instances or their traffic meet."""
+"""OVN, the network backend of neutron.
+
+The nodes of this service run the northbound and southbound databases as Raft clusters, run northd, and are the gateway
+chassis. Every compute is a chassis as well.
+"""
 
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
@@ -16,34 +21,39 @@ from halab.components.recipes.steps import Step, configured, contents, membershi
 from halab.components.services import provider
 from halab.components.variant import Service
 
-#: What the recipes of those share who speak with OVN's databases.
+#: The shell functions that install OVN's certificate, for the recipe of every client of OVN's databases.
 SHARED = Path(__file__).parent / "files" / "ovn_pem.sh"
 _REJOIN = SHARED.with_name("rejoin_gateways.sh")
-#: On the nodes with the databases: the program that joins the logical switches of a network under its id.
+#: The path of a program on the database nodes. It gives each logical switch the id of its network as its UUID.
 SWITCH_IDS = "/usr/local/lib/halab/switch_ids.py"
 RECIPE = Recipe(Path(__file__).with_name("ovn.sh"), (SHARED,))
 CHASSIS = Recipe(Path(__file__).with_name("chassis.sh"), (SHARED,))
-#: Certificate and key of everyone who speaks with the databases, and the certificate alone, which they trust. Not in
-#: /etc/ovn: Debian's ovn-ctl gives that folder to root, and neutron reads them too.
-PEM, CA = "/etc/halab/ovn.pem", "/etc/halab/ovn-ca.pem"
-NORTHBOUND_PORT, SOUTHBOUND_PORT = 6641, 6642
-#: Where the members of each database's cluster speak with each other.
+#: The certificate and key that all clients of the databases use. The file is not in /etc/ovn, because Debian's ovn-ctl
+#: gives that folder to root, and neutron has to read the file too.
+PEM = "/etc/halab/ovn.pem"
+#: The same certificate without its key, which the databases and their clients trust.
+CA = "/etc/halab/ovn-ca.pem"
+NORTHBOUND_PORT = 6641
+SOUTHBOUND_PORT = 6642
+#: The port on which the members of each database's Raft cluster talk to each other.
 RAFT_PORTS = {"OVN_Northbound": 6643, "OVN_Southbound": 6644}
 _FOLDER = "/var/lib/ovn"
 _CONFIG = "/etc/halab/ovn-databases.json"
 #: Milliseconds after which a database probes a silent client.
 _PROBE = 60_000
-#: By it instances read their metadata, through what OVN makes for that.
+#: The systemd unit of the agent through which instances read their metadata.
 METADATA_AGENT = "neutron-ovn-metadata-agent"
-#: The name that neutron knows the floating IPs' network by, and the bridge to it.
-PHYSICAL_NETWORK, BRIDGE = "outer", "br-ex"
-#: Where containers have the ends of their tunnels: set aside for tests (RFC 2544), so no stack's network.
+#: Neutron's name for the physical network that carries the floating IPs.
+PHYSICAL_NETWORK = "outer"
+#: The Open vSwitch bridge that connects a gateway chassis to that network.
+BRIDGE = "br-ex"
+#: Containers take their tunnel endpoints from this range. It is reserved for tests (RFC 2544), so no stack uses it.
 _TUNNELS = IPv4Network("198.18.0.0/16")
 _TLS = f"--private-key={PEM} --certificate={PEM} --ca-cert={CA}"
 
 
 def remotes(topology: Topology, port: int) -> str:
-    """All members of a database, as its clients are told of them."""
+    """The connection string that names every member of the database which listens on this port."""
     return ",".join(f"ssl:{node.ip}:{port}" for node in topology.running(Service.OVN))
 
 
@@ -53,22 +63,23 @@ def _probe(topology: Topology) -> str:
 
 
 def client(topology: Topology, pem: str = PEM) -> dict[str, str]:
-    """The options of the section ovn by which a service speaks with both databases."""
+    """The options in a service's section `ovn` with which it connects to both databases."""
     return {
         "ovn_nb_connection": remotes(topology, NORTHBOUND_PORT),
         "ovn_sb_connection": remotes(topology, SOUTHBOUND_PORT),
-        **{
-            f"ovn_{side}_{option}": path
-            for side in ("nb", "sb")
-            for option, path in (("private_key", pem), ("certificate", pem), ("ca_cert", CA))
-        },
+        "ovn_nb_private_key": pem,
+        "ovn_nb_certificate": pem,
+        "ovn_nb_ca_cert": CA,
+        "ovn_sb_private_key": pem,
+        "ovn_sb_certificate": pem,
+        "ovn_sb_ca_cert": CA,
         "ovsdb_connection_timeout": "600",
         "ovsdb_probe_interval": _probe(topology),
     }
 
 
 def databases(node: Node) -> str:
-    """ovsdb-server's configuration file (ovsdb-server(1)): both databases, here and for the other nodes."""
+    """The configuration of ovsdb-server(1). One process serves both databases, on Unix sockets and over TLS."""
     probe = {"inactivity-probe": _PROBE}
     return json.dumps(
         {
@@ -84,11 +95,14 @@ def databases(node: Node) -> str:
     )
 
 
-def _unit(what: str, command: str, needs: str = "") -> str:
-    """A daemon of OVN's as it is, without ovn-ctl, which decides about clusters and owners of files by itself."""
+def _unit(description: str, command: str, needs: str = "") -> str:
+    """The text of a systemd unit that runs one of OVN's daemons, after the unit `needs`.
+
+    It bypasses ovn-ctl, which makes its own decisions about clusters and about the owners of files.
+    """
     after = f"Wants={needs}\nAfter={needs}\n" if needs else ""
     return f"""[Unit]
-Description={what}
+Description={description}
 Wants=network-online.target
 After=network-online.target
 StartLimitIntervalSec=0
@@ -107,6 +121,7 @@ WantedBy=multi-user.target
 
 
 def _central_files(topology: Topology, node: Node) -> tuple[File, ...]:
+    """The configuration and the systemd units of the databases and of northd."""
     server = f"/usr/sbin/ovsdb-server --unixctl=/run/ovn/ovn-databases.ctl --config-file={_CONFIG}"
     northd = (
         "/usr/bin/ovn-northd --unixctl=/run/ovn/ovn-northd.ctl "
@@ -116,19 +131,25 @@ def _central_files(topology: Topology, node: Node) -> tuple[File, ...]:
         File(_CONFIG, databases(node)),
         File(SWITCH_IDS, SHARED.with_name("switch_ids.py").read_text(), mode=0o755),
         File("/etc/systemd/system/ovn-databases.service", _unit("OVN's databases", server)),
-        File("/etc/systemd/system/ovn-northd.service", _unit("OVN's northd", northd, "ovn-databases.service")),
+        File("/etc/systemd/system/ovn-northd.service", _unit("OVN's northd", northd, needs="ovn-databases.service")),
     )
 
 
 def _bfd(topology: Topology) -> str:
-    """The options of NB_Global by which chassis notice that a gateway is gone (ovn-nb(5)); "" for the defaults."""
+    """The BFD options of NB_Global (ovn-nb(5)), or "" to keep OVN's defaults.
+
+    They decide how soon a chassis notices that a gateway chassis is gone.
+    """
     bfd = topology.timing.bfd
     return f"bfd-min-rx={bfd.interval} bfd-min-tx={bfd.interval} bfd-mult={bfd.missed}" if bfd else ""
 
 
 def central(topology: Topology) -> tuple[Step, ...]:
-    """`ovn.configure@N`, `ovn.start@N`, the gate; `ovn.member@N` answers for the member before N, which a rebuild
-    makes another one."""
+    """The steps that configure and start the databases and northd, and wait until the Raft clusters are complete.
+
+    Afterwards each node has a step `ovn.member`, which watches over the previous node's membership. A rebuilt node
+    joins as a new member, so that step removes the old member and waits for the new one.
+    """
     nodes = topology.running(Service.OVN)
     env = {
         "PEM": PEM,
@@ -160,26 +181,26 @@ def central(topology: Topology) -> tuple[Step, ...]:
         env={**env, "BFD": _bfd(topology)},
         after=frozenset(on(RECIPE, "start", node.name) for node in nodes),
     )
-    joined = {node.name: {**env, "MEMBERS": str(node.ip)} for node in nodes}
-    return (*steps, ready, *memberships(RECIPE, "member", joined, ready.name))
+    member_variables = {node.name: {**env, "MEMBERS": str(node.ip)} for node in nodes}
+    return (*steps, ready, *memberships(RECIPE, action="member", members=member_variables, after=ready.name))
 
 
 def all_chassis(topology: Topology) -> tuple[Node, ...]:
-    """The gateway chassis, and then the computes."""
+    """Every node that runs ovn-controller. The gateway chassis come first, and then the computes."""
     if not topology.running(Service.OVN):
         return ()
     return tuple(dict.fromkeys((*topology.running(Service.OVN), *topology.running(Service.COMPUTE))))
 
 
 def tunnel_end(node: Node) -> IPv4Address:
-    """Where a container's tunnels end. Those of a VM end at its own address."""
+    """The address of the node's tunnel endpoint if it is a container. A VM uses its own address instead."""
     return _TUNNELS[int(node.ip) % _TUNNELS.num_addresses]
 
 
 def settings(topology: Topology, node: Node) -> dict[str, str]:
     """The external-ids of Open vSwitch that ovn-controller reads (ovn-controller(8))."""
     external_ids = {
-        # By it neutron knows which chassis is nova's host.
+        # Neutron matches a chassis to nova's host by this name.
         "hostname": node.name,
         "ovn-remote": remotes(topology, SOUTHBOUND_PORT),
         "ovn-remote-probe-interval": _probe(topology),
@@ -192,45 +213,48 @@ def settings(topology: Topology, node: Node) -> dict[str, str]:
     return external_ids
 
 
-def _rejoining() -> tuple[File, ...]:
-    """For a gateway chassis. OVN would give it its routers back, which costs their clients as much as its loss."""
+def _rejoin_files() -> Iterator[File]:
+    """The script and the drop-ins that keep routers where they are when a lost gateway chassis returns.
+
+    OVN would otherwise move the routers back, which interrupts their traffic as much as the loss did.
+    """
     program = f"/usr/local/lib/halab/{_REJOIN.name}"
-    before = {"ovs-vswitchd": "silence", "ovn-controller": f"yield {_TLS}"}
-    drop_ins = (
-        File(f"/etc/systemd/system/{unit}.service.d/halab.conf", f"[Service]\nExecStartPre=-{program} {arguments}\n")
-        for unit, arguments in before.items()
-    )
-    return (File(program, _REJOIN.read_text(), mode=0o755), *drop_ins)
+    yield File(program, _REJOIN.read_text(), mode=0o755)
+    arguments_by_unit = {"ovs-vswitchd": "silence", "ovn-controller": f"yield {_TLS}"}
+    for unit, arguments in arguments_by_unit.items():
+        drop_in = f"[Service]\nExecStartPre=-{program} {arguments}\n"
+        yield File(f"/etc/systemd/system/{unit}.service.d/halab.conf", drop_in)
+
+
+def _configure_chassis(topology: Topology, node: Node) -> Step:
+    """The step that configures Open vSwitch on one node and starts ovn-controller there."""
+    is_gateway_chassis = Service.OVN in node.services
+    controller = "/usr/bin/ovn-controller unix:/run/openvswitch/db.sock --unixctl=/run/ovn/ovn-controller.ctl"
+    unit = _unit("OVN's controller of this chassis", controller, needs="openvswitch-switch.service")
+    files = [
+        # The chassis is named after its node, so that a rebuilt node is the same chassis again.
+        File("/etc/openvswitch/system-id.conf", f"{node.name}\n"),
+        File("/etc/systemd/system/ovn-controller.service", unit),
+    ]
+    after = []
+    if is_gateway_chassis:
+        files += _rejoin_files()
+        after.append(on(provider.RECIPE, "configure", node.name))
+    env = {
+        "PEM": PEM,
+        "CA": CA,
+        "SETTINGS": " ".join(f"external-ids:{key}={value}" for key, value in settings(topology, node).items()),
+        "BRIDGE": BRIDGE if is_gateway_chassis else "",
+        "PORT": provider.INTERFACE,
+        "TUNNEL": f"{tunnel_end(node)}/{_TUNNELS.prefixlen}",
+    }
+    return configured(CHASSIS, node.name, env=env, files=tuple(files), secrets=frozenset({OVN_PEM}), after=after)
 
 
 def chassis(topology: Topology) -> tuple[Step, ...]:
-    """`chassis.configure@N` on gateway chassis and computes, and the gate: the southbound database knows them all."""
+    """The steps that configure every chassis, and wait until the southbound database lists them all."""
     nodes = all_chassis(topology)
-    controller = "/usr/bin/ovn-controller unix:/run/openvswitch/db.sock --unixctl=/run/ovn/ovn-controller.ctl"
-    unit = _unit("OVN's controller of this chassis", controller, "openvswitch-switch.service")
-    configure = tuple(
-        configured(
-            CHASSIS,
-            node.name,
-            env={
-                "PEM": PEM,
-                "CA": CA,
-                "SETTINGS": " ".join(f"external-ids:{key}={value}" for key, value in settings(topology, node).items()),
-                "BRIDGE": BRIDGE if Service.OVN in node.services else "",
-                "PORT": provider.INTERFACE,
-                "TUNNEL": f"{tunnel_end(node)}/{_TUNNELS.prefixlen}",
-            },
-            files=(
-                # The chassis' name: one that is rebuilt is the same one again.
-                File("/etc/openvswitch/system-id.conf", f"{node.name}\n"),
-                File("/etc/systemd/system/ovn-controller.service", unit),
-                *(_rejoining() if Service.OVN in node.services else ()),
-            ),
-            secrets=frozenset({OVN_PEM}),
-            after=(on(provider.RECIPE, "configure", node.name),) if Service.OVN in node.services else (),
-        )
-        for node in nodes
-    )
+    configure = [_configure_chassis(topology, node) for node in nodes]
     ready = Step(
         name="chassis.ready",
         node=topology.running(Service.OVN)[0].name,
@@ -249,5 +273,5 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 PART = ServicePart(Service.OVN, steps)
 
-NORTHBOUND = Store(Service.OVN, "OVN's northbound database", "northbound", is_shared=True)
-ELECTION = Reaction(Service.OVN, "gateways")
+NORTHBOUND = Store(Service.OVN, name="OVN's northbound database", program="northbound", is_shared=True)
+ELECTION = Reaction(Service.OVN, program="gateways")
