@@ -22,7 +22,7 @@ CONFIG = "/etc/aodh/aodh.conf"
 
 
 def config(topology: Topology, node: Node) -> str:
-    """aodh.conf."""
+    """The text of aodh.conf."""
     return openstack.ini(
         {
             "DEFAULT": {"use_stderr": "true", "transport_url": messaging.url(topology, ACCOUNT)},

@@ -1,4 +1,7 @@
-"""Barbican: the key manager's API and its worker. Secrets are in Galera, encrypted with a key that its nodes have."""
+"""Barbican, the key manager, with its API and its worker.
+
+It stores secrets in Galera, encrypted with a key that each of its nodes has.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,7 @@ def config(site: Site) -> Sections:
 
 
 def clients(topology: Topology) -> dict[Service, dict[str, dict[str, str]]]:
-    """Cinder makes the keys of encrypted volumes here, and nova fetches them."""
+    """The sections with which cinder creates the keys of encrypted volumes in barbican, and nova fetches them."""
     sections = {
         "key_manager": {"backend": "barbican"},
         "barbican": {
@@ -51,7 +54,7 @@ PART = replace(api_part(__file__, config, secrets=["BARBICAN_KEK"]), clients=cli
 
 WORKER = Worker(
     SERVICE,
-    "barbican-worker",
+    unit="barbican-worker",
     work="SELECT CONCAT('order ', id, ': ', status) FROM barbican.orders WHERE status = 'PENDING' AND NOT deleted",
     queues="barbican",
 )

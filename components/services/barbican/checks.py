@@ -14,32 +14,32 @@ from halab.verify.context import Context
 from halab.verify.report import Finding, cleaned_up
 
 _LUKS = {"provider": "luks", "cipher": "aes-xts-plain64", "key_size": 256, "control_location": "front-end"}
-#: The offset and text that mark LUKS: its own magic in Ceph, and on NFS the field crypt_method of a qcow2 header.
+#: In Ceph, an encrypted volume has the magic number of LUKS at offset 0.
 _RAW = (0, "LUKS")
+#: On NFS, it is a qcow2 file whose header field `crypt_method` has the value for LUKS at offset 35.
 _QCOW2 = (35, "\x02")
 
 
 async def _secret(user: User, name: str) -> tuple[bool, str]:
-    """Whether every backend returns a stored secret, and the evidence."""
-    word = random.token_hex(16)
-    wanted = {"name": name, "payload": word, "payload_content_type": "text/plain"}
-    made = await user.request_json(BARBICAN, "POST", "/v1/secrets", wanted)
-    path = f"/v1/secrets/{made['secret_ref'].rpartition('/')[2]}"
+    """Store a secret and read it from every backend. Returns whether all reads were right, and the evidence."""
+    payload = random.token_hex(16)
+    body = {"name": name, "payload": payload, "payload_content_type": "text/plain"}
+    created = await user.request_json(BARBICAN, "POST", "/v1/secrets", body)
+    path = f"/v1/secrets/{created['secret_ref'].rpartition('/')[2]}"
     user.undo.append((BARBICAN, "DELETE", path, None))
-    # HAProxy takes the backends in turn.
-    answers = [
-        await user.request(BARBICAN, "GET", f"{path}/payload") for _ in user.context.topology.running(BARBICAN.service)
-    ]
-    right = sum(answer.body == word.encode() for answer in answers)
+    # HAProxy takes the backends in turn, so one read for each node reaches them all.
+    nodes = user.context.topology.running(BARBICAN.service)
+    answers = [await user.request(BARBICAN, "GET", f"{path}/payload") for _ in nodes]
+    right = sum(answer.body == payload.encode() for answer in answers)
     return right == len(answers), f"{path}: {right} of {len(answers)} reads returned the stored secret"
 
 
 async def _volume(user: User, name: str) -> tuple[bool, str]:
-    """Whether a volume of an encrypted type is LUKS and has its key in barbican, and the evidence."""
-    kind = (await user.request_json(CINDER, "POST", "/types", {"volume_type": {"name": name}}))["volume_type"]["id"]
-    user.undo.append((CINDER, "DELETE", f"/types/{kind}", None))
-    await user.request_json(CINDER, "POST", f"/types/{kind}/encryption", {"encryption": _LUKS})
-    volume = (await user.create(CINDER, "volume", size=1, name=name, volume_type=kind))["id"]
+    """Create a volume of an encrypted type, and fetch its key. Returns whether the volume is LUKS, and the evidence."""
+    type_id = (await user.request_json(CINDER, "POST", "/types", {"volume_type": {"name": name}}))["volume_type"]["id"]
+    user.undo.append((CINDER, "DELETE", f"/types/{type_id}", None))
+    await user.request_json(CINDER, "POST", f"/types/{type_id}/encryption", {"encryption": _LUKS})
+    volume = (await user.create(CINDER, "volume", size=1, name=name, volume_type=type_id))["id"]
     await user.wait_for_status(CINDER, "volume", volume, "available", 600.0)
     key = (await user.request_json(CINDER, "GET", f"/volumes/{volume}/encryption"))["encryption_key_id"]
     await user.request_json(BARBICAN, "GET", f"/v1/secrets/{key}")

@@ -22,8 +22,8 @@ from halab.components.variant import Service
 
 SERVICE = service_beside(__file__)
 #: Ceilometer serves no API. This only gives the shared functions its unit and its user in keystone.
-CEILOMETER = Api(SERVICE, "ceilometer", "ceilometer", 0, "", "", "OpenStack Telemetry", listed=False)
-USER = keystone.Account(CEILOMETER.user, SERVICE, CEILOMETER.user_secret)
+CEILOMETER = Api(SERVICE, unit="ceilometer", user="ceilometer", port=0, description="OpenStack Telemetry", listed=False)
+USER = keystone.Account(name=CEILOMETER.user, service=SERVICE, secret=CEILOMETER.user_secret)
 ACCOUNT = messaging.Account(SERVICE, "ceilometer")
 #: The other services send notifications as this user, who can read no queue. The right to read an exchange only lets it
 #: bind a queue there.
@@ -72,13 +72,13 @@ def common(topology: Topology, node: Node, account: messaging.Account) -> Sectio
 
 
 def polling(meters: Iterable[str], *more: Mapping[str, object]) -> File:
-    """polling.yaml for these meters, written as JSON. `more` are further sources, with intervals of their own."""
+    """The file polling.yaml for these meters, as JSON. `more` are further sources, with intervals of their own."""
     text = json.dumps({"sources": [{"name": "halab", "interval": _INTERVAL, "meters": list(meters)}, *more]}, indent=2)
     return File(f"{_FOLDER}/polling.yaml", text + "\n")
 
 
 def config(topology: Topology, node: Node) -> str:
-    """ceilometer.conf of a controller."""
+    """The text of ceilometer.conf on a controller."""
     return openstack.ini(
         {
             **common(topology, node, ACCOUNT),
@@ -98,15 +98,20 @@ def _pipeline(name: str, kind: str, *publishers: str) -> File:
 
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
-    meters = [meter for service, asked in _METERS.items() if topology.running(service) for meter in asked]
-    alarms = ("notifier://?topic=alarm.all",) if topology.running(Service("aodh")) else ()
+    meters: list[str] = []
+    for service, service_meters in _METERS.items():
+        if topology.running(service):
+            meters += service_meters
     # A busy gnocchi needs more than the default of six seconds for an answer.
     gnocchi = "gnocchi://?timeout=180"
+    event_publishers = [gnocchi]
+    if topology.running(Service("aodh")):
+        event_publishers.append("notifier://?topic=alarm.all")
     return (
-        File(CONFIG, config(topology, node), "root", CEILOMETER.user, 0o640),
+        File(CONFIG, config(topology, node), group=CEILOMETER.user, mode=0o640),
         polling(meters),
         _pipeline("pipeline", "meters", gnocchi),
-        _pipeline("event_pipeline", "events", gnocchi, *alarms),
+        _pipeline("event_pipeline", "events", *event_publishers),
         PROGRAM,
         openstack.ANSWERING,
         openstack.worker(CEILOMETER, CEILOMETER.unit, f"/usr/bin/python3 {PROGRAM.path} central", independent=True),
@@ -114,7 +119,7 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """`configure` on every node, `start` there unless Pacemaker runs the agents, and the gate `ceilometer.ready`."""
+    """The steps that configure the agents, start them unless Pacemaker does, and wait until they run."""
     nodes = topology.running(SERVICE)
     managed = topology.managed(SERVICE)
     files = {node.name: _files(topology, node) for node in nodes}
@@ -157,15 +162,23 @@ def steps(topology: Topology) -> tuple[Step, ...]:
 
 
 def resource(topology: Topology) -> Resource:
-    """Pacemaker does not wait for the agent's start, because its user in keystone is set up only afterwards."""
-    monitor = Operation("monitor", topology.timing.monitors.others, 60)
-    operations = (Operation("start", timeout=300), Operation("stop", timeout=120), monitor)
-    unit = {"unit": f"{CEILOMETER.unit}.service", "block": "no"}
-    meta = {"interleave": "true"}
-    after = (Service("gnocchi"),)
-    return Resource(SERVICE, UNIT_AGENT, operations, unit, meta, after=after, ordering="Mandatory")
+    """The Pacemaker resource, which runs the agents on each of their nodes."""
+    return Resource(
+        SERVICE,
+        agent=UNIT_AGENT,
+        operations=(
+            Operation("start", timeout=300),
+            Operation("stop", timeout=120),
+            Operation("monitor", interval=topology.timing.monitors.others, timeout=60),
+        ),
+        # Pacemaker does not wait for the start, because the agents' user in keystone is set up only afterwards.
+        parameters={"unit": f"{CEILOMETER.unit}.service", "block": "no"},
+        meta={"interleave": "true"},
+        after=(Service("gnocchi"),),
+        ordering="Mandatory",
+    )
 
 
 PART = ServicePart(SERVICE, steps, resource)
 
-AGENT = Worker(SERVICE, CEILOMETER.unit, queues=ACCOUNT.host, follows=True)
+AGENT = Worker(SERVICE, unit=CEILOMETER.unit, queues=ACCOUNT.host, follows=True)

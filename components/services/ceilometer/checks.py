@@ -13,7 +13,7 @@ from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context
 from halab.verify.report import Finding, cleaned_up
 
-#: Timeout for glance's notification to become a metric, and for an alarm's evaluation.
+#: Seconds to wait for glance's notification to become a metric, and for an alarm to be evaluated.
 _TASK = 900.0
 
 
@@ -25,8 +25,10 @@ async def _measured(user: User, image: str, size: int) -> Finding:
         return list(answer.json()) if answer.status == 200 else []
 
     measures = await until(seen, "the image's size metric in gnocchi", _TASK)
-    evidence = f"image {image} of {size} bytes: {measures[-1][2]:.0f} at {measures[-1][0]}"
-    return Finding("ceilometer and gnocchi: a new image gets a metric", measures[-1][2] == size, evidence)
+    # A measure is a list of timestamp, granularity and value.
+    timestamp, _, value = measures[-1]
+    evidence = f"image {image} of {size} bytes: {value:.0f} at {timestamp}"
+    return Finding("ceilometer and gnocchi: a new image gets a metric", value == size, evidence)
 
 
 async def _alarmed(user: User, image: str) -> Finding:

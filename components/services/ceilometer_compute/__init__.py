@@ -1,6 +1,6 @@
 """ceilometer-compute polls libvirt about its node's instances, and sends the samples to ceilometer's queues.
 
-It has no user in keystone, and no start or gate of its own: nova-compute's step starts it.
+It has no user in keystone. Its only step configures it, and nova-compute's step then starts it.
 """
 
 from __future__ import annotations
@@ -21,13 +21,21 @@ _METERS = (
     "cpu",
     "memory.usage",
     "power.state",
-    *(f"disk.device.{way}.{unit}" for way in ("read", "write") for unit in ("bytes", "requests")),
+    "disk.device.read.bytes",
+    "disk.device.read.requests",
+    "disk.device.write.bytes",
+    "disk.device.write.requests",
 )
 #: OVN's routers have no namespace in which neutron-metering-agent could count, so traffic is counted at each port.
 _TRAFFIC = {
     "name": "traffic",
     "interval": 30,
-    "meters": [f"network.{way}.{unit}" for way in ("incoming", "outgoing") for unit in ("bytes", "packets")],
+    "meters": [
+        "network.incoming.bytes",
+        "network.incoming.packets",
+        "network.outgoing.bytes",
+        "network.outgoing.packets",
+    ],
 }
 
 
@@ -36,7 +44,7 @@ def files(topology: Topology, node: Node) -> tuple[File, ...]:
     command = f"/usr/bin/python3 {ceilometer.PROGRAM.path} compute"
     config = openstack.ini(ceilometer.common(topology, node, ceilometer.NOTIFIER))
     return (
-        File(ceilometer.CONFIG, config, "root", CEILOMETER.user, 0o640),
+        File(ceilometer.CONFIG, config, group=CEILOMETER.user, mode=0o640),
         ceilometer.polling(_METERS, _TRAFFIC),
         ceilometer.PROGRAM,
         openstack.ANSWERING,

@@ -18,15 +18,19 @@ async def counted(user: User, server: str, boot_id: str) -> list[Finding]:
     if not user.context.topology.running(SERVICE):
         return []
 
-    async def count(interface: Any, way: str) -> float:
-        metric = interface["metrics"].get(f"network.{way}.bytes")
-        measures = await user.request_json(GNOCCHI, "GET", f"/metric/{metric}/measures?refresh=true") if metric else []
+    async def count(interface: Any, direction: str) -> float:
+        metric = interface["metrics"].get(f"network.{direction}.bytes")
+        if not metric:
+            return 0.0
+        measures = await user.request_json(GNOCCHI, "GET", f"/metric/{metric}/measures?refresh=true")
         return float(measures[-1][2]) if measures else 0.0
 
     async def counts() -> list[float]:
         query = {"=": {"instance_id": server}}
         interfaces = await user.request_json(GNOCCHI, "POST", "/search/resource/instance_network_interface", query)
-        found = [await count(interface, way) for interface in interfaces for way in ("incoming", "outgoing")]
+        found = []
+        for interface in interfaces:
+            found += [await count(interface, "incoming"), await count(interface, "outgoing")]
         return found if all(found) else []
 
     check = "ceilometer and gnocchi: an instance's traffic is counted"

@@ -21,7 +21,7 @@ CONFIG = "/etc/gnocchi/gnocchi.conf"
 
 
 def config(topology: Topology, node: Node) -> str:
-    """gnocchi.conf. New measures wait in Redis until a node processes them, every `metric_processing_delay` s."""
+    """The text of gnocchi.conf. New measures wait in Redis, and are processed every `metric_processing_delay` s."""
     # Gnocchi takes the database's URL from its section `indexer`.
     database = dict(openstack.database(topology, GNOCCHI.user))
     del database["connection"]
@@ -47,4 +47,4 @@ PART = openstack.part(
     secrets=frozenset({redis.PASSWORD}),
 )
 
-MEASURES = Store(SERVICE, "measures", "measures", {"config": CONFIG}, is_shared=True)
+MEASURES = Store(SERVICE, name="measures", program="measures", options={"config": CONFIG}, is_shared=True)

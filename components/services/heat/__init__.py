@@ -16,20 +16,21 @@ from halab.components.variant.service import api_of
 
 SERVICE = service_beside(__file__)
 HEAT = api_of(SERVICE)
-#: An engine gets a new name at each start, and leaves behind two queues with its old one.
+#: Heat's account in RabbitMQ. An engine gets a new name at each start, and leaves two queues with its old name behind.
 ACCOUNT = messaging.Account(SERVICE, "heat", left="^(engine_worker|heat-engine-listener)\\.")
-#: It creates the users that stacks need, in a domain of their own (image/fill_keystone.py).
+#: Heat uses this keystone account to create the users that its stacks need, in their own domain
+#: (image/fill_keystone.py).
 STACK_ADMIN = keystone.Account("heat_domain_admin", SERVICE, "HEAT_DOMAIN", "68656174686561746865617468656174")
 #: The secret that encrypts users' credentials. Its length is in service.yaml.
 KEY = "HEAT_KEY"
 RECIPE = Recipe(Path(__file__).with_name("heat.sh"), openstack.SHARED)
 CONFIG = "/etc/heat/heat.conf"
-#: The credentials with which heat acts on a user's trust. They name no project, because the trust does.
+#: The login options with which heat acts on a user's trust. They name no project, because the trust does.
 _TRUSTEE = ("auth_url", "auth_type", "username", "password", "user_domain_name")
 
 
 def config(topology: Topology, node: Node) -> str:
-    """heat.conf. An engine that does not answer for `engine_life_check_timeout` seconds loses its stacks to another."""
+    """The text of heat.conf."""
     credentials = openstack.credentials(topology, HEAT)
     return openstack.ini(
         {
@@ -39,6 +40,7 @@ def config(topology: Topology, node: Node) -> str:
                 "transport_url": messaging.url(topology, ACCOUNT),
                 "rpc_response_timeout": "180",
                 "num_engine_workers": "1",
+                # An engine that does not answer for this many seconds loses its stacks to another engine.
                 "engine_life_check_timeout": "30",
                 "region_name_for_services": openstack.REGION,
                 "auth_encryption_key": f"@{{{KEY}}}",
@@ -60,7 +62,8 @@ def config(topology: Topology, node: Node) -> str:
     )
 
 
-def _ready(topology: Topology) -> dict[str, str]:
+def _ready_variables(topology: Topology) -> dict[str, str]:
+    """The variables with which the step `heat.ready` counts the engines in heat's database."""
     return {
         "DATABASE_HOST": topology.endpoint_host(Service.GALERA),
         "COUNT": str(len(topology.running(SERVICE))),
@@ -74,20 +77,20 @@ PART = openstack.part(
     config,
     place=2,
     start_after=("messaging.ready",),
-    ready_env=_ready,
+    ready_env=_ready_variables,
     environment=(messaging.process(HEAT.unit),),
     secrets=frozenset({KEY, STACK_ADMIN.secret, ACCOUNT.secret}),
 )
 
-HEARTBEATS = Bookkeeping(SERVICE, "heat.service")
+HEARTBEATS = Bookkeeping(SERVICE, table="heat.service")
 ENGINE = Worker(
     SERVICE,
-    HEAT.engine,
+    unit=HEAT.engine,
     work="SELECT CONCAT('stack ', id, ': ', action, '_', status) FROM heat.stack "
     "WHERE status = 'IN_PROGRESS' AND deleted_at IS NULL",
     queues=ACCOUNT.host,
 )
-WORKER_LIST = WorkerList(SERVICE, (HEAT.engine,), "/v1/%(project_id)s/services", field="status")
+WORKER_LIST = WorkerList(SERVICE, units=(HEAT.engine,), path="/v1/%(project_id)s/services", field="status")
 WORKER_TABLE = WorkerTable(
     SERVICE,
     fields=f"id, host, `binary`, 0, NULL, 0, {AGE.format('updated_at')}",

@@ -14,7 +14,7 @@ from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context
 from halab.verify.report import Finding, all_of
 
-#: Timeout for each operation on a stack.
+#: Seconds to wait for each operation on a stack.
 _TASK = 900.0
 
 
@@ -25,13 +25,13 @@ async def engines(context: Context) -> list[Finding]:
         return []
     user, project = await admin(context)
     services = await user.list_all(HEAT, f"/{project}/services")
-    up = {one["host"] for one in services if one["status"] == "up"}
+    up = {service["host"] for service in services if service["status"] == "up"}
     problems = [f"{node.name}: no engine is up" for node in nodes if node.name not in up]
     return [all_of("heat: an engine on every node", problems, f"up on {', '.join(sorted(up))}")]
 
 
 def template(topology: Topology) -> dict[str, Any]:
-    """A stack that waits for an unauthenticated POST to `url`, and outputs its data.
+    """The template of a stack that waits for an unauthenticated signal to its output `url`, and outputs the data sent.
 
     This exercises heat-api-cfn and the users of heat's own domain.
     """

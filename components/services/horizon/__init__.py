@@ -22,7 +22,7 @@ RECIPE = Recipe(Path(__file__).with_name("horizon.sh"), openstack.SHARED)
 _PROGRAM = Path(__file__).parent / "files" / "horizon_wsgi.py"
 _PROGRAM_PATH = "/usr/local/lib/halab/horizon_wsgi.py"
 HORIZON = api_of(SERVICE)
-#: The port for browsers, on its VIP and on the gateways.
+#: The port on which browsers reach the dashboard, both on its VIP and on the gateways.
 PORT = 443
 LOGIN = "/auth/login/"
 #: The secret that signs the cookies. All nodes have the same, so that each accepts the others' sessions.
@@ -31,7 +31,7 @@ SETTINGS = "/etc/openstack-dashboard/local_settings.py"
 #: The static files, which Debian's package collects and compresses when it is installed.
 _STATIC = "/var/lib/openstack-dashboard/static"
 
-#: The settings that the OpenStack Security Guide's checklist asks for, and below them those in HORIZON_CONFIG.
+#: The settings that the OpenStack Security Guide's checklist asks for.
 _CHECKED: Mapping[str, object] = {
     "DISALLOW_IFRAME_EMBED": True,
     "CSRF_COOKIE_SECURE": True,
@@ -40,6 +40,7 @@ _CHECKED: Mapping[str, object] = {
     "ENFORCE_PASSWORD_CHECK": True,
     "SECURE_PROXY_SSL_HEADER": ("HTTP_X_FORWARDED_PROTO", "https"),
 }
+#: The entries of HORIZON_CONFIG that the same checklist asks for.
 _CHECKED_CONFIG: Mapping[str, object] = {
     "password_autocomplete": "off",
     "disable_password_reveal": True,
@@ -48,9 +49,9 @@ _CHECKED_CONFIG: Mapping[str, object] = {
 
 
 def hosts(topology: Topology) -> list[str]:
-    """The hosts that a request may name: the VIP's name and address, and the gateways' outer addresses."""
-    outside = [node.nics[1].ip for node in topology.running(Service.GATEWAY)]
-    return [topology.endpoint_host(SERVICE), *map(str, (topology.vip(SERVICE).ip, *outside))]
+    """Django's ALLOWED_HOSTS, which are the VIP's name and address, and the gateways' outer addresses."""
+    outer_addresses = [str(node.nics[1].ip) for node in topology.running(Service.GATEWAY)]
+    return [topology.endpoint_host(SERVICE), str(topology.vip(SERVICE).ip), *outer_addresses]
 
 
 def home(topology: Topology) -> str:
@@ -59,7 +60,7 @@ def home(topology: Topology) -> str:
 
 
 def settings(topology: Topology) -> str:
-    """local_settings.py, the same on every node. Debian's snippets beside it say where the static files are.
+    """The text of local_settings.py, the same on every node. Debian's snippets beside it locate the static files.
 
     Sessions are kept in signed cookies. So the loss of a node logs nobody out, and no token is stored in memcached,
     which has no authentication.
@@ -85,24 +86,24 @@ def settings(topology: Topology) -> str:
 
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
-    group = HORIZON.user
     # uwsgi serves static files with their length, so that a browser can keep its connection and detect a broken one.
-    uwsgi = openstack.uwsgi(HORIZON, node, {"static-map": f"/static={_STATIC}"})
+    uwsgi = openstack.uwsgi(HORIZON, node, extra={"static-map": f"/static={_STATIC}"})
     return (
-        File(SETTINGS, settings(topology), "root", group, 0o640),
+        File(SETTINGS, settings(topology), group=HORIZON.user, mode=0o640),
         File(_PROGRAM_PATH, _PROGRAM.read_text()),
-        File(openstack.uwsgi_path(HORIZON), uwsgi, "root", group, 0o640),
+        File(openstack.uwsgi_path(HORIZON), uwsgi, group=HORIZON.user, mode=0o640),
         openstack.unit(HORIZON),
     )
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
+    """The steps that configure and start Horizon on its nodes, and wait until it serves the login page."""
     nodes = topology.running(SERVICE)
-    common = openstack.steps(
+    api_steps = openstack.steps(
         topology,
         HORIZON,
         RECIPE,
-        {node.name: _files(topology, node) for node in nodes},
+        files={node.name: _files(topology, node) for node in nodes},
         configure_after=(),
         start_after=(),
         ready_after=(),
@@ -110,8 +111,9 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         probe=LOGIN,
         ready_env={"URL": f"https://{topology.endpoint_host(SERVICE)}"},
     )
-    secrets = {"configure": frozenset({CA_PEM, KEY})}
-    return tuple(replace(step, secrets=secrets.get(step.action, frozenset())) for step in common)
+    # The shared steps ask for passwords in keystone and in the database, which Horizon does not have.
+    secrets_by_action = {"configure": frozenset({CA_PEM, KEY})}
+    return tuple(replace(step, secrets=secrets_by_action.get(step.action, frozenset())) for step in api_steps)
 
 
 def resource(topology: Topology) -> Resource:
@@ -122,4 +124,4 @@ def _listener(topology: Topology) -> Listener:
     return replace(openstack.listener(topology, HORIZON), port=PORT)
 
 
-PART = ServicePart(SERVICE, steps, resource, _listener)
+PART = ServicePart(SERVICE, steps, resource=resource, listener=_listener)

@@ -1,4 +1,4 @@
-"""Horizon: a login through the VIP is valid on every node, and works in a browser."""
+"""Checks that a login to Horizon through its VIP is valid on every node, and works in a browser."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from halab.verify.report import Finding, all_of
 
 _TOKEN = re.compile(rb'name="csrfmiddlewaretoken" value="(\w+)"')
 _SESSION = "sessionid"
-#: Bytes of name and value beyond which browsers do not take a cookie (RFC 6265, 6.1).
+#: Browsers may refuse a cookie whose name and value have more bytes than this (RFC 6265, 6.1).
 _COOKIE_LIMIT = 4096
 
 
@@ -88,13 +88,12 @@ def _key(context: Context) -> str:
     """The base64 SHA-256 of the endpoints' public key, with which Chromium is told to trust it."""
     pem = base64.b64decode(context.secrets.endpoint_pem([context.topology.domain], []))
     public = x509.load_pem_x509_certificate(pem).public_key()
-    return base64.b64encode(
-        hashlib.sha256(public.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).digest()
-    ).decode()
+    public_der = public.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+    return base64.b64encode(hashlib.sha256(public_der).digest()).decode()
 
 
 def _browse(context: Context, browser: Browser, name: str) -> str:
-    """The title of the page that follows the login. Raises BrowserError."""
+    """Log in with the browser, and return the title of the page that follows. Raises BrowserError."""
     browser.call("Page.navigate", url=f"https://{name}:{horizon.PORT}{horizon.LOGIN}")
     browser.until("document.querySelector('input[name=password]') !== null", context.timeout)
     for field, value in {"username": context.account.user, "password": context.account.password}.items():
@@ -114,11 +113,14 @@ async def seen(context: Context) -> list[Finding]:
     await get_token(context, None)
     vip = topology.vip(SERVICE).ip
     name = topology.endpoint_host(SERVICE)
-    trusting = (f"--host-resolver-rules=MAP {name} {vip}", f"--ignore-certificate-errors-spki-list={_key(context)}")
+    options = (f"--host-resolver-rules=MAP {name} {vip}", f"--ignore-certificate-errors-spki-list={_key(context)}")
     try:
         # If the check is cancelled, this closes the browser and so ends the thread.
-        with tempfile.TemporaryDirectory(prefix="halab-browser-") as profile, Browser(Path(profile), *trusting) as one:
-            title = await aside(lambda: _browse(context, one, name))
+        with (
+            tempfile.TemporaryDirectory(prefix="halab-browser-") as profile,
+            Browser(Path(profile), *options) as browser,
+        ):
+            title = await aside(lambda: _browse(context, browser, name))
     except BrowserError as error:
         return [Finding(check, False, str(error))]
     return [Finding(check, True, f"{context.account.user} sees {title!r} in {Path(PROGRAM).name}")]

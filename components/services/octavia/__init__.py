@@ -21,7 +21,7 @@ _PEM = "/etc/octavia/ovn.pem"
 
 
 def config(topology: Topology, node: Node) -> str:
-    """octavia.conf."""
+    """The text of octavia.conf."""
     return openstack.ini(
         {
             "DEFAULT": {"use_stderr": "true", "host": node.name, "transport_url": openstack.NO_QUEUE},
@@ -44,7 +44,7 @@ PART = openstack.part(
     RECIPE,
     CONFIG,
     config,
-    # It reads OVN's database while it loads.
+    # Octavia reads OVN's database while it loads.
     start_after=("ovn.ready",),
     ready_after=("neutron.ready",),
     env={"PEM": _PEM, "CA": ovn.CA},
@@ -53,7 +53,7 @@ PART = openstack.part(
 
 DRIVER = Worker(
     SERVICE,
-    OCTAVIA.unit,
+    unit=OCTAVIA.unit,
     work="SELECT CONCAT('load balancer ', id, ': ', provisioning_status) FROM octavia.load_balancer "
     "WHERE provisioning_status LIKE 'PENDING%'",
     is_api=True,

@@ -18,12 +18,12 @@ async def balanced(user: User, server: str, boot_id: str) -> list[Finding]:
     if not user.context.topology.running(OCTAVIA.service):
         return []
     (port,) = await user.list_all(NEUTRON, f"/ports?device_id={server}")
-    (place,) = port["fixed_ips"]
-    member = {"address": place["ip_address"], "protocol_port": 80}
+    (fixed_ip,) = port["fixed_ips"]
+    member = {"address": fixed_ip["ip_address"], "protocol_port": 80}
     # A pool that is created together with its load balancer needs a name.
     pool = {"name": "verify", "protocol": "TCP", "lb_algorithm": "SOURCE_IP_PORT", "members": [member]}
     listener = {"protocol": "TCP", "protocol_port": 80, "default_pool": pool}
-    wanted = {"vip_subnet_id": place["subnet_id"], "listeners": [listener]}
+    wanted = {"vip_subnet_id": fixed_ip["subnet_id"], "listeners": [listener]}
     made = (await user.request_json(OCTAVIA, "POST", "/loadbalancers", {"loadbalancer": wanted}))["loadbalancer"]
     path = f"/loadbalancers/{made['id']}"
     user.undo.append((OCTAVIA, "DELETE", f"{path}?cascade=true", None))
@@ -39,7 +39,7 @@ async def balanced(user: User, server: str, boot_id: str) -> list[Finding]:
     floating = await user.create(NEUTRON, "floatingip", floating_network_id=outer, port_id=made["vip_port_id"])
     address = floating["floating_ip_address"]
     answer = await until(lambda: says(user.context, address, "/boot-id"), f"an HTTP answer from {address}", _TASK)
-    evidence = f"{address} → {made['vip_address']} → {place['ip_address']}: boot id {answer}"
+    evidence = f"{address} → {made['vip_address']} → {fixed_ip['ip_address']}: boot id {answer}"
     return [Finding("octavia: an instance answers through a load balancer", answer == boot_id, evidence)]
 
 

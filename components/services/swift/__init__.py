@@ -1,4 +1,4 @@
-"""What Swift's proxies and storage nodes share: swift.conf, and the rings that say which nodes have an object."""
+"""Swift's proxies and storage nodes share swift.conf, and the rings that say which nodes store an object."""
 
 from __future__ import annotations
 
@@ -21,17 +21,18 @@ HASH = ("SWIFT_PREFIX", "SWIFT_SUFFIX")
 #: The shell functions that build the rings, for the recipes of proxies and storage nodes.
 RINGS = Path(__file__).parent / "files" / "swift_rings.sh"
 _BUILDER = RINGS.with_suffix(".py")
-#: Seconds for a connection and for an answer between Swift's nodes. They allow for a busy emulated node.
+#: The timeouts in seconds for a connection and for an answer between Swift's nodes. They allow for busy emulated nodes.
 TIMEOUTS: Mapping[str, str] = {"conn_timeout": "1", "node_timeout": "30"}
 
 
 def _config() -> str:
-    """swift.conf. It limits an object's metadata, which must fit into ext4's 4 KiB of extended attributes."""
+    """The text of swift.conf. It limits an object's metadata, so that it fits ext4's 4 KiB of extended attributes."""
+    prefix_secret, suffix_secret = HASH
     return openstack.ini(
         {
             "swift-hash": {
-                "swift_hash_path_prefix": f"@{{{HASH[0]}}}",
-                "swift_hash_path_suffix": f"@{{{HASH[1]}}}",
+                "swift_hash_path_prefix": f"@{{{prefix_secret}}}",
+                "swift_hash_path_suffix": f"@{{{suffix_secret}}}",
             },
             "swift-constraints": {"max_meta_overall_size": "1024", "max_meta_count": "24"},
             "storage-policy:0": {"name": "copies", "default": "yes"},
@@ -42,7 +43,7 @@ def _config() -> str:
 def files() -> tuple[File, ...]:
     """The files that proxies and storage nodes both get."""
     return (
-        File(f"{FOLDER}/swift.conf", _config(), "root", SWIFT.user, 0o640),
+        File(f"{FOLDER}/swift.conf", _config(), group=SWIFT.user, mode=0o640),
         File("/usr/local/lib/halab/swift_rings.py", _BUILDER.read_text()),
     )
 

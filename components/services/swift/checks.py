@@ -12,30 +12,31 @@ from halab.verify.client import admin
 from halab.verify.context import Context, script
 from halab.verify.report import Finding
 
-#: Seconds to wait for the third copy: Swift accepts an object once it has two.
+#: Seconds to wait for the third copy. Swift accepts an object as soon as it has two.
 _LATE = 60.0
-#: Prints the checksum of a node's copy, or nothing if it has none.
+#: This script prints the checksum of a node's copy, or nothing if the node has none.
 _COPY = 'find "$device/objects" -path "*/$name/*.data" -exec sha256sum {} + 2>/dev/null | cut -d " " -f 1 || true\n'
 
 
-async def _copies(context: Context, path: str, want: str) -> tuple[list[str], list[str]]:
-    """The storage nodes that have the object, and those whose copy differs."""
+async def _copies(context: Context, path: str, checksum: str) -> tuple[list[str], list[str]]:
+    """The storage nodes that have the object, and those among them whose copy does not have this checksum."""
     prefix, suffix = (context.secrets.value(name) for name in swift.HASH)
     hashed = hashlib.md5(f"{prefix}{path}{suffix}".encode(), usedforsecurity=False).hexdigest()
     nodes = tuple(node.name for node in context.topology.running(swift.STORAGE))
-    seek = script(_COPY, device=swift_storage.DEVICE, name=hashed)
-    found = {node: text.split() for node, text in (await context.everywhere(nodes, seek)).items()}
-    holders = [node for node, sums in found.items() if sums]
-    return holders, [node for node in holders if found[node] != [want]]
+    find_copy = script(_COPY, device=swift_storage.DEVICE, name=hashed)
+    checksums = {node: text.split() for node, text in (await context.everywhere(nodes, find_copy)).items()}
+    holders = [node for node in checksums if checksums[node]]
+    differing = [node for node in holders if checksums[node] != [checksum]]
+    return holders, differing
 
 
-async def _settled(context: Context, path: str, want: str) -> tuple[list[str], list[str]]:
-    """Like `_copies`, but waits until all copies are there or the time is up."""
+async def _settled(context: Context, path: str, checksum: str) -> tuple[list[str], list[str]]:
+    """Wait until the object has all its copies or the time is up. Returns their nodes, and those whose copy differs."""
     wait = Wait(f"all copies of {path}", _LATE, interval=2)
-    while len((seen := await _copies(context, path, want))[0]) < swift.COPIES:
-        if not await wait.again_async(seen):
-            break
-    return seen
+    while True:
+        holders, differing = await _copies(context, path, checksum)
+        if len(holders) >= swift.COPIES or not await wait.again_async((holders, differing)):
+            return holders, differing
 
 
 async def stored(context: Context) -> list[Finding]:
@@ -46,28 +47,35 @@ async def stored(context: Context) -> list[Finding]:
     container = f"/AUTH_{project}/verify-{random.token_hex(4)}"
     path = f"{container}/object"
     content = random.token_bytes(262_144)
-    want = hashlib.sha256(content).hexdigest()
-    made = await user.request(SWIFT, "PUT", container)
+    checksum = hashlib.sha256(content).hexdigest()
+    creation = await user.request(SWIFT, "PUT", container)
     try:
-        sent = await user.request(SWIFT, "PUT", path, content)
-        got = await user.request(SWIFT, "GET", path)
-        holders, others = await _settled(context, path, want)
+        upload = await user.request(SWIFT, "PUT", path, content)
+        download = await user.request(SWIFT, "GET", path)
+        holders, differing = await _settled(context, path, checksum)
     finally:
-        gone = [(await user.request(SWIFT, "DELETE", one)).status for one in (path, container)]
-    left = (await user.request(SWIFT, "GET", path)).status
-    same = got.status == 200 and hashlib.sha256(got.body).hexdigest() == want
-    evidence = (
-        f"container: HTTP {made.status}; upload of {len(content)} bytes: {sent.status}; download: {got.status}; "
-        f"SHA-256 {want[:12]}"
+        object_deletion = await user.request(SWIFT, "DELETE", path)
+        container_deletion = await user.request(SWIFT, "DELETE", container)
+    afterwards = await user.request(SWIFT, "GET", path)
+
+    is_unchanged = download.status == 200 and hashlib.sha256(download.body).hexdigest() == checksum
+    transfer_evidence = (
+        f"container: HTTP {creation.status}; upload of {len(content)} bytes: {upload.status}; "
+        f"download: {download.status}; SHA-256 {checksum[:12]}"
     )
-    removed = f"deleting object and container answered {gone[0]} and {gone[1]}; a later request answered {left}"
-    kept = f"on {', '.join(holders) or 'no node'}"
-    if others:
-        kept += f"; a different copy on {', '.join(others)}"
+    is_replicated = len(holders) == swift.COPIES and not differing
+    copies_evidence = f"on {', '.join(holders) or 'no node'}"
+    if differing:
+        copies_evidence += f"; a different copy on {', '.join(differing)}"
+    is_gone = object_deletion.status == container_deletion.status == 204 and afterwards.status == 404
+    deletion_evidence = (
+        f"deleting object and container answered {object_deletion.status} and {container_deletion.status}; "
+        f"a later request answered {afterwards.status}"
+    )
     return [
-        Finding("swift: an object is uploaded and downloaded unchanged", same, evidence),
-        Finding("swift: three nodes have a copy of the object", len(holders) == swift.COPIES and not others, kept),
-        Finding("swift: the deleted object is gone", gone == [204, 204] and left == 404, removed),
+        Finding("swift: an object is uploaded and downloaded unchanged", is_unchanged, transfer_evidence),
+        Finding("swift: three nodes have a copy of the object", is_replicated, copies_evidence),
+        Finding("swift: the deleted object is gone", is_gone, deletion_evidence),
     ]
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from halab.components.model.secrets import CA_PEM
 from halab.components.model.topology import Node, Topology
-from halab.components.recipes.parts import Resource, ServicePart
+from halab.components.recipes.parts import Listener, Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step, on
 from halab.components.services import cloud, keystone, memcached, openstack, swift
@@ -33,8 +33,9 @@ _FILTERS = (
 
 
 def config(topology: Topology, node: Node) -> str:
-    """proxy-server.conf. If a storage node is silent for `conn_timeout`, the proxy also reads from the next one."""
-    # Also with `cache: local`: a proxy invalidates its record of an account or container only in its own memcached.
+    """The text of proxy-server.conf. If a storage node is silent for `conn_timeout`, the proxy also asks the next."""
+    # All proxies share all memcached servers, even in a stack with `cache: local`. With a memcached of its own, a proxy
+    # would invalidate the record of an account or container only there.
     servers = memcached.places(topology.running(Service.MEMCACHED))
     filters = [name for name in _FILTERS if servers or name != "memcache"]
     sections = {f"filter:{name}": {"use": f"egg:swift#{name}"} for name in filters}
@@ -45,7 +46,7 @@ def config(topology: Topology, node: Node) -> str:
         "delay_auth_decision": "true",
     }
     sections["filter:keystoneauth"] |= {"operator_roles": "admin, member", "project_reader_roles": "reader"}
-    # Behind HAProxy, a redirect would name http and the port of TLS.
+    # Without this, a redirect from behind HAProxy would combine the scheme http with the TLS port.
     sections["filter:staticweb"] |= {"url_base": "https://"}
     sections["filter:versioned_writes"] |= {"allow_versioned_writes": "true", "allow_object_versioning": "true"}
     if servers:
@@ -61,7 +62,8 @@ def config(topology: Topology, node: Node) -> str:
                 "use": "egg:swift#proxy",
                 "account_autocreate": "true",
                 "concurrent_gets": "true",
-                # Seconds in memcached. They are few, because a member that was unreachable has missed invalidations.
+                # These records stay in memcached only for a few seconds, because a memcached that was unreachable has
+                # missed invalidations.
                 "recheck_account_existence": str(memcached.LIFETIME),
                 "recheck_container_existence": str(memcached.LIFETIME),
                 **swift.TIMEOUTS,
@@ -73,15 +75,18 @@ def config(topology: Topology, node: Node) -> str:
 
 def account(topology: Topology) -> str:
     """The user and roles that Swift needs in keystone, as JSON for cloud_bootstrap.py."""
-    # Ceilometer polls the accounts of all projects.
-    measures = {CEILOMETER.user: [RESELLER]} if topology.running(CEILOMETER.service) else {}
+    # With `service`, Swift may check other users' tokens. With `reader`, the step that waits for the proxy can list the
+    # containers of Swift's own project.
+    roles = {SWIFT.user: ["service", "reader"]}
+    if topology.running(CEILOMETER.service):
+        # Ceilometer polls the accounts of all projects.
+        roles[CEILOMETER.user] = [RESELLER]
     return json.dumps(
         {
             "keystone": openstack.endpoint(topology, KEYSTONE),
             "login": {"user": keystone.HALAB.name, "project": keystone.PROJECT},
             "users": [SWIFT.user],
-            # The first lets it check other users' tokens. With the second, its gate can list its own containers.
-            "roles": {SWIFT.user: ["service", "reader"], **measures},
+            "roles": roles,
             "unassigned roles": [RESELLER],
         },
         indent=2,
@@ -91,17 +96,18 @@ def account(topology: Topology) -> str:
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
     return (
         *swift.files(),
-        File(CONFIG, config(topology, node), "root", SWIFT.user, 0o640),
+        File(CONFIG, config(topology, node), group=SWIFT.user, mode=0o640),
         openstack.unit(SWIFT, command=f"/usr/bin/swift-proxy-server {CONFIG}"),
     )
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
+    """The steps that create Swift's user in keystone, configure and start the proxies, and wait until they answer."""
     nodes = topology.running(SERVICE)
-    chosen = nodes[1 % len(nodes)]
+    account_node = nodes[1 % len(nodes)]
     account_step = Step(
-        name=on(RECIPE, "account", chosen.name),
-        node=chosen.name,
+        name=on(RECIPE, "account", account_node.name),
+        node=account_node.name,
         recipe=RECIPE,
         action="account",
         env={
@@ -111,28 +117,32 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         },
         files=(cloud.PROGRAM, File(_WANTED, account(topology))),
         secrets=frozenset({CA_PEM, keystone.HALAB.secret, SWIFT.user_secret}),
-        after=frozenset({on(RECIPE, "configure", chosen.name), "keystone.ready"}),
+        after=frozenset({on(RECIPE, "configure", account_node.name), "keystone.ready"}),
         timeout=900,
     )
-    common = openstack.steps(
+    api_steps = openstack.steps(
         topology,
         SWIFT,
         RECIPE,
-        {node.name: _files(topology, node) for node in nodes},
+        files={node.name: _files(topology, node) for node in nodes},
         configure_after=(),
         start_after=(),
         ready_after=(account_step.name, f"{swift.STORAGE}.ready"),
-        ready_node=chosen,
+        ready_node=account_node,
         more_env={"STORAGE": swift.storage(topology)},
         more_secrets=frozenset(swift.HASH),
     )
     # The shared steps ask for a database's password, but Swift has no database.
     unused = set(SWIFT.schemas.values())
-    return (account_step, *(replace(step, secrets=step.secrets - unused) for step in common))
+    return (account_step, *(replace(step, secrets=step.secrets - unused) for step in api_steps))
 
 
 def resource(topology: Topology) -> Resource:
     return openstack.resource(topology, SWIFT, after=(Service.KEYSTONE,))
 
 
-PART = ServicePart(SERVICE, steps, resource, lambda topology: openstack.listener(topology, SWIFT))
+def _listener(topology: Topology) -> Listener:
+    return openstack.listener(topology, SWIFT)
+
+
+PART = ServicePart(SERVICE, steps, resource=resource, listener=_listener)

@@ -1,4 +1,4 @@
-"""What a run of tempest needs to know of Swift, and the removal of the objects that it leaves."""
+"""Tells tempest which middleware Swift has, and removes the objects that a run of tempest leaves behind."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""swift-storage: the account, container and object servers, and the daemons that keep three copies of everything."""
+"""swift-storage runs the account, container and object servers, and the daemons that keep three copies of all data."""
 
 from __future__ import annotations
 
@@ -20,12 +20,15 @@ from halab.components.variant import Service
 
 SERVICE = service_beside(__file__)
 RECIPE = Recipe(Path(__file__).with_name("swift-storage.sh"), (*openstack.SHARED, swift.RINGS))
-#: Each server's port. The rings have the same (swift/files/swift_rings.py).
+#: Each server's port. The rings must name the same ports (swift/files/swift_rings.py).
 PORTS: Mapping[str, int] = {"account": 6202, "container": 6201, "object": 6200}
 _RSYNC_PORT = 6203
 _DEVICES = "/srv/node"
 DEVICE = f"{_DEVICES}/disk"
-_UPKEEP, _RSYNC = "swift-upkeep", "swift-rsync"
+#: The unit that runs the replicators, auditors and Swift's other background daemons.
+_UPKEEP = "swift-upkeep"
+#: The unit of the rsync daemon, which receives the replicated data.
+_RSYNC = "swift-rsync"
 _RSYNC_CONFIG = f"{swift.FOLDER}/rsyncd.conf"
 _PROGRAMS = {name: Path(__file__).parent / "files" / f"{name}.py" for name in ("swift_storage", "swift_upkeep")}
 _UNIT = replace(SWIFT, service=SERVICE, unit="swift-storage", workers=(_UPKEEP, _RSYNC))
@@ -35,7 +38,7 @@ _DAEMONS: Mapping[str, Sections] = {
     "container": {"container-replicator": {}, "container-auditor": {}, "container-updater": {}},
     "object": {
         "object-replicator": {},
-        # Without a second process for empty files.
+        # This keeps the auditor from forking a second process that looks for empty files.
         "object-auditor": {"zero_byte_files_per_second": "0"},
         "object-updater": {},
         "object-expirer": {
@@ -77,7 +80,7 @@ def server(node: Node, kind: str) -> str:
 
 
 def _client() -> str:
-    """internal-client.conf, the proxy through which the expirer lists and deletes expired objects."""
+    """The text of internal-client.conf, the built-in proxy with which the expirer lists and deletes expired objects."""
     return openstack.ini(
         {
             "DEFAULT": {"log_level": "WARNING"},
@@ -90,7 +93,7 @@ def _client() -> str:
 
 
 def rsync(topology: Topology, node: Node) -> str:
-    """rsyncd.conf(5) for replication. It admits only the storage nodes."""
+    """The text of rsyncd.conf(5) for replication. It admits only the storage nodes."""
     modules = "".join(
         f"\n[{kind}]\npath = {_DEVICES}\nread only = false\n"
         f"max connections = 4\nlock file = /run/{_RSYNC}/{kind}.lock\n"
@@ -120,13 +123,12 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
-    """`configure` and `start` on every node, the gate, and then `spread` on every node.
+    """The steps that configure and start the servers on every node, wait until they answer, and replicate the data.
 
-    `spread` replicates a node's data to where the rings place it. It runs again when another node is rebuilt, so that
-    the new node has all its copies before the next one goes.
+    The step `spread` replicates a node's data to where the rings place it. It runs again when another node is rebuilt,
+    so that the new node has all its copies before the next node is rebuilt.
     """
     nodes = topology.running(SERVICE)
-    files = {node.name: _files(topology, node) for node in nodes}
     common = {
         "UNIT": _UNIT.unit,
         "WORKERS": " ".join(_UNIT.workers),
@@ -135,33 +137,32 @@ def steps(topology: Topology) -> tuple[Step, ...]:
         "STORAGE": swift.storage(topology),
         "LOCKS": " ".join(memcached.places(topology.running(Service.MEMCACHED))),
     }
-    env = {name: {**common, "CONFIGS": " ".join(file.path for file in placed)} for name, placed in files.items()}
-    configure = tuple(
-        configured(RECIPE, node.name, env[node.name], files[node.name], frozenset(swift.HASH), timeout=1200)
-        for node in nodes
-    )
-    start = tuple(
-        Step(
-            name=on(RECIPE, "start", node.name),
-            node=node.name,
-            recipe=RECIPE,
-            action="start",
-            env={**env[node.name], **contents(files[node.name])},
-            after=frozenset({on(RECIPE, "configure", node.name)}),
-            timeout=openstack.START_LIMIT + 60,
+    configure: list[Step] = []
+    start: list[Step] = []
+    for node in nodes:
+        files = _files(topology, node)
+        env = {**common, "CONFIGS": " ".join(file.path for file in files)}
+        configure.append(
+            configured(RECIPE, node.name, env=env, files=files, secrets=frozenset(swift.HASH), timeout=1200)
         )
-        for node in nodes
-    )
+        start.append(
+            Step(
+                name=on(RECIPE, "start", node.name),
+                node=node.name,
+                recipe=RECIPE,
+                action="start",
+                env={**env, **contents(files)},
+                after=frozenset({on(RECIPE, "configure", node.name)}),
+                timeout=openstack.START_LIMIT + 60,
+            )
+        )
+    health_checks = [f"http://{node.ip}:{port}{openstack.CHECK_PATH}" for node in nodes for port in PORTS.values()]
     ready = Step(
         name=f"{SERVICE}.ready",
         node=nodes[0].name,
         recipe=RECIPE,
         action="ready",
-        env={
-            "BACKENDS": " ".join(
-                f"http://{node.ip}:{port}{openstack.CHECK_PATH}" for node in nodes for port in PORTS.values()
-            )
-        },
+        env={"BACKENDS": " ".join(health_checks)},
         after=frozenset(step.name for step in start),
         timeout=1860,
     )

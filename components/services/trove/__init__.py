@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from halab.components.model.topology import Node, Topology
-from halab.components.recipes.parts import Resource, ServicePart
+from halab.components.recipes.parts import Listener, Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.resetting import Worker
 from halab.components.recipes.steps import Step
@@ -44,14 +44,14 @@ _CREDENTIALS = (
     "project_domain_name",
     "region_name",
 )
-#: Its clients have no option for the CA, and so get it from the environment.
+#: Trove's clients for the other APIs have no option for the CA, so they get it from the environment.
 _ENVIRONMENT = f"REQUESTS_CA_BUNDLE={CA_FILE}"
 
 
 def config(topology: Topology, node: Node) -> str:
-    """trove.conf. Trove names a node's queues after `host`, and requires that to be an address."""
+    """The text of trove.conf. Trove names a node's queues after `host`, and requires that to be an address."""
     credentials = openstack.credentials(topology, TROVE)
-    kinds = ("nova_compute", "neutron", "cinder", "glance")
+    clients = ("nova_compute", "neutron", "cinder", "glance")
     return openstack.ini(
         {
             "DEFAULT": {
@@ -61,7 +61,7 @@ def config(topology: Topology, node: Node) -> str:
                 "taskmanager_rpc_encr_key": f"@{{{KEY}}}",
                 "inst_rpc_key_encr_key": f"@{{{KEY}}}",
                 "module_aes_cbc_key": f"@{{{KEY}}}",
-                **{f"{kind}_endpoint_type": "internalURL" for kind in kinds},
+                **{f"{client}_endpoint_type": "internalURL" for client in clients},
             },
             "database": openstack.database(topology, TROVE.user),
             "keystone_authtoken": openstack.authtoken(topology, TROVE, node),
@@ -75,7 +75,7 @@ def config(topology: Topology, node: Node) -> str:
 
 
 def guest(topology: Topology) -> str:
-    """trove-guestagent.conf, which trove puts into each database's instance."""
+    """The text of trove-guestagent.conf, which trove puts into each database instance."""
     return openstack.ini(
         {
             "DEFAULT": {"transport_url": messaging.url(topology, GUEST_ACCOUNT)},
@@ -90,16 +90,15 @@ def guest(topology: Topology) -> str:
 
 
 def _files(topology: Topology, node: Node) -> tuple[File, ...]:
-    group = TROVE.user
     wait = openstack.wait(topology, TROVE, SERVICE)
     environment = (_ENVIRONMENT, messaging.process(TROVE.unit))
     (workers,) = TROVE.workers
     return (
-        File(CONFIG, config(topology, node), "root", group, 0o640),
-        File("/etc/trove/trove-guestagent.conf", guest(topology), "root", group, 0o640),
+        File(CONFIG, config(topology, node), group=TROVE.user, mode=0o640),
+        File("/etc/trove/trove-guestagent.conf", guest(topology), group=TROVE.user, mode=0o640),
         openstack.program(TROVE),
         File(_WORKERS_PATH, _WORKERS.read_text()),
-        File(openstack.uwsgi_path(TROVE), openstack.uwsgi(TROVE, node), "root", group, 0o640),
+        File(openstack.uwsgi_path(TROVE), openstack.uwsgi(TROVE, node), group=TROVE.user, mode=0o640),
         *wait.files,
         openstack.unit(TROVE, before=wait.command, environment=environment),
         openstack.worker(TROVE, workers, f"/usr/bin/python3 {_WORKERS_PATH}", environment=(_ENVIRONMENT,)),
@@ -107,33 +106,39 @@ def _files(topology: Topology, node: Node) -> tuple[File, ...]:
 
 
 def steps(topology: Topology) -> tuple[Step, ...]:
+    """The steps that configure and start trove on its nodes, set up its database, and wait until it answers."""
     nodes = topology.running(SERVICE)
-    chosen = nodes[1 % len(nodes)]
-    schema = openstack.schema(topology, TROVE, RECIPE, chosen)
-    common = openstack.steps(
+    schema_node = nodes[1 % len(nodes)]
+    schema = openstack.schema(topology, TROVE, RECIPE, schema_node)
+    api_steps = openstack.steps(
         topology,
         TROVE,
         RECIPE,
-        {node.name: _files(topology, node) for node in nodes},
+        files={node.name: _files(topology, node) for node in nodes},
         configure_after=(),
         start_after=(schema.name, "messaging.ready"),
         ready_after=(schema.name, "keystone.ready"),
-        ready_node=chosen,
+        ready_node=schema_node,
         more_secrets=frozenset({KEY, ACCOUNT.secret, GUEST_ACCOUNT.secret}),
     )
-    return (*common, schema)
+    return (*api_steps, schema)
 
 
 def resource(topology: Topology) -> Resource:
     return openstack.resource(topology, TROVE, after=(Service.KEYSTONE,))
 
 
-PART = ServicePart(SERVICE, steps, resource, lambda topology: openstack.listener(topology, TROVE))
+def _listener(topology: Topology) -> Listener:
+    return openstack.listener(topology, TROVE)
 
-#: Of the ids in trove/instance/tasks.py, these stand for work. The others are errors, or wait for the user.
+
+PART = ServicePart(SERVICE, steps, resource=resource, listener=_listener)
+
+#: The query has those task ids of trove/instance/tasks.py that mean work under way. The other ids mean an error, or
+#: that the instance waits for its user.
 TASKS = Worker(
     SERVICE,
-    TROVE.workers[0],
+    unit=TROVE.workers[0],
     work="SELECT CONCAT('database instance ', id, ': ', task_description) FROM trove.instances "
     "WHERE NOT deleted AND task_id IN (2, 3, 4, 5, 6, 8, 9, 10, 11, 12, 89)",
     queues=ACCOUNT.host,

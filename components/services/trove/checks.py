@@ -16,7 +16,7 @@ from halab.verify.client import Refused, User, admin, until
 from halab.verify.context import Context, aside
 from halab.verify.report import Finding, all_of
 
-#: Timeout for the workers, which start after the API.
+#: Seconds to wait for the workers, which start after the API.
 _TASK = 900.0
 #: The message topics of trove's workers.
 _TOPICS = {"taskmanager": "task manager", "trove-conductor": "conductor"}
@@ -62,7 +62,7 @@ async def _registered(user: User, project: str, name: str) -> str:
     image = await user.id_of(GLANCE, "image", cloud.GUEST)
     version = {"datastore_name": name, "name": name, "datastore_manager": "mariadb", "image": image, "active": True}
     await user.request_json(TROVE, "POST", f"/{project}/mgmt/datastore-versions", {"version": version})
-    offered = {one["name"]: one for one in await user.list_all(TROVE, f"/{project}/datastores")}
+    offered = {store["name"]: store for store in await user.list_all(TROVE, f"/{project}/datastores")}
     if name not in offered:
         raise Refused(f"{name} was registered, but trove lists only: {', '.join(offered) or 'nothing'}")
     user.undo.append((TROVE, "DELETE", f"/{project}/datastores/{offered[name]['id']}", None))
