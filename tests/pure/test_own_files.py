@@ -7,7 +7,6 @@ import shutil
 from pathlib import Path
 
 import pytest
-import yaml
 from rich.console import Console
 
 from halab import overlay
@@ -16,14 +15,12 @@ from halab.components.variant.own import Bundle, Contents
 from halab.errors import RefusedError
 from halab.fault import result
 from halab.overlay import bundles, note, wheels
-from halab.project import ROOT
 from halab.screen.progress import Reporter
 from halab.snapshot import host
 from halab.snapshot.key import key
-from halab.stack.workspace import Workspace
 from halab.up import replace
 from halab.up.options import UpOptions
-from tests.pure.support.own_files import put, wheel
+from tests.pure.support.own_files import PYPROJECT, loaded, put, wheel
 
 #: A build backend that needs no download, and counts its builds.
 BACKEND = """
@@ -37,18 +34,9 @@ def build_wheel(out, *rest):
         wheel.writestr("lib-1.dist-info/WHEEL", "Wheel-Version: 1.0\\nTag: py3-none-any\\n")
     return "lib-1-py3-none-any.whl"
 """
-PYPROJECT = '[build-system]\nrequires = []\nbuild-backend = "backend"\nbackend-path = ["."]\n'
 
 
 pytestmark = pytest.mark.usefixtures("own_cache")
-
-
-def loaded(project: Path, code: object = (), **role: object) -> Workspace:
-    tree = yaml.safe_load((ROOT / "stacks/Pulumi.collapsed.yaml").read_text())
-    tree["config"]["halab:stack"]["roles"]["controller"] |= role
-    tree["config"]["halab:stack"]["code"] = code
-    put(project, {"stacks/Pulumi.mine.yaml": yaml.safe_dump(tree)})
-    return Workspace.load(project, "mine", project / "state")
 
 
 @pytest.mark.parametrize(

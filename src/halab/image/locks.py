@@ -8,6 +8,7 @@ from pathlib import Path
 
 from halab import children
 from halab.components.variant import releases
+from halab.components.variant.code import PYTHON
 from halab.components.variant.problems import shown
 from halab.components.variant.releases import Build, Release
 from halab.errors import HalabError, RefusedError
@@ -15,8 +16,10 @@ from halab.host.files import write_text
 from halab.image import index
 from halab.project import cache_root
 
+#: The minor version of the newest glibc whose wheels the nodes get.
+GLIBC = 39
 #: Tells uv what the nodes are.
-_FOR_NODES = ("--python-version", "3.13", "--python-platform", "x86_64-manylinux_2_39", "--only-binary", ":all:")
+FOR_NODES = ("--python-version", PYTHON, "--python-platform", f"x86_64-manylinux_2_{GLIBC}", "--only-binary", ":all:")
 _ENTRY = re.compile(r"([A-Za-z0-9][\w.-]*)(\[[\w,.-]+\])?==[\w.!+]+( ?;[^@]+?)?( --hash=sha256:[0-9a-f]{64})+")
 _MOST_BYTES = 4 << 20
 _HEAD = "# OpenStack {name} for the nodes. ./halab release lock {name} writes this file.\n"
@@ -67,10 +70,10 @@ def for_install(build: Build) -> dict[str, str]:
         raise RefusedError(
             f"release {build.name}: this host lacks that lock; name it by release_lock, or rebuild the cloud"
         )
-    return {**index.environment(), "UV": _uv(), "FOR_NODES": " ".join(_FOR_NODES), "LOCK": str(path(build))}
+    return {**index.environment(), "UV": uv(), "FOR_NODES": " ".join(FOR_NODES), "LOCK": str(path(build))}
 
 
-def _uv() -> str:
+def uv() -> str:
     """The program that resolves and installs wheels."""
     from uv import find_uv_bin
 
@@ -90,8 +93,9 @@ def resolve(release: Release, pins: tuple[str, ...] = ()) -> str:
         left_out = Path(scratch, "left-out")
         asked.write_text("\n".join([*wanted.values(), *release.undeclared, *releases.ALSO_LOCKED]))
         left_out.write_text("\n".join(releases.NOT_LOCKED))
-        command = [_uv(), "pip", "compile", "--quiet", "--no-header", "--no-annotate", "--generate-hashes", *_FOR_NODES]
+        command = [uv(), "pip", "compile", "--quiet", "--no-header", "--no-annotate", "--generate-hashes", *FOR_NODES]
         command += ["--excludes", str(left_out), "--exclude-newer", f"{release.libraries_of}T23:59:59Z"]
+        command += ["--no-python-downloads"]
         command += [f"--exclude-newer-package={name}=false" for name in wanted]
         reply = children.ask([*command, asked], env=children.environment(**index.environment()), cwd=scratch)
     if reply.returncode:
@@ -101,4 +105,4 @@ def resolve(release: Release, pins: tuple[str, ...] = ()) -> str:
 
 def versions(lock: str) -> dict[str, str]:
     """The version of each wheel in a lock's text."""
-    return dict(re.findall(r"(?m)^([A-Za-z0-9][\w.-]*)==([\w.!+]+)", lock))
+    return dict(re.findall(r"(?m)^([A-Za-z0-9][\w.-]*)(?:\[[\w,.-]+\])?==([\w.!+]+)", lock))

@@ -9,6 +9,7 @@ import hashlib
 from itertools import groupby
 
 from halab.components.variant import Stack
+from halab.components.variant.code import Code
 
 
 def digests(stack: Stack) -> dict[str, str]:
@@ -24,3 +25,9 @@ def digests(stack: Stack) -> dict[str, str]:
 def differing_keys(wanted: Stack, deployed: Stack) -> list[str]:
     """The keys whose changes differ between the two stacks. The files of both must have been read."""
     return sorted({key for key, _ in digests(wanted).items() ^ digests(deployed).items()})
+
+
+def fetched(stack: Stack) -> list[Code]:
+    """The stack's code from git, each with its commit. The stack's files must have been read, or it is deployed."""
+    bundles = stack.contents.bundles if stack.contents else ()
+    return [bundle for bundle in bundles if isinstance(bundle, Code) and bundle.commit]

@@ -142,6 +142,14 @@ def unpacked(name: str) -> dict[str, bytes]:
         return {member.name: file.read() for member in archive if (file := archive.extractfile(member))}
 
 
+def regular_files(name: str) -> dict[str, Entry]:
+    with tarfile.open(path(name)) as archive:
+        members = (member for member in archive if member.isfile())
+        return {
+            member.name: Entry(file.read(), member.mode) for member in members if (file := archive.extractfile(member))
+        }
+
+
 def texts(name: str, below: str) -> dict[str, str]:
     """The regular files of a bundle whose paths begin with `below`."""
     with tarfile.open(path(name)) as archive:

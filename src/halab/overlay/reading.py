@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 
 from halab.components.model.topology import Topology
@@ -16,13 +16,15 @@ from halab.components.own.programs import PROJECTS
 from halab.components.own.steps import RECIPE
 from halab.components.plan import plan
 from halab.components.variant import RoleSpec
+from halab.components.variant.code import IMPORTED, Code, git_source
 from halab.components.variant.extension import base_of as base_of
 from halab.components.variant.own import Bundle, Contents
 from halab.components.variant.problems import shown
 from halab.errors import RefusedError
 from halab.image import locks
-from halab.overlay import bundles, wheels
+from halab.overlay import bundles, installed, libraries, wheels
 from halab.overlay.bundles import Entry, InputError
+from halab.overlay.repositories import Repository
 
 #: In a bundle of packages: the file with the names to download.
 NAMES = "names"
@@ -30,16 +32,26 @@ NAMES = "names"
 _LONGEST_PATH = 250
 
 
-def read(topology: Topology, project: Path, roles: tuple[str, ...]) -> Contents:
+def read(
+    topology: Topology,
+    project: Path,
+    roles: tuple[str, ...],
+    deployed: tuple[Bundle, ...] = (),
+    fetching: Callable[[str], None] | None = None,
+) -> Contents:
     """Pack everything, and return the bundles' digests. Raises RefusedError.
 
     `roles` are those that have had changes before. They keep their steps, which undo what is no longer wanted.
+    `deployed` are the cloud's bundles, whose commits and libraries it keeps. With `fetching`, each git ref is fetched
+    anew, and that function gets the lines for the user.
     """
     if refusals := review.refusals(topology):
         raise RefusedError("\n".join(refusals))
     base = base_of(project)
     role_bundles = [bundle for spec in topology.stack.roles for bundle in _of_role(topology, spec, base)]
-    contents = Contents(tuple(sorted([*role_bundles, *_code(topology, base)])), roles)
+    bare_code = list(_code(topology, base, deployed, fetching))
+    code = libraries.added(topology, bare_code, deployed, fetching or _say_nothing)
+    contents = Contents(tuple(sorted([*role_bundles, *code], key=lambda bundle: bundle.key)), roles)
     steps = plan(replace(topology, stack=replace(topology.stack, contents=contents))).steps
     changed = {str(topology.node(step.node).role) for step in steps if step.recipe is RECIPE}
     return replace(contents, roles=tuple(sorted(changed)))
@@ -66,21 +78,54 @@ def _named(key: str, value: str, base: Path) -> Iterator[Path]:
         raise RefusedError(f"{key}: {shown(value, 200)}: {seen}; a relative path starts at {base}") from None
 
 
-def _code(topology: Topology, base: Path) -> Iterator[Bundle]:
+def _say_nothing(line: str) -> None:
+    pass
+
+
+def _code(
+    topology: Topology, base: Path, deployed: tuple[Bundle, ...], fetching: Callable[[str], None] | None
+) -> Iterator[Bundle]:
     running = {service.partition("-")[0] for spec in topology.stack.roles for service in spec.services}
     for value in topology.stack.code:
         with _named("code", value, base) as path:
-            wheels.check(path)
+            if value.startswith(IMPORTED):
+                raise InputError(f"halab builds no code from an import; if you trust it, delete {IMPORTED!r} before it")
+            if git_source(value) is None:
+                wheels.check(path)
+    commits = {bundle.source: bundle.commit for bundle in deployed if isinstance(bundle, Code)}
     given: dict[str, str] = {}
     for value in topology.stack.code:
         with _named("code", value, base) as path:
-            bundle = wheels.bundle(path)
-            name = bundle.key.removeprefix("code.")
+            if source := git_source(value):
+                repository = Repository(source)
+                commit = _commit(value, repository, commits.get(value) or repository.last_commit(), fetching)
+                bundle: Bundle = Code(**asdict(wheels.of_commit(repository, commit)), source=value, commit=commit)
+            else:
+                bundle = wheels.bundle(path)
+            name = installed.project_of(bundle.key.removeprefix("code."))
             if name in PROJECTS - running:
                 raise InputError(f"no role runs {name}")
             if given.setdefault(name, value) != value:
                 raise InputError(f"{shown(given[name], 200)} is {name} too; only one version can run")
-        yield bundle
+        yield replace(bundle, key=f"code.{name}")
+
+
+def _commit(value: str, repository: Repository, known: str, fetching: Callable[[str], None] | None) -> str:
+    """The commit to run for that value of `code`. `known` is the one that it stood for until now, or ""."""
+    if fetching is None:
+        return known or repository.fetch()
+    if not known:
+        fetching(f"code: fetching {value}")
+    try:
+        commit = repository.fetch()
+    except InputError as error:
+        if not known:
+            raise
+        fetching(f"code: {value} stays at {known[:12]}, because it cannot be fetched: {error}")
+        return known
+    if known and commit != known:
+        fetching(f"code: {value} has moved from {known[:12]} to {commit[:12]}")
+    return commit
 
 
 def _of_role(topology: Topology, spec: RoleSpec, base: Path) -> Iterator[Bundle]:

@@ -1,4 +1,4 @@
-"""Turns a checkout or a wheel into a bundle of code.
+"""Turns a checkout, a commit or a wheel into a bundle of code.
 
 Nodes have no pip, so the host builds, in a copy of the checkout.
 """
@@ -16,40 +16,76 @@ import zlib
 from dataclasses import astuple
 from pathlib import Path
 
+from packaging.metadata import RawMetadata, parse_email
+
 from halab import children
 from halab.components.variant.own import Bundle
 from halab.overlay import bundles
 from halab.overlay.bundles import Entries, Entry, InputError
+from halab.overlay.repositories import NEAREST_TAG, Repository
 
 _SKIPPED = frozenset({".git", ".tox", ".venv", "venv", ".eggs", ".stestr", "__pycache__", "node_modules"})
 _GENERATED = re.compile(r"(build|dist|\.\w+_cache)/|.*\.egg-info/|.*(\.pyc|\.sw[op]|~)$")
 _MIGRATION = re.compile(r"(?!.*/tests/).*(migrat|alembic)[^/]*/")
+METADATA = re.compile(r"([^/-]+)-[^/]+\.dist-info/METADATA")
+_PROJECT_FILES = ("pyproject.toml", "setup.py")
 _BUILD_TIMEOUT = 900
 
 
 def check(path: Path) -> None:
     """Raises InputError or OSError unless the path is a wheel or a Python project. It builds nothing."""
     path.stat()
-    if not (path.suffix == ".whl" or any((path / name).is_file() for name in ("pyproject.toml", "setup.py"))):
+    if not (path.suffix == ".whl" or any((path / name).is_file() for name in _PROJECT_FILES)):
         raise InputError("a .whl file, or a folder with pyproject.toml or setup.py, is needed")
 
 
 def bundle(path: Path) -> Bundle:
     """The bundle of a wheel or a checkout, from the cache if that is unchanged. Raises InputError or OSError."""
-    source = _source(path) if path.is_dir() else {"": Entry(bundles.content(path))}
-    digest = bundles.digest(source)
+    if path.is_dir():
+        source = _source(path)
+        digest = bundles.digest(source)
+        return stored(digest) or _pack(_built(path.name, source, _tag(path)), digest)
+    wheel = bundles.content(path)
+    digest = bundles.digest({"": Entry(wheel)})
+    return stored(digest) or _pack(_unzipped(wheel), digest)
+
+
+def of_commit(repository: Repository, commit: str) -> Bundle:
+    """The bundle of a commit, which is built only once. Raises InputError or OSError."""
+    digest = commit[:24]
+    if known := stored(digest):
+        return known
+    source = repository.files(commit)
+    if source.keys().isdisjoint(_PROJECT_FILES):
+        raise InputError(f"the commit {commit[:12]} has neither pyproject.toml nor setup.py")
+    return _pack(_built(commit[:12], source, repository.tag(commit)), digest)
+
+
+def stored(digest: str) -> Bundle | None:
+    """The bundle of code with that digest, if the cache has it."""
     if not (bundles.cached(digest) and bundles.cached(f"{digest}.json")):
-        entries = _built(path, source) if path.is_dir() else _unzipped(source[""].content)
-        matches = (re.fullmatch(r"([^/-]+)-[^/]+\.dist-info/METADATA", name) for name in entries)
-        names = [match[1] for match in matches if match]
-        if len(names) != 1:
-            raise InputError("a wheel with exactly one .dist-info/METADATA is needed")
-        migrations = bundles.digest({name: entry for name, entry in entries.items() if _MIGRATION.match(name)})
-        packed = Bundle(
-            f"code.{re.sub(r'[^a-z0-9]+', '-', names[0].lower())}", bundles.pack(entries, digest), migrations
-        )
-        bundles.store(f"{digest}.json", json.dumps(astuple(packed)).encode())
+        return None
     return Bundle(*json.loads(bundles.path(f"{digest}.json").read_text()))
+
+
+def metadata(code: Bundle) -> RawMetadata:
+    """The name, version and requirements of the wheel in the bundle."""
+    name = f"{code.digest}.metadata"
+    if not bundles.cached(name):
+        files = bundles.unpacked(code.digest)
+        bundles.store(name, next(content for path, content in files.items() if METADATA.fullmatch(path)))
+    return parse_email(bundles.path(name).read_bytes())[0]
+
+
+def _pack(entries: Entries, digest: str) -> Bundle:
+    """Store a wheel's files under that digest."""
+    names = [match[1] for match in map(METADATA.fullmatch, entries) if match]
+    if len(names) != 1:
+        raise InputError("a wheel with exactly one .dist-info/METADATA is needed")
+    migrations = bundles.digest({name: entry for name, entry in entries.items() if _MIGRATION.match(name)})
+    packed = Bundle(f"code.{re.sub(r'[^a-z0-9]+', '-', names[0].lower())}", bundles.pack(entries, digest), migrations)
+    bundles.store(f"{digest}.json", json.dumps(astuple(packed)).encode())
+    return packed
 
 
 def _source(folder: Path) -> Entries:
@@ -80,8 +116,8 @@ def _unzipped(wheel: bytes) -> dict[str, Entry]:
         raise InputError(f"an intact wheel is needed ({error})") from None
 
 
-def _built(folder: Path, source: Entries) -> Entries:
-    """The files of the checkout's wheel.
+def _built(label: str, source: Entries, tag: str) -> Entries:
+    """The files of the source's wheel. `label` names the log of a failed build, and `tag` is the nearest version tag.
 
     Most source files go into a wheel unchanged. If only such files were edited, the last wheel is reused with their new
     content, which saves a build.
@@ -95,7 +131,7 @@ def _built(folder: Path, source: Entries) -> Entries:
 
     copied = json.loads(bundles.path(list_name).read_text()) if bundles.cached(list_name) else {}
     if not bundles.cached(wheel_name(copied)):
-        wheel = _build(folder, source)
+        wheel = _build(label, source, tag)
         entries = _unzipped(wheel)
         places = {name: name.removeprefix("src/") for name in source}
         copied = {name: place for name, place in places.items() if entries.get(place) == source[name]}
@@ -105,16 +141,20 @@ def _built(folder: Path, source: Entries) -> Entries:
     return last_build | {place: source[name] for name, place in copied.items()}
 
 
-def _version(folder: Path, source: Entries) -> str:
+def _tag(checkout: Path) -> str:
+    if not (checkout / ".git").exists():
+        return ""
+    return children.git(checkout, *NEAREST_TAG).stdout.strip()
+
+
+def _version(source: Entries, tag: str) -> str:
     """The version to give the wheel. pbr and setuptools-scm cannot find it out, because the copy has no git history."""
     stated = re.search(rb"^Version: (\S+)", source.get("PKG-INFO", Entry(b"")).content, re.MULTILINE)
-    asked = ("describe", "--tags", "--abbrev=0", "--match=[0-9]*", "--exclude=*-*")
-    tag = children.git(folder, *asked).stdout.strip() if (folder / ".git").exists() else ""
     # Without either, a version that satisfies every requirement.
     return os.environ.get("PBR_VERSION") or tag or (stated[1].decode() if stated else "999.0.0")
 
 
-def _build(folder: Path, source: Entries) -> bytes:
+def _build(label: str, source: Entries, tag: str) -> bytes:
     with tempfile.TemporaryDirectory() as scratch:
         copy = Path(scratch, "source")
         out = Path(scratch, "out")
@@ -128,12 +168,12 @@ def _build(folder: Path, source: Entries) -> bytes:
             else:
                 file.write_bytes(entry.content)
                 file.chmod(entry.mode)
-        version = _version(folder, source)
+        version = _version(source, tag)
         variables = children.environment(PBR_VERSION=version, SETUPTOOLS_SCM_PRETEND_VERSION=version)
         pip = ("-m", "pip", "wheel", "--no-deps", "--use-pep517", "--ignore-requires-python")
         build = children.ask(["timeout", str(_BUILD_TIMEOUT), sys.executable, *pip, "-w", out, copy], env=variables)
         if build.returncode:
-            log = f"build-{folder.name}.log"
+            log = f"build-{label}.log"
             bundles.store(log, (build.stdout + build.stderr).encode())
             raise InputError(
                 f"pip could not build a wheel of it (exit code {build.returncode}); see {bundles.path(log)}"

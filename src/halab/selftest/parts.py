@@ -47,6 +47,7 @@ PARTS = (
     Part("incidents", "the default cloud's life, incidents, outages", minutes=61),
     Part("changes", "own changes, timer profiles, an edited stack", minutes=53, builds=(_PULUMI_CLI,), quiet=True),
     Part("releases", "each newer OpenStack: verified, tempest, own code", minutes=85, quiet=True),
+    Part("code", "code from git with its libraries, also under plain Pulumi", minutes=14, builds=(_PULUMI_CLI,)),
     Part(
         "upgrades",
         "upgrades of OpenStack: measured, killed, under a fault, failing",

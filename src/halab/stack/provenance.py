@@ -7,7 +7,7 @@ import platform
 from pathlib import Path
 from typing import Any
 
-from halab import children
+from halab import children, overlay
 from halab.host.machine import cpu_model, meminfo
 from halab.stack import pinned
 from halab.stack.workspace import Workspace
@@ -33,12 +33,13 @@ def commit(project: Path) -> str:
 
 
 def versions(workspace: Workspace) -> dict[str, str]:
-    """halab's commit, the suite, the build of OpenStack, and the key of each image."""
+    """halab's commit, the suite, the build of OpenStack, the commits of the user's code, and each image's key."""
     kept = pinned.recorded(workspace.paths)
     deployed = workspace.as_deployed() if workspace.description.exists() else workspace
     return {
         "halab": commit(workspace.project),
         "suite": workspace.topology.stack.suite,
         "release": deployed.topology.stack.build.name,
+        **{code.key: code.commit[:12] for code in overlay.fetched(deployed.topology.stack)},
         **{f"image {name}": pinned.label(name, kept.get(name)) for name in pinned.names(workspace.topology)},
     }

@@ -13,6 +13,7 @@ from rich.text import Text
 from halab import engines
 from halab.admission import admission, impact, moves, releases
 from halab.components.upgrade.steps import PHASES, by_phase
+from halab.components.variant.own import Contents
 from halab.departure.departure import Departure
 from halab.departure.plan import Plan
 from halab.embedded.engine.events import Diagnostic, Event, Summary
@@ -20,7 +21,7 @@ from halab.engines import config
 from halab.engines.embedded import Embedded
 from halab.errors import HalabError, RefusedError
 from halab.labels import key, label
-from halab.overlay import ineffective
+from halab.overlay import ineffective, note
 from halab.provider import ProviderError
 from halab.screen import model, text
 from halab.screen.progress import Reporter
@@ -125,7 +126,7 @@ def show_changes(workspace: Workspace, summary: Summary, console: Console) -> No
     else:
         for line in lines:
             console.print(line)
-    for difference in own_diff.differences(workspace.plan, summary.steps):
+    for difference in _own_differences(workspace, summary):
         console.print(
             Text(f"{difference.subject} on {', '.join(difference.nodes)}:"),
             *map(diff.coloured, difference.lines),
@@ -148,6 +149,12 @@ def show_changes(workspace: Workspace, summary: Summary, console: Console) -> No
         way = f"{alternative} instead, or --at-once" if alternative else "--at-once accepts the loss"
         console.print(Text.assemble(("up refuses to do that at once: ", "yellow"), way))
         console.print("\n".join(f"  {line}" for line in problems))
+
+
+def _own_differences(workspace: Workspace, summary: Summary) -> list[own_diff.Difference]:
+    deployed = note.noted(workspace.description) or Contents()
+    wanted = workspace.topology.stack.contents or Contents()
+    return own_diff.differences(workspace.plan, summary.steps, (*deployed.bundles, *wanted.bundles))
 
 
 def _show_upgrade(workspace: Workspace, console: Console) -> None:
@@ -206,7 +213,7 @@ def document(workspace: Workspace, summary: Summary | None) -> dict[str, Any]:
             if op != "same"
         ]
         change = impact.change(summary.steps)
-        document["own_changes"] = [asdict(difference) for difference in own_diff.differences(plan, summary.steps)]
+        document["own_changes"] = [asdict(difference) for difference in _own_differences(workspace, summary)]
         document["upgrade"] = upgrades.pending(topology, workspace.resources())
         document["touches"] = impact.words(topology, change)
         document["too_many_at_once"] = _losses(workspace, change)

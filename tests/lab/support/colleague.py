@@ -15,11 +15,12 @@ PASSPHRASE = "ours"
 
 
 @contextmanager
-def new_installation() -> Iterator[tuple[Callable[..., str], Path]]:
+def new_installation(stack: str = "collapsed") -> Iterator[tuple[Callable[..., str], Path]]:
     """Gives a function that runs a halab without state and images, and its folder. Its cloud is down afterwards."""
     with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as name:
         folder = Path(name)
-        settings = {"HALAB_STATE": f"{folder}/s", "HALAB_CACHE": f"{folder}/c", VARIABLE: PASSPHRASE}
+        settings = {"HALAB_STATE": f"{folder}/s", "HALAB_CACHE": f"{folder}/c", "HALAB_STACK": stack}
+        settings[VARIABLE] = PASSPHRASE
         halab = partial(installation.run, installation.install(folder) / "bin/halab", cwd=folder, **settings)
         try:
             yield halab, folder

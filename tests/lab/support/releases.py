@@ -44,13 +44,21 @@ def assert_only(lab: Cli, release: str) -> None:
 
 def keystone_source(project: Path, release: str) -> Path:
     """The source tree of the release's keystone, in the project's folder keystone/."""
-    version = locks.versions(RELEASES[release].lock.read_text())["keystone"]
-    download = ("download", "--no-deps", "--use-pep517", "--ignore-requires-python", "--no-binary", "keystone")
-    done = children.ask([sys.executable, "-m", "pip", *download, f"keystone=={version}", "-d", project])
+    return source_tree(project, "keystone", locked_version("keystone", release))
+
+
+def locked_version(name: str, release: str) -> str:
+    return locks.versions(RELEASES[release].lock.read_text())[name]
+
+
+def source_tree(project: Path, name: str, version: str) -> Path:
+    """The source tree of a service in that version, in the project's folder of the service's name."""
+    download = ("download", "--no-deps", "--use-pep517", "--ignore-requires-python", "--no-binary", name)
+    done = children.ask([sys.executable, "-m", "pip", *download, f"{name}=={version}", "-d", project])
     assert done.returncode == 0, done.stderr
-    shutil.rmtree(project / "keystone", ignore_errors=True)
-    shutil.unpack_archive(project / f"keystone-{version}.tar.gz", project)
-    return (project / f"keystone-{version}").rename(project / "keystone")
+    shutil.rmtree(project / name, ignore_errors=True)
+    shutil.unpack_archive(project / f"{name}-{version}.tar.gz", project)
+    return (project / f"{name}-{version}").rename(project / name)
 
 
 def rehearsal(lab: Cli, *arguments: str, code: int = 0) -> dict[str, Any]:
