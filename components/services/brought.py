@@ -21,7 +21,7 @@ _INSTALLER = "/usr/local/lib/halab/python/place_packages.py"
 
 
 def completed(topology: Topology, api: Api, steps: Sequence[Step]) -> tuple[Step, ...]:
-    """The service's own steps, with `install` before each `configure`, and `account` before its gate."""
+    """The service's own steps, preceded by those that install it on each node and create its user in keystone."""
     (gate,) = (step for step in steps if step.is_gate)
     recipe = gate.recipe
     account = _account(topology, api, recipe, gate.node)
@@ -36,7 +36,10 @@ def completed(topology: Topology, api: Api, steps: Sequence[Step]) -> tuple[Step
 
 
 def _install(topology: Topology, api: Api, recipe: Recipe, node: Node) -> Step:
-    """The packages come with those of the node's role, so the step runs again when that bundle changes."""
+    """The step that installs the service's packages on a node, and creates its system user.
+
+    The host sends those packages together with the role's own, so the step runs again when either change.
+    """
     env = {"OWNER": api.user, "INSTALLER": ""}
     files: tuple[File, ...] = ()
     bundles = topology.stack.contents.bundles if topology.stack.contents else ()

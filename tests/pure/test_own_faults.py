@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import random
-import re
 import shutil
 from pathlib import Path
 from typing import Any
@@ -297,10 +296,10 @@ def test_nothing_of_an_extension_applies_while_no_node_runs_its_service(state: P
 
 
 @pytest.mark.parametrize(("listed", "verdict"), [(["a", "b"], "pass"), (["a"], "pass"), (["b"], "fail")])
-def test_the_guide_s_checker_misses_only_what_was_acknowledged(
+def test_the_designate_example_s_checker_misses_only_what_was_acknowledged(
     state: Path, tmp_path: Path, listed: list[str], verdict: str
 ) -> None:
-    (code,) = (block for block in re.findall(r"(?s)```python\n(.*?)```", GUIDE) if "CHECKERS" in block)
+    code = (PROJECT / "examples/designate/faults.py").read_text()
     added = additions.of(with_extensions(state, extension(tmp_path, code)).workspace)
     operations = (Operation(1, 0, 1, value="a"), Operation(2, 1, 2, Outcome.UNKNOWN))
     history = History({name: Track(name, operations, final_value=listed) for name in added.probes})

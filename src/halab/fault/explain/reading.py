@@ -36,7 +36,7 @@ class Answer:
     offset: float
 
     def values(self, key: str) -> list[str]:
-        """The values of all lines with that key."""
+        """What follows `key` on each line of the answer that begins with it."""
         lines = (line.partition(" ") for line in self.output.split("\n"))
         return [value for name, _, value in lines if name == key]
 
