@@ -16,7 +16,8 @@ PAGE = markdown.DOCS / "reference" / "python-api.md"
 _INTRODUCTION = """The guides show these names at work: [`halab`](../guides/python.md),
 [`halab.fault`](../guides/faults.md#from-python), [`halab.pulumi`](../guides/pulumi.md#a-cloud-in-your-own-program)
 and [`halab.upgrade`](../guides/upgrade.md#from-python).
-The names of `halab.extension` are in [Add a service](../guides/add-a-service.md). Names on neither page may change between releases."""
+The names of `halab.extension` are in [Add a service](../guides/add-a-service.md).
+Names on neither page may change between releases."""
 #: Users get these objects from halab, and never call their constructors.
 _MADE_BY_HALAB = {"halab.Cloud", "halab.Node", "halab.fault.Injection"}
 
