@@ -15,6 +15,7 @@ from typing import Any
 
 from halab.components.model.topology import Node, Topology
 from halab.components.own import FOLDER
+from halab.components.own.code import startup_files
 from halab.components.own.programs import Program, programs, projects_of
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step, StepGraph, contents, on
@@ -92,7 +93,8 @@ def extend(topology: Topology, plan: StepGraph) -> StepGraph:
         running = tuple(programs(topology, plan.by_name, node))
         changes = wanted(topology, node, running)
         if changes["settings"] or changes["bundles"] or node.role in _contents(topology).roles:
-            own += _prepare(node, changes, {step.name for step in plan.steps if step.build and step.node == node.name})
+            build_uploads = {step.name for step in plan.steps if step.build and step.node == node.name}
+            own += _prepare(node, changes, build_uploads, startup_files(topology.stack, changes))
             own.append(_apply(topology, own[-1], running, after))
             after = {own[-1].name}
     nodes = {step.node for step in own}
@@ -118,7 +120,9 @@ def _prepared(topology: Topology, step: Step) -> Step:
     return step
 
 
-def _prepare(node: Node, changes: dict[str, Any], build_uploads: Iterable[str]) -> Iterator[Step]:
+def _prepare(
+    node: Node, changes: dict[str, Any], build_uploads: Iterable[str], startup: Iterable[File]
+) -> Iterator[Step]:
     """The changes are checked against the stack's build of OpenStack, so the node must have got that first."""
     after = frozenset({f"machine.secrets@{node.name}", *build_uploads})
     if digests := tuple(sorted(changes["bundles"].values())):
@@ -128,7 +132,7 @@ def _prepare(node: Node, changes: dict[str, Any], build_uploads: Iterable[str]) 
     text = json.dumps(changes).replace("@", r"\u0040").replace("'", r"\u0027")
     sources = sorted((_HERE / "node").glob("*.py"))
     modules = (File(f"/usr/local/lib/halab/python/own/{source.name}", source.read_text()) for source in sources)
-    env, files = {"CHECK": "yes" if node.ordinal == 1 else ""}, (*modules, File(_WANTED, text, mode=0o600))
+    env, files = {"CHECK": "yes" if node.ordinal == 1 else ""}, (*modules, *startup, File(_WANTED, text, mode=0o600))
     yield Step(on(RECIPE, "prepare", node.name), node.name, RECIPE, "prepare", env, files, after=after, timeout=3600)
 
 

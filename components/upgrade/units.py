@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 
+from halab.components.own.code import unit_type
 from halab.components.own.programs import Program
 from halab.components.recipes.recipe import File
 from halab.components.recipes.steps import Step
@@ -54,8 +55,8 @@ def _of_unit(stack: Stack, program: Program, unit: str, placed: Mapping[str, Fil
     else:
         command = f"{build.folder}{command.removeprefix('/usr')}"
     lines = ["[Service]", "ExecStart=", f"ExecStart={command}"]
-    if launch.kind:
-        lines.append(f"Type={launch.kind}")
+    if kind := launch.kind or unit_type(stack, program.project, unit):
+        lines.append(f"Type={kind}")
     lines += [f"Environment={name}={value}" for name, value in _environment(stack, program, launch).items()]
     yield File(f"{DROP_INS}/{build.name}/{unit}.service.conf", "\n".join(lines))
 

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
+from halab.components.variant.code import Source
 from halab.components.variant.guests import Guests
 from halab.components.variant.hosts import Hosts
 from halab.components.variant.model import (
@@ -119,7 +120,12 @@ TOP: tuple[Key, ...] = (
         "set by `fork`, to use its names and addresses",
     ),
     Key("settings", Settings(), "[your options](../guides/own-change.md), by service", ()),
-    Key("code", Texts(_PATH, "a list of paths"), "checkouts or wheels that replace the release's Python packages", ()),
+    Key(
+        "code",
+        Texts(Source(_PATH.pattern, "a path or git+URL@REF"), "a list of paths or git URLs"),
+        "[checkouts, wheels or git refs](../guides/own-change.md#code) that replace the release's Python packages",
+        (),
+    ),
     Key(
         "extensions",
         Texts(_PATH, "a list of folders or installed packages"),

@@ -192,6 +192,15 @@ def test_an_imported_snapshot_keeps_its_extension_s_service_but_names_no_code(
     assert not (folder / extensions.RAN).exists()
 
 
+def test_an_import_marks_the_code_that_its_stack_file_names(hosts: Hosts, monkeypatch: pytest.MonkeyPatch) -> None:
+    tree = yaml.safe_load(DESCRIPTION)
+    tree["config"]["halab:stack"]["code"] = ["git+file:///nova@master", "keystone"]
+    monkeypatch.setattr(f"{__name__}.DESCRIPTION", yaml.safe_dump(tree))
+    hosts.export()
+    stack = loading.load_deployed("collapsed", hosts.import_().folder / "stack.yaml")
+    assert stack.code == ("imported:git+file:///nova@master", "imported:keystone")
+
+
 def test_a_full_disk_is_reported_as_that_and_not_as_a_failed_encryption(hosts: Hosts) -> None:
     with pytest.raises(OSError, match="No space left"), open("/dev/full", "wb") as full:
         archive.write(full, io.BytesIO(os.urandom(1 << 20)), "ours")

@@ -43,6 +43,7 @@ def status(
         from halab.status.drift.command import run
 
         return run(found, as_json=as_json)
+    from halab import overlay
     from halab.screen import text
     from halab.stack import hypervisors
     from halab.status import advice, display, document
@@ -51,10 +52,15 @@ def status(
     with options.cloud(found) as cloud:
         report = cloud.status()
     command = advice.next_command(found.topology, report)
+    fetched = overlay.fetched(found.topology.stack)
     if as_json:
         domain_type = hypervisors.expected_kind(found).value
-        print(json.dumps({**document.document(report), "domain_type": domain_type, "next": command}, indent=1))
+        commits = {code.source: code.commit for code in fetched}
+        more = {"domain_type": domain_type, "commits": commits, "next": command}
+        print(json.dumps({**document.document(report), **more}, indent=1))
     else:
+        for code in fetched:
+            print(f"{code.key}: commit {code.commit[:12]} of {code.source}")
         text.console().print(
             f"nodes: {hypervisors.nodes_in_words(found)}", *instances.summary(report.virtualization), "", sep="\n"
         )

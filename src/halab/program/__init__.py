@@ -27,6 +27,7 @@ from halab.engines import DOMAIN_TYPE_VARIABLE, TURNS_VARIABLE, URI_VARIABLE
 from halab.engines.interface import NEWS
 from halab.errors import HalabError, RefusedError
 from halab.overlay import packages, typed
+from halab.program import caller
 from halab.project import ROOT
 from halab.stack import hypervisors, pinned
 from halab.stack.keys import Keys
@@ -43,7 +44,8 @@ def prepare(topology: Topology, description: object, preview: bool, *, component
     """
     debug.join_parent()
     topology, description = typed.restored(topology, description, _workspace(topology).file)
-    workspace = _workspace(topology).with_contents(Path.cwd())
+    is_plain_update = not preview and not os.environ.get(URI_VARIABLE) and caller.updates()
+    workspace = _workspace(topology).with_contents(Path.cwd(), invocation.info if is_plain_update else None)
     stored = Stored(workspace.state, workspace.description, description)
     if os.environ.get(URI_VARIABLE):  # ./halab has checked the stack and started its hypervisor
         if invocation.prefix(workspace.stack):

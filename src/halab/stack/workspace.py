@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from dataclasses import asdict, dataclass, replace
 from functools import cached_property
 from pathlib import Path
@@ -16,6 +17,7 @@ from halab.components.variant import CONFIG_KEY, StackError, document, load, loa
 from halab.components.variant.extension import Extension
 from halab.components.variant.keys import STACK_NAME
 from halab.components.variant.loading import described, noting_defaults, noting_placement
+from halab.components.variant.own import Contents
 from halab.components.variant.placement import slots
 from halab.components.variant.reading import named_extensions
 from halab.components.variant.timers import Profile
@@ -108,22 +110,25 @@ class Workspace:
         """Whether no cloud of this stack exists, and no `up` has recorded its choices for one."""
         return self.record() is None or (emptied(self.checkpoint) and not held_above(self.up_lock))
 
-    def with_contents(self, project: Path | None = None) -> Workspace:
-        """The same stack, with the user's code, packages, files, scripts and lock read. Raises RefusedError."""
+    def with_contents(self, project: Path | None = None, fetching: Callable[[str], None] | None = None) -> Workspace:
+        """The same stack, with the user's code, packages, files, scripts and lock read. Raises RefusedError.
+
+        With `fetching`, the git refs of its code are fetched anew, and that function gets the lines for the user.
+        """
         stack = self.topology.stack
         if stack.release_lock and not stack.lock_digest:
             from halab.overlay.reading import lock_digest
 
             stack = replace(stack, lock_digest=lock_digest(stack.release_lock, project or self.project))
-            return replace(self, topology=derive(stack)).timed().with_contents(project)
+            return replace(self, topology=derive(stack)).timed().with_contents(project, fetching)
         deployed_contents = note.noted(self.description)
         names_files = stack.brought or any(spec.packages or spec.files or spec.script for spec in stack.roles)
         if stack.contents or not (deployed_contents or names_files or stack.code or stack.settings):
             return self
         from halab.overlay.reading import read  # It imports every service.
 
-        changed_roles = deployed_contents.roles if deployed_contents else ()
-        contents = read(self.topology, project or self.project, changed_roles)
+        deployed = deployed_contents or Contents()
+        contents = read(self.topology, project or self.project, deployed.roles, deployed.bundles, fetching)
         return replace(self, topology=replace(self.topology, stack=replace(stack, contents=contents)))
 
     def extensions(self) -> tuple[Extension, ...]:

@@ -60,7 +60,7 @@ def _with_contents(workspace: Workspace, options: UpOptions, reporter: Reporter)
     started as it was before the error is raised.
     """
     try:
-        return workspace.with_contents()
+        return workspace.with_contents(fetching=reporter.say)
     except RefusedError as error:
         is_stopped_import = workspace.text.startswith(DERIVED) and (workspace.paths.root / STOPPED).exists()
         if not is_stopped_import:

@@ -24,12 +24,14 @@ from halab.backend.hypervisor.paths import EMBEDDED
 from halab.backend.kinds import NodeKind
 from halab.components.model.topology import derive
 from halab.components.variant import CONFIG_KEY, Stack, Variant, document, load_deployed, stack_file
+from halab.components.variant.code import IMPORTED
 from halab.components.variant.extension.note import without_code
 from halab.debug import ignoring
 from halab.embedded.engine.errors import PassphraseError, StateError
 from halab.errors import RefusedError
 from halab.host.capacity import free
 from halab.image import cache
+from halab.overlay import imported
 from halab.screen import text
 from halab.screen.progress import Reporter
 from halab.snapshot import manifest, state, store
@@ -187,6 +189,9 @@ def _description(offer: Offer, stack: str) -> str:
     description = without_code(description)
     if _names_extensions(description):
         raise ForeignError("its key extensions cannot be emptied")
+    description = imported.marked(description)
+    if not all(value.startswith(IMPORTED) for value in _stack(found.stack, description).code):
+        raise ForeignError("the key code of its stack file is no plain list")
     return DERIVED + description.removeprefix(DERIVED).removeprefix("\ufeff")
 
 
