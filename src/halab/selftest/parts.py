@@ -84,6 +84,13 @@ PARTS = (
     Part("compact", "resets that are killed, refused or restored; three clouds side by side", minutes=13, quiet=True),
     Part("reset-vms", "a reset and volume snapshots on NFS, in emulated VMs", minutes=20, quiet=True),
     Part("guests", "a Debian guest with cloud-init, under plain Pulumi", minutes=10, builds=(_PULUMI_CLI,), quiet=True),
+    Part(
+        "extensions",
+        "designate from an installed package and under plain Pulumi; a fault of ten lines",
+        minutes=25,
+        builds=(_PULUMI_CLI,),
+        quiet=True,
+    ),
     Part("services", "every service, other projects' clients", minutes=50, quiet=True),
     Part("ceph", "Ceph's faults and rebuilds", minutes=45, quiet=True),
     Part("ceph-tempest", "tempest's API and interoperability tests", minutes=50, quiet=True),
