@@ -23,12 +23,15 @@ _UWSGI = "/usr/bin/uwsgi_python3"
 
 
 def core(programs: Iterable[Program]) -> tuple[Program, ...]:
-    """Those that a release covers."""
+    """The programs of the core projects, which are the only ones that a release from wheels replaces."""
     return tuple(program for program in programs if program.project in CORE)
 
 
 def files(stack: Stack, programs: Iterable[Program], steps: Iterable[Step]) -> Iterator[File]:
-    """For the core `programs` of one node, whose services' `steps` these are."""
+    """The drop-ins, uwsgi files and sudoers file with which one node runs the stack's build.
+
+    `programs` are the node's core programs, and `steps` are the steps that configure them.
+    """
     placed = {file.path: file for step in steps for file in step.files}
     build = stack.build
     rootwraps = set()
@@ -67,7 +70,10 @@ def _uwsgi(build: Build, unit: str, launch: Launch, usual: File) -> File:
 
 
 def _environment(stack: Stack, program: Program, launch: Launch) -> dict[str, str]:
-    """oslo.config prefers variables to files, so an option that the user sets is left out."""
+    """The unit's environment variables, among them the options that this release needs.
+
+    oslo.config prefers variables to files, so an option that the user sets is left out.
+    """
     build = stack.build
     users = {f"{setting.section}.{setting.option}" for _, setting in program.settings(stack.settings)}
     release = RELEASES[build.release]
@@ -92,7 +98,7 @@ def _bfd_options(stack: Stack) -> dict[str, str]:
 
 
 def _raised(release: Release, program: Program) -> Iterator[tuple[str, str]]:
-    """The options that the program's files have below the release's minimum, each with that minimum."""
+    """The options that halab's files set lower than this release accepts, each with the lowest accepted value."""
     for name, least in release.minimums.items():
         line = re.compile(rf"(?m)^{name.partition('.')[2]} = ([0-9]+)$")
         if any(int(value) < least for file in program.files for value in line.findall(file.content)):
@@ -100,7 +106,7 @@ def _raised(release: Release, program: Program) -> Iterator[tuple[str, str]]:
 
 
 def _sudoers(build: Build, projects: Iterable[str]) -> File:
-    """sudo skips a file whose name has a dot."""
+    """Lets each project run rootwrap with the build's filters. The file's name has no dot, or sudo would skip it."""
     rule = "{0} ALL = (root) NOPASSWD: /usr/bin/{0}-rootwrap {1}/etc/{0}/rootwrap.conf *\n"
     rules = "".join(rule.format(project, build.folder) for project in projects)
     return File(f"/etc/sudoers.d/halab-{build.name.replace('.', '-')}", rules, mode=0o440)

@@ -84,8 +84,10 @@ def described(name: str, data: bytes, source: str, project: Path | None = None) 
     strays = {key: _places(key, value) for key, value in root.items() if key not in PULUMI_KEYS}
     before = [*found.problems, *(_stray(key, there, found.lines.get((key,), 0)) for key, there in strays.items())]
     astray = [path for there in strays.values() for path in there]
+    recorded = extensions_note.noted(data.decode(errors="replace"))
+    imported = tuple(extension for extension in recorded if not extension.source)
     try:
-        return read(name, config[CONFIG_KEY], source, found.lines, before, astray, project)
+        return read(name, config[CONFIG_KEY], source, found.lines, before, astray, project, imported)
     except StackError as error:
         # A section with the wrong indentation is often the cause of the other problems.
         if lookalikes := list(_lookalikes(found)):

@@ -189,18 +189,20 @@ def read(
     before: Sequence[Problem] = (),
     astray: Iterable[Path] = (),
     project: Folder | None = None,
+    imported: tuple[Extension, ...] = (),
 ) -> model.Stack:
     """Build the stack. Raises StackError with all problems, in the order of their lines.
 
     `before` has the problems of the YAML itself. `astray` has the keys that stand outside `halab:stack`. The
-    folders of extensions are looked for in `project`, which is by default the current folder.
+    folders of extensions are looked for in `project`, which is by default the current folder. `imported` are the
+    services of an imported snapshot, which count until the file names extensions of its own.
     """
     earlier = [replace(one, path=one.path if one.path == _HERE else _below(one.path)) for one in before]
     reading = _Reading(lines or {}, (*(_below(problem.path) for problem in before), *astray))
     extensions = _extensions(raw, project or Folder(), reading)
     if reading.problems:  # Without its extension, every mention of a service would be a further problem.
         raise refusal(source, [*earlier, *reading.problems])
-    stack = _stack(name, raw, reading, extensions)
+    stack = _stack(name, raw, reading, extensions or imported)
     _cross_check(stack, reading)
     if problems := [*earlier, *reading.problems]:
         raise refusal(source, problems)

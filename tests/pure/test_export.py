@@ -188,7 +188,7 @@ def test_an_imported_snapshot_keeps_its_extension_s_service_but_names_no_code(
     assert description.read_text().count(NOTE) == 1
     assert yaml.safe_load(description.read_text())["config"]["halab:stack"]["extensions"] == []
     with pytest.raises(StackError, match="notes came with an imported snapshot"):
-        plan(derive(stack))
+        plan(derive(loading.described("collapsed", description.read_bytes(), "stack")))
     assert not (folder / extensions.RAN).exists()
 
 

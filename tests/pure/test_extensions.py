@@ -12,6 +12,7 @@ from typing import Any
 import jsonschema
 import pytest
 import yaml
+from rich.console import Console
 
 from halab import extension as public
 from halab.baseline import workers
@@ -21,9 +22,12 @@ from halab.components.plan import managed, plan
 from halab.components.services import haproxy, keystone
 from halab.components.variant import Service, StackError, load, schema
 from halab.components.variant.extension.manifest import POSITIONS
+from halab.screen.progress import Reporter
 from halab.stack.workspace import Workspace
 from halab.status.polling import apis
 from halab.status.polling.script import script
+from halab.up import up
+from halab.up.options import UpOptions
 from tests.pure.support.extensions import CODE, FILES, MANIFEST, RAN, stack_text, write
 from tests.pure.support.own_files import put
 from tests.pure.support.stacks import PROJECT
@@ -205,6 +209,13 @@ def test_a_broken_extension_gets_one_line_with_its_file_and_the_reason(
 )
 def test_a_name_that_leads_to_no_extension_gets_one_line(tmp_path: Path, source: str, reason: str) -> None:
     assert reason in refusal(tmp_path, source)
+
+
+def test_up_refuses_a_broken_checks_py_before_it_creates_anything(tmp_path: Path, state: Path) -> None:
+    topology_of(tmp_path, write(tmp_path / "notes", checks__py="CHECKS = [print]\n"))
+    with pytest.raises(StackError, match=r"notes/checks.py: CHECKS: a list of async functions"):
+        up.run(Workspace.load(tmp_path, "mine", state), UpOptions(), Reporter(Console(quiet=True)))
+    assert list(state.iterdir()) == []
 
 
 def test_two_extensions_cannot_bring_one_service(tmp_path: Path) -> None:

@@ -74,7 +74,8 @@ def test_both_accept_a_shipped_stack(file: Path) -> None:
 
 def test_they_agree_on_every_known_mistake_that_a_schema_can_express() -> None:
     differing = [file.stem for file in MISTAKES if not agree(described(yaml.safe_load(file.read_text())["change"]))]
-    assert differing == ["memory-a-fraction", "network-with-host-bits"], "JSON Schema takes 1.0 for 1"
+    # JSON Schema takes 1.0 for 1.
+    assert differing == ["extension-not-installed", "memory-a-fraction", "network-with-host-bits"]
 
 
 def tried(key: Key) -> Iterator[object]:

@@ -54,8 +54,8 @@ def test_its_checks_run_under_the_name_of_its_folder_with_those_that_create_reso
     ("code", "said"),
     [
         ("import nothing_like_it", "ModuleNotFoundError"),
-        ("", "CHECKS: a tuple of async functions"),
-        ("CHECKS = (print,)", "CHECKS: a tuple of async functions"),
+        ("", "CHECKS: a list of async functions"),
+        ("CHECKS = (print,)", "CHECKS: a list of async functions"),
     ],
 )
 def test_a_broken_file_gets_one_line_and_leaves_other_subjects_working(tmp_path: Path, code: str, said: str) -> None:

@@ -33,6 +33,8 @@ from halab.stack.record import STOPPED, Record, now, refuse_newer
 from halab.stack.workspace import Workspace
 from halab.status import resume, upgrading
 
+lazy from halab.verify import subjects
+
 
 @dataclass(frozen=True, slots=True)
 class Begun:
@@ -73,6 +75,8 @@ class Update:
             raise RefusedError(f"{stack}: the cloud is on {deployed.uri}, but this would use {uri}; {advice}")
         workspace = workspace.timed(kind, deployed)
         releases.require(workspace, deployed)
+        if workspace.topology.stack.extensions:  # Only then is the import worth its time.
+            subjects.require_sound_extensions(workspace.topology)
         for line in ineffective.warnings(workspace.topology):
             invocation.warn(line)
         if not deployed.disks:

@@ -17,6 +17,7 @@ from halab.screen.progress import Reporter
 from halab.stack import consistency, hypervisors
 from halab.stack.workspace import DERIVED, Workspace
 from halab.up.options import UpOptions
+from halab.verify import subjects
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +34,7 @@ class Setting:
 def run(workspace: Workspace, options: UpOptions, reporter: Reporter) -> Setting:
     """Raises RefusedError if the stack cannot come up. It changes nothing but the host's packages."""
     releases.require(workspace)
+    subjects.require_sound_extensions(workspace.topology)
     choice = _choose_backend(workspace, options, reporter)
     kind = choice.backend.kind
     engine = engines.choose(options.engine, workspace.project, kind)

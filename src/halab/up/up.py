@@ -8,6 +8,7 @@ from dataclasses import replace
 from halab.admission import admission
 from halab.baseline import marking
 from halab.components.documents.hosts import machines
+from halab.components.extensions import ExtensionError
 from halab.components.model import naming
 from halab.components.variant.problems import did_you_mean, shown
 from halab.departure import departure
@@ -61,7 +62,7 @@ def _with_contents(workspace: Workspace, options: UpOptions, reporter: Reporter)
     """
     try:
         return workspace.with_contents(fetching=reporter.say)
-    except RefusedError as error:
+    except (RefusedError, ExtensionError) as error:
         is_stopped_import = workspace.text.startswith(DERIVED) and (workspace.paths.root / STOPPED).exists()
         if not is_stopped_import:
             raise

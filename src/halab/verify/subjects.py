@@ -122,6 +122,13 @@ def checks_of(topology: Topology, only: Collection[str] | None = None) -> Sequen
     return (*checks, *last)
 
 
+def require_sound_extensions(topology: Topology) -> None:
+    """Raises ExtensionError for a broken checks.py, which would otherwise show only when the cloud has been built."""
+    for extension in topology.stack.extensions:
+        if extension.source:
+            of_extension(extension)
+
+
 def _subject_of(extension: Extension) -> str:
     if extension.service:
         return extension.service.value
@@ -135,5 +142,5 @@ def of_extension(extension: Extension) -> Sequence[Check]:
         return ()
     checks = getattr(module, "CHECKS", None)
     if not isinstance(checks, list | tuple) or not all(map(iscoroutinefunction, checks)):
-        raise ExtensionError(str(module.__file__), ["CHECKS: a tuple of async functions that take a Context is needed"])
+        raise ExtensionError(str(module.__file__), ["CHECKS: a list of async functions that take a Context is needed"])
     return [_ExtensionCheck(check) for check in checks]
