@@ -1,6 +1,6 @@
 name: designate
 packages: [designate-common, python3-redis, bind9, bind9-dnsutils]
-memory: 650
+memory: 420
 queue: true
 instance_ports: [53]
 api:
