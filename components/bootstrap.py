@@ -196,7 +196,7 @@ class Bootstrap(pulumi.ComponentResource):
     ) -> remote.Command:
         booting = step.name == f"{BOOT}{step.node}"
         down = f"{step.action}_down"
-        undone = step.members and down in step.recipe.actions()
+        undone = (step.members or step.undone) and down in step.recipe.actions()
         # Before Pulumi replaces a domain, it undoes steps with a property dependency on it in reverse order, but steps
         # with `replace_with` in any order. So `logging`, which never changes, depends on the members' domains.
         members = [self._machines[name].domain.id for name in sorted(step.members)]

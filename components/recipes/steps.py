@@ -45,6 +45,8 @@ class Step:
     patient: bool = False
     #: A build of OpenStack that the host copies to the node. Only a patient step has one, and then runs no script.
     build: str = ""
+    #: Whether `ACTION_down` runs when the step leaves the stack while its node stays.
+    undone: bool = False
 
     @property
     def stage(self) -> str:

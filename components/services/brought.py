@@ -25,7 +25,9 @@ def completed(topology: Topology, api: Api, steps: Sequence[Step]) -> tuple[Step
     (gate,) = (step for step in steps if step.is_gate)
     recipe = gate.recipe
     account = _account(topology, api, recipe, gate.node)
-    result = [_install(topology, api, recipe, node) for node in topology.running(api.service)]
+    result: list[Step] = []
+    for node in topology.running(api.service):
+        result += (_install(topology, api, recipe, node), _keep(api, recipe, node))
     for step in steps:
         if step.action == "configure":
             step = replace(step, after=step.after | {on(recipe, "install", step.node)})
@@ -50,6 +52,19 @@ def _install(topology: Topology, api: Api, recipe: Recipe, node: Node) -> Step:
     after = frozenset({f"machine.secrets@{node.name}"})
     return Step(
         on(recipe, "install", node.name), node.name, recipe, "install_service", env, files, after=after, timeout=3600
+    )
+
+
+def _keep(api: Api, recipe: Recipe, node: Node) -> Step:
+    """A step that does nothing until the service leaves the stack file, and then removes its units from the node."""
+    return Step(
+        name=on(recipe, "keep", node.name),
+        node=node.name,
+        recipe=recipe,
+        action="keep_units",
+        env={"UNITS": " ".join(api.service.units)},
+        after=frozenset({on(recipe, "install", node.name)}),
+        undone=True,
     )
 
 

@@ -122,7 +122,7 @@ def test_status_and_down_work_when_the_extension_is_broken(lab: Cli) -> None:
     lab.down()
 
 
-def test_plain_pulumi_adds_the_service_to_a_running_cloud() -> None:
+def test_plain_pulumi_adds_the_service_to_a_running_cloud_and_removes_it() -> None:
     with described("grown", shipped("compact")) as made:
         made = with_pulumi(made)
         pulumi(made, f"stack init {made.stack}")
@@ -138,3 +138,9 @@ def test_plain_pulumi_adds_the_service_to_a_running_cloud() -> None:
         assert_is_verified(made)
         assert_a_new_record_resolves_from_an_instance(made)
         pulumi(made, "preview --expect-no-changes")
+
+        services = ", ".join(controller["services"])
+        change(made, f"{{extensions: null, roles: {{controller: {{services: [{services}]}}}}}}")
+        pulumi(made, UP)
+        assert made.ssh("controller-1", "systemctl list-units --all --no-legend 'designate*'") == ""
+        assert made.json("status")["well"]
