@@ -119,7 +119,7 @@ def test_a_rebuilt_vm_runs_its_steps_again_and_those_that_name_it(run: Run) -> N
 def test_only_steps_about_other_nodes_run_anything_when_they_go(run: Run) -> None:
     _, graph, recorded = run
     for step in graph.steps:
-        undone = bool(step.members) and f"{step.action}_down" in step.recipe.actions()
+        undone = bool(step.members or step.undone) and f"{step.action}_down" in step.recipe.actions()
         assert ("delete" in recorded.commands[step.name].inputs) == undone, step.name
 
 

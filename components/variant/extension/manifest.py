@@ -92,7 +92,10 @@ KEYS = Fields(
 
 
 def read_manifest(file: Path, others: Sequence[Service] = ()) -> dict[str, Any]:
-    """The checked content of a service.yaml, beside the services of `others`. Raises ExtensionError."""
+    """The content of a service.yaml. Raises ExtensionError for its first mistake.
+
+    `others` are the services of other extensions, whose names, ports and catalog types it may not use.
+    """
     try:
         found = document.read(file.read_bytes())
     except OSError as error:
@@ -106,7 +109,10 @@ def read_manifest(file: Path, others: Sequence[Service] = ()) -> dict[str, Any]:
 
 
 def faults(manifest: Any, others: Sequence[Service]) -> Iterator[tuple[tuple[str, ...], object, str]]:
-    """The mistakes in a service.yaml. Only the first is reliable, since the later checks rely on the earlier ones."""
+    """Yields the key, the value and the broken rule of each mistake in a service.yaml.
+
+    Stop at the first, because the checks for clashes assume that every key has the right form.
+    """
     yield from KEYS.faults((), manifest)
     name = manifest["name"]
     api = manifest["api"]

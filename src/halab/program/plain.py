@@ -32,7 +32,6 @@ from halab.stack.keys import Keys
 from halab.stack.record import STOPPED, Record, now, refuse_newer
 from halab.stack.workspace import Workspace
 from halab.status import resume, upgrading
-
 lazy from halab.verify import subjects
 
 

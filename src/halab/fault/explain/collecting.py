@@ -91,7 +91,7 @@ class Collector:
             self._ask_all(lambda node: Answer(self._run(node, "abandon"), 0.0))
 
     def _first_answer(self, node: str, origin: float) -> Answer:
-        """What the node told before the scenario, with its offset from the scenario's clock instead of this host's."""
+        """The node's answer from before the scenario. Its `offset` converts the node's times to the scenario's."""
         answer = self._before.get(node, _NEW_NODE)
         return replace(answer, offset=answer.offset + origin)
 

@@ -88,9 +88,9 @@ class Finding:
 
 
 def _symptoms(trial: Trial) -> set[str]:
-    """What the trial's failed checks are about. A check without a concern is a symptom of its own.
+    """The topics of the trial's failed checks, such as lost writes. A check without a topic counts by its name.
 
-    Names would be too fine: from run to run, the same weakness fails different checks of a service, or other probes.
+    Names alone would not do, because one weakness fails different checks or probes from run to run.
     """
     return {trial.concerns.get(check, check) for check in trial.failed}
 
@@ -190,7 +190,7 @@ def _control(finding: Finding, kept: Sequence[Change], run: Try) -> list[Trial]:
 
 
 def _failing_half(finding: Finding, run: Try) -> Sequence[Change] | None:
-    """The half of the finding's culprits that is enough for it to show, if either is."""
+    """Try each half of the suspected settings alone, and return the half with which the failure recurs, if any."""
     for half in _halves(finding.culprits, finding.schedule):
         if finding.count(_control(finding, half, run)):
             return half
