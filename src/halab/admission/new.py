@@ -95,13 +95,13 @@ def run(
     variant = variant or (imported.variant if imported else Variant.COLLAPSED)
     written = layout.spaced(_template(project, variant, example).read_text(encoding="utf-8-sig"))
     if services != sets.CORE or ceph:
-        keys = sets.keys(_topology(name, written, source).stack, services, ceph=ceph)
+        keys = sets.keys(_topology(project, name, written, source).stack, services, ceph=ceph)
         written = _with(written, [Setting(tuple(key.split(".")), value) for key, value in keys.items()])
     lines: list[str] = []
     of_files: tuple[str, ...] = ()
     if imported:
         # The keys that are set may add services, and outrank the files.
-        written, reading = imported.into(written, _topology(name, _with(written, given), source))
+        written, reading = imported.into(written, _topology(project, name, _with(written, given), source))
         supplied = {setting.path for setting in given}
         lines = list((listing.whole if list_only else listing.summary)(reading, imported.folder, supplied))
         of_files = tuple(f"{'.'.join(key.path)}: " for key in reading.keys if key.path not in supplied)
@@ -109,7 +109,7 @@ def run(
         _print(lines)
         return DONE
     written = _with(written, given)
-    topology = _topology(name, written, source)
+    topology = _topology(project, name, written, source)
     if refusals := review.refusals(topology):
         raise RefusedError("\n".join(refusals))
     _refuse_existing(project, name)
@@ -118,7 +118,7 @@ def run(
     reasons = [clash.text for clash in claims.clashes(Claim.of(topology, SYSTEM), (), taken)]
     for key, network in moved.items():
         written = edit.put(written, (*_TOP, "networks", key), str(network))
-    topology = _topology(name, written, source)
+    topology = _topology(project, name, written, source)
     left = [clash.text for clash in claims.clashes(Claim.of(topology, SYSTEM), (), taken)]
     owner.write(path, schema.MODELINE + pulumis + written.replace(schema.MODELINE, ""), "w" if pulumis else "x")
     with debug.ignoring(PermissionError):  # In a shared folder, another user has written it.
@@ -168,8 +168,8 @@ def _with(written: str, settings: Sequence[Setting]) -> str:
     return written
 
 
-def _topology(name: str, written: str, source: str) -> Topology:
-    return derive(parse(name, document.tree(written.encode())["config"][CONFIG_KEY], source))
+def _topology(project: Path, name: str, written: str, source: str) -> Topology:
+    return derive(parse(name, document.tree(written.encode())["config"][CONFIG_KEY], source, project))
 
 
 def _refuse_existing(project: Path, name: str) -> None:

@@ -26,7 +26,7 @@ def wanted(deployed: Workspace, release: str) -> Workspace:
         raise RefusedError(f"{stack}: not up; ./halab up --stack {stack}")
     text = with_release(deployed, release)
     try:
-        topology = derive(described(stack, text.encode(), str(deployed.file)))
+        topology = derive(described(stack, text.encode(), str(deployed.file), deployed.project))
     except StackError as error:
         raise RefusedError(str(error)) from None
     derived_text = text if text.startswith(DERIVED) else ""
