@@ -7,7 +7,7 @@ from halab.components.model.topology import Topology
 from halab.components.own import steps as own
 from halab.components.recipes.parts import Resource, ServicePart
 from halab.components.recipes.steps import StepGraph, merge
-from halab.components.services import parts_of
+from halab.components.services import interface, parts_of
 from halab.components.upgrade import install
 from halab.components.upgrade import steps as upgrade
 
@@ -25,7 +25,18 @@ def managed(topology: Topology) -> tuple[Resource, ...]:
 
 
 def plan(topology: Topology) -> StepGraph:
-    """All steps that build the cloud. Raises GraphError if their dependencies allow no order."""
+    """All steps that build the cloud. Raises ExtensionError, or GraphError if their dependencies allow no order."""
+    return _joined(topology, parts(topology))
+
+
+def outline(topology: Topology) -> StepGraph:
+    """The plan without running any extension's code. It names a cloud's steps, and must never be carried out."""
+    own = [part for part in parts(topology) if part.service.is_built_in]
+    brought = [interface.outlined_part(service) for service in topology.stack.brought if topology.running(service)]
+    return _joined(topology, (*own, *brought))
+
+
+def _joined(topology: Topology, service_parts: tuple[ServicePart, ...]) -> StepGraph:
     services = merge(
         (
             machine.steps(topology),
@@ -36,7 +47,7 @@ def plan(topology: Topology) -> StepGraph:
             remote.steps(topology),
             shutdown.steps(topology),
             survivors.steps(topology),
-            *(part.steps(topology) for part in parts(topology)),
+            *(part.steps(topology) for part in service_parts),
         )
     )
     return own.extend(topology, upgrade.extend(topology, install.extend(topology, services)))

@@ -50,10 +50,12 @@ class Recipe:
 
     path: Path
     shared: tuple[Path, ...] = ()
+    #: The first word of its steps' names, if that is not the name of its file.
+    stage: str = ""
 
     @property
     def name(self) -> str:
-        return self.path.stem
+        return self.stage or self.path.stem
 
     def actions(self) -> frozenset[str]:
         """The names of the functions that its files define at their top level."""

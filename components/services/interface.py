@@ -116,8 +116,17 @@ def api_part(
     those that the folder's NAME.sh reads by `secret`.
     """
     service = service_beside(file)
+    return _part(service, _recipe(service, Path(file).with_name(f"{service}.sh")), config, files, secrets)
+
+
+def _part(
+    service: Service,
+    recipe: Recipe,
+    config: Callable[[Site], Sections],
+    files: Callable[[Site], Iterable[File]],
+    secrets: Iterable[str],
+) -> ServicePart:
     api = api_of(service)
-    recipe = _recipe(service, Path(file).with_name(f"{service}.sh"))
     named_secrets = frozenset(secrets)
     gates = [f"{needed}.ready" for needed in service.facts.needs]
     environment = []
@@ -152,6 +161,13 @@ def _with_its_secrets(step: Step) -> Step:
     """The step, which also gets every secret that its files mention."""
     mentioned = {name for file in step.files for name in _SECRET.findall(file.content)}
     return replace(step, secrets=step.secrets | mentioned)
+
+
+def outlined_part(service: Service) -> ServicePart:
+    """The part of an extension's service as far as its service.yaml tells: its steps' names, but not their content."""
+    recipe = Recipe(brought.SHARED[-1], openstack.SHARED, stage=service)
+    part = _part(service, recipe, lambda site: {}, lambda site: (), ())
+    return replace(part, steps=lambda topology: brought.completed(topology, api_of(service), part.steps(topology)))
 
 
 def brought_part(extension: Extension) -> ServicePart:

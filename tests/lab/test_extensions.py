@@ -86,7 +86,7 @@ def lab() -> Iterator[Cli]:
 
 def test_a_cloud_with_an_installed_extension_is_verified_and_needs_no_change(lab: Cli) -> None:
     assert_is_verified(lab)
-    assert lab.json("preview")["changes"] == {}
+    assert lab.json("preview")["steps"] == []
     assert "designate" in [line["service"] for line in lab.json("status")["services"]]
 
 
@@ -118,7 +118,8 @@ def test_status_and_down_work_when_the_extension_is_broken(lab: Cli) -> None:
     assert line.endswith("halab_designate/__init__.py:1: SyntaxError: invalid syntax")
     assert lab.json("status")["well"]
     shutil.rmtree(package)
-    assert lab.json("status")["well"]
+    lab.ssh("controller-1", "systemctl stop designate-mdns")
+    assert "designate-mdns" in lab.run("status", code=1)
     lab.down()
 
 

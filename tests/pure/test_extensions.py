@@ -15,7 +15,9 @@ import yaml
 from rich.console import Console
 
 from halab import extension as public
+from halab.access.masking import Mask
 from halab.baseline import workers
+from halab.components.model.secrets import Secrets
 from halab.components.model.topology import Topology, derive
 from halab.components.own.steps import wanted_in
 from halab.components.plan import managed, plan
@@ -124,6 +126,17 @@ def test_a_cloud_outlives_its_extension(notes: Topology, tmp_path: Path, state: 
     assert deployed.stack.service("notes").api == notes.stack.service("notes").api
     with pytest.raises(StackError, match="a folder is needed at"):
         plan(deployed)
+
+
+def test_the_logs_of_a_cloud_whose_extension_is_gone_are_still_masked(
+    notes: Topology, tmp_path: Path, state: Path, secrets: Secrets
+) -> None:
+    Workspace.load(tmp_path, "mine", state).describe()
+    steps = plan(notes).by_name.keys()
+    shutil.rmtree(tmp_path / "notes")
+    known = Workspace.deployed(tmp_path, "mine", state).known_plan
+    assert known.by_name.keys() == steps
+    assert Mask.of(secrets, known).text(secrets.value("NOTES_DB")) == "[secret]"
 
 
 def test_the_record_of_format_1_opens(tmp_path: Path, state: Path) -> None:

@@ -54,7 +54,7 @@ class Mask:
     def of_stack(cls, workspace: Workspace) -> Mask:
         """A mask for the stack's secrets. After `down` has deleted those, it masks only private keys and tokens."""
         keys = Keys.load(workspace.stack, workspace.state)
-        return cls.of(keys.secrets if keys else None, workspace.plan)
+        return cls.of(keys.secrets if keys else None, workspace.known_plan)
 
     def __call__(self, content: bytes) -> bytes:
         patterns = (self._values, *_PATTERNS) if self._values else _PATTERNS

@@ -156,6 +156,15 @@ class Workspace:
 
         return plan(self.topology)
 
+    @cached_property
+    def known_plan(self) -> StepGraph:
+        """The plan, for commands that only look at a cloud. If an extension is broken or gone, it is an outline."""
+        from halab.components.plan import outline
+
+        with ignoring(StackError):
+            return self.plan
+        return outline(self.topology)
+
     @property
     def description(self) -> Path:
         """A copy of the stack file as of the last up."""

@@ -49,7 +49,7 @@ async def diagnosed(connection: Connection, report: Report, timeout: float) -> R
     """The report with a diagnosis of each node that has a failing unit, if it answers within `timeout` seconds."""
     if not (failing := suspects(report, connection.topology.stack.services)):
         return report
-    topology, plan = connection.topology, connection.workspace.plan
+    topology, plan = connection.topology, connection.workspace.known_plan
     mask = Mask.of(connection.keys.secrets, plan)
 
     async def output(node: str, script: str) -> str:

@@ -70,7 +70,7 @@ def context(connection: Connection, settling: float = 0.0, *, slow: bool = False
     workspace = connection.workspace
     timeout, lag = _EMULATED if slow else connection.kind.paced(_NATIVE, emulated=_EMULATED)
     names: dict[str, frozenset[str]] = {}
-    for step in workspace.plan.steps:
+    for step in workspace.known_plan.steps:
         names[step.node] = names.get(step.node, frozenset()).union(step.secrets)
     # A backend of the user's may be a whole home folder.
     state = workspace.checkpoint if workspace.in_users_backend else workspace.engine_state
