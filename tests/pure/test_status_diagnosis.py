@@ -68,7 +68,7 @@ def diagnosed(topology: Topology, secrets: Secrets, recorded: Any) -> Report:
 
     connection: Any = SimpleNamespace(
         topology=topology,
-        workspace=SimpleNamespace(plan=plan(topology)),
+        workspace=SimpleNamespace(known_plan=plan(topology)),
         keys=SimpleNamespace(secrets=secrets),
         remote=SimpleNamespace(execute=execute),
     )
