@@ -14,6 +14,7 @@ from typing import Any
 from halab import debug
 from halab.components.variant import document
 from halab.components.variant.extension import note as extensions_note
+from halab.components.variant.extension.manifest import ExtensionError
 from halab.components.variant.keys import STACK_NAME, STACK_NAME_RULE
 from halab.components.variant.model import Stack
 from halab.components.variant.places import meant, places, told
@@ -88,6 +89,8 @@ def described(name: str, data: bytes, source: str, project: Path | None = None) 
     imported = tuple(extension for extension in recorded if not extension.source)
     try:
         return read(name, config[CONFIG_KEY], source, found.lines, before, astray, project, imported)
+    except ExtensionError:
+        raise
     except StackError as error:
         # A section with the wrong indentation is often the cause of the other problems.
         if lookalikes := list(_lookalikes(found)):

@@ -10,6 +10,7 @@ from typing import Any
 from halab.components.variant import extension, model
 from halab.components.variant.checks import CHECKS
 from halab.components.variant.extension import Extension
+from halab.components.variant.extension.manifest import ExtensionError
 from halab.components.variant.keys import SECTIONS, STACK_NAME, STACK_NAME_RULE, TOP, Key, knowing, role_keys
 from halab.components.variant.places import holds_keys, places, told
 from halab.components.variant.problems import Path, Problem, StackError, is_secret, meets, nearest, shown
@@ -133,7 +134,7 @@ def named_extensions(raw: object, project: Folder, source: str) -> tuple[Extensi
     reading = _Reading({})
     found = _extensions(raw, project, reading)
     if reading.problems:
-        raise refusal(source, reading.problems)
+        raise ExtensionError(source, reading.problems)
     return found
 
 
@@ -201,7 +202,7 @@ def read(
     reading = _Reading(lines or {}, (*(_below(problem.path) for problem in before), *astray))
     extensions = _extensions(raw, project or Folder(), reading)
     if reading.problems:  # Without its extension, every mention of a service would be a further problem.
-        raise refusal(source, [*earlier, *reading.problems])
+        raise ExtensionError(source, [*earlier, *reading.problems])
     stack = _stack(name, raw, reading, extensions or imported)
     _cross_check(stack, reading)
     if problems := [*earlier, *reading.problems]:

@@ -139,6 +139,15 @@ def test_the_logs_of_a_cloud_whose_extension_is_gone_are_still_masked(
     assert Mask.of(secrets, known).text(secrets.value("NOTES_DB")) == "[secret]"
 
 
+def test_a_stack_that_is_down_can_be_taken_down_without_its_extension(
+    notes: Topology, tmp_path: Path, state: Path
+) -> None:
+    shutil.rmtree(tmp_path / "notes")
+    assert [node.name for node in Workspace.deployed(tmp_path, "mine", state).topology.nodes] == [
+        node.name for node in notes.nodes
+    ]
+
+
 def test_the_record_of_format_1_opens(tmp_path: Path, state: Path) -> None:
     manifest = json.dumps({"name": "ab", "api": {"port": 2000, "wsgi": "/a", "catalog_type": "a", "listing": "/"}})
     note = f"# The extensions, format 1: {json.dumps([{'source': './x', 'folder': '/x', 'service': manifest}])}\n"

@@ -12,7 +12,7 @@ import pytest
 
 from halab.components.model.topology import Topology, derive
 from halab.components.variant import extension, load
-from halab.components.variant.extension import ExtensionError
+from halab.components.variant.extension.manifest import ExtensionError
 from halab.errors import RefusedError
 from halab.project import ROOT
 from halab.verify import Context, Finding, run, subjects

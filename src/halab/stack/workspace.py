@@ -15,6 +15,7 @@ from halab.components.model.topology import Topology, derive
 from halab.components.recipes.steps import StepGraph
 from halab.components.variant import CONFIG_KEY, StackError, document, load, load_deployed, stack_file
 from halab.components.variant.extension import Extension
+from halab.components.variant.extension.manifest import ExtensionError
 from halab.components.variant.keys import STACK_NAME
 from halab.components.variant.loading import described, noting_defaults, noting_placement
 from halab.components.variant.own import Contents
@@ -70,9 +71,10 @@ class Workspace:
             return cls(project, derive(values), state, _derived_text(description))
         try:
             return cls(project, derive(load(project, stack)), state).timed()
-        except StackError:
+        except StackError as error:
             has_cloud = known_record(state, stack) or checkpoint(state, stack).exists()
-            values = load_deployed(stack, stack_file(project, stack)) if has_cloud else None
+            is_tolerated = has_cloud or isinstance(error, ExtensionError)
+            values = load_deployed(stack, stack_file(project, stack)) if is_tolerated else None
             if values is None:
                 raise
             return cls(project, derive(values), state)
