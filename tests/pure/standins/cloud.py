@@ -203,7 +203,8 @@ def context(cloud: Cloud, secrets: Secrets, folder: Path, patch: pytest.MonkeyPa
     patch.setattr("halab.verify.tempest.run._serving", lambda *_: nullcontext(""))
     patch.setattr(client, "_PAUSE", 0.0)
     patch.setattr(objects, "_LATE", 0.0)
-    for module in (backups, datastores, instances, orchestration, telemetry, balancing, traffic):
+    patch.setattr(backups, "_CREATE_TIMEOUT", 0.0)
+    for module in (datastores, instances, orchestration, telemetry, balancing, traffic):
         patch.setattr(module, "_TASK", 0.0)
     patch.setattr(client, "_TASK", 0.2)
     (folder / "ca.pem").write_text(secrets.ca_pem)
