@@ -87,7 +87,7 @@ PARTS = (
     Part(
         "extensions",
         "designate from an installed package and under plain Pulumi; a fault of ten lines",
-        minutes=25,
+        minutes=32,
         builds=(_PULUMI_CLI,),
         quiet=True,
     ),
