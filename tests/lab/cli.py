@@ -37,7 +37,7 @@ class Cli:
     folder: Path
     settings: Mapping[str, str] = field(default_factory=dict)
     timeout: int = LIMIT
-    program: Path = ROOT / "halab"
+    launcher: Path = field(default=ROOT / "halab", kw_only=True)
 
     @property
     def workspace(self) -> Workspace:
@@ -55,7 +55,7 @@ class Cli:
     def run(self, *arguments: str, code: int = 0) -> str:
         """The command's output; with a `code` other than 0, its errors too."""
         began = time.monotonic()
-        done = children.ask([self.program, *arguments], env=self.environment, timeout=self.timeout)
+        done = children.ask([self.launcher, *arguments], env=self.environment, timeout=self.timeout)
         print(f"[lab] {self.stack}: {' '.join(arguments)}: {time.monotonic() - began:.1f} s", flush=True)
         failed = [line for line in done.stderr.splitlines() if line.startswith("FAILED")]
         assert done.returncode == code, "\n".join([*failed, done.stderr[-6000:], done.stdout[-6000:]])

@@ -76,7 +76,7 @@ def lab() -> Iterator[Cli]:
             if file.name != "stacks":
                 file.unlink()
         change(made, f"extensions: [halab-designate, {own_fault.EXAMPLE}]")
-        installed = replace(made, program=environment / "bin/halab", settings={"PYTHONPATH": ""})
+        installed = replace(made, launcher=environment / "bin/halab", settings={"PYTHONPATH": ""})
         try:
             installed.run("up", "--overcommit", "--no-golden", "--no-fence-proof")
             yield installed
