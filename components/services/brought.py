@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components.model.secrets import CA_PEM
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.recipe import File, Recipe
 from halab.components.recipes.steps import Step, on
@@ -77,15 +76,4 @@ def _account(topology: Topology, api: Api, recipe: Recipe, node: str) -> Step:
         # The first lets it check other users' tokens. With the second, its gate can list what its own project has.
         "roles": {api.user: ["service", "reader"]},
     }
-    passwords = (keystone.HALAB.secret, api.user_secret)
-    return Step(
-        name=on(recipe, "account", node),
-        node=node,
-        recipe=recipe,
-        action="account",
-        env={"CA_FILE": openstack.CA_FILE, "WANTED": path, "PASSWORDS": " ".join(passwords)},
-        files=(cloud.PROGRAM, File(path, json.dumps(wanted, indent=2))),
-        secrets=frozenset({CA_PEM, *passwords}),
-        after=frozenset({on(recipe, "configure", node), "keystone.ready"}),
-        timeout=900,
-    )
+    return cloud.account_step(recipe, node, api, File(path, json.dumps(wanted, indent=2)))

@@ -9,7 +9,7 @@ from pathlib import Path
 from halab.components.model.secrets import CA_PEM
 from halab.components.model.topology import Topology
 from halab.components.recipes.recipe import File, Recipe
-from halab.components.recipes.steps import Step
+from halab.components.recipes.steps import Step, on
 from halab.components.services import evacuator, keystone, openstack, ovn, provider
 from halab.components.services.openstack import CINDER, KEYSTONE, NEUTRON, NOVA
 from halab.components.variant import Service
@@ -114,6 +114,22 @@ def _step(
         secrets=frozenset({CA_PEM, *secrets}),
         after=frozenset(after),
         timeout=1800,
+    )
+
+
+def account_step(recipe: Recipe, node: str, api: openstack.Api, wanted: File) -> Step:
+    """The step that creates a service's user in keystone, if the image has none. `wanted` is for cloud_bootstrap.py."""
+    passwords = (keystone.HALAB.secret, api.user_secret)
+    return Step(
+        name=on(recipe, "account", node),
+        node=node,
+        recipe=recipe,
+        action="account",
+        env={"CA_FILE": openstack.CA_FILE, "WANTED": wanted.path, "PASSWORDS": " ".join(passwords)},
+        files=(PROGRAM, wanted),
+        secrets=frozenset({CA_PEM, *passwords}),
+        after=frozenset({on(recipe, "configure", node), "keystone.ready"}),
+        timeout=900,
     )
 
 

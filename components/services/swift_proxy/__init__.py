@@ -6,11 +6,10 @@ import json
 from dataclasses import replace
 from pathlib import Path
 
-from halab.components.model.secrets import CA_PEM
 from halab.components.model.topology import Node, Topology
 from halab.components.recipes.parts import Listener, Resource, ServicePart
 from halab.components.recipes.recipe import File, Recipe
-from halab.components.recipes.steps import Step, on
+from halab.components.recipes.steps import Step
 from halab.components.services import cloud, keystone, memcached, openstack, swift
 from halab.components.services.ceilometer import CEILOMETER
 from halab.components.services.interface import service_beside
@@ -105,21 +104,7 @@ def steps(topology: Topology) -> tuple[Step, ...]:
     """The steps that create Swift's user in keystone, configure and start the proxies, and wait until they answer."""
     nodes = topology.running(SERVICE)
     account_node = nodes[1 % len(nodes)]
-    account_step = Step(
-        name=on(RECIPE, "account", account_node.name),
-        node=account_node.name,
-        recipe=RECIPE,
-        action="account",
-        env={
-            "CA_FILE": openstack.CA_FILE,
-            "WANTED": _WANTED,
-            "PASSWORDS": f"{keystone.HALAB.secret} {SWIFT.user_secret}",
-        },
-        files=(cloud.PROGRAM, File(_WANTED, account(topology))),
-        secrets=frozenset({CA_PEM, keystone.HALAB.secret, SWIFT.user_secret}),
-        after=frozenset({on(RECIPE, "configure", account_node.name), "keystone.ready"}),
-        timeout=900,
-    )
+    account_step = cloud.account_step(RECIPE, account_node.name, SWIFT, File(_WANTED, account(topology)))
     api_steps = openstack.steps(
         topology,
         SWIFT,

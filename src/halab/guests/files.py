@@ -19,13 +19,13 @@ from halab.backend.kinds import NodeKind
 from halab.components.model.topology import Topology
 from halab.components.services import ceph, rbd
 from halab.components.variant import Service
+from halab.components.variant.extension import base_of
 from halab.components.variant.guests import Guest
 from halab.components.variant.problems import shown
 from halab.errors import HalabError, RefusedError
 from halab.guests import disks
 from halab.guests.disks import Disk
 from halab.host import budget
-from halab.overlay.reading import base_of
 from halab.project import cache_root
 from halab.stack.record import Record
 from halab.stack.workspace import Workspace

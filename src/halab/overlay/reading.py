@@ -17,7 +17,7 @@ from halab.components.own.steps import RECIPE
 from halab.components.plan import plan
 from halab.components.variant import RoleSpec
 from halab.components.variant.code import IMPORTED, Code, git_source
-from halab.components.variant.extension import base_of as base_of
+from halab.components.variant.extension import base_of
 from halab.components.variant.own import Bundle, Contents
 from halab.components.variant.problems import shown
 from halab.errors import RefusedError
