@@ -109,10 +109,11 @@ def test_a_checker_s_message_does_not_become_markdown() -> None:
     assert "The last one said: `a 'b' | c | <img>`\n" in text
 
 
-def test_of_a_long_piece_of_a_log_only_the_check_is_named() -> None:
+def test_of_a_long_piece_of_a_log_only_the_beginning_is_quoted() -> None:
     text = written(loses("collapsed", "freeze", ok=False, problem="no daemon crashes: " + "got signal 11, " * 20))
-    assert "The last one failed the check `no daemon crashes`;" in text
-    assert "signal" not in text
+    assert "The last one said: `no daemon crashes: got signal 11, " in text
+    assert " …`; [the figures](comparison.json) have the rest." in text
+    assert text.count("signal") < 10
 
 
 def test_above_the_table_it_says_that_starved_runs_are_left_out() -> None:

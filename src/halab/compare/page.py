@@ -46,7 +46,7 @@ _RECOVER = "[`./halab recover`](reference/architectures.md#after-a-full-stop)"
 _STARVED = "[starved](guides/results.md#a-starved-host)"
 _SUPERSCRIPTS = str.maketrans("0123456789", "⁰¹²³⁴⁵⁶⁷⁸⁹")
 _WIDTH = 120
-_LONGEST_EVIDENCE = 120
+_LONGEST_QUOTE = 120
 
 
 def markdown(comparison: Comparison) -> str:
@@ -90,11 +90,11 @@ def _failures(lines: Sequence[Line]) -> Iterator[str]:
 
 
 def _quoted(problem: str) -> str:
-    """A long one is a piece of a log, of which only the check's name helps a reader."""
-    check, _, evidence = problem.partition(": ")
-    if len(evidence) <= _LONGEST_EVIDENCE:
+    """A long problem has a piece of a log, of which only the beginning helps a reader."""
+    if len(problem) <= _LONGEST_QUOTE:
         return f"The last one said: {_code(problem)}"
-    return f"The last one failed the check {_code(check)}; [the figures](comparison.json) have its evidence."
+    beginning = textwrap.shorten(problem, _LONGEST_QUOTE, placeholder=" …")
+    return f"The last one said: {_code(beginning)}; [the figures](comparison.json) have the rest."
 
 
 def _rows(lines: Sequence[Line], sources: Sequence[str]) -> Iterator[list[str]]:

@@ -17,6 +17,9 @@ class UnavailableError(HalabError):
 class NotReachedError(HalabError):
     """The event at which a fault was to strike did not happen. The scenario has then tested nothing."""
 
+    #: What was awaited, and for how long.
+    missed = ""
+
 
 class RequestOutcome(StrEnum):
     """How a request has ended. `Outcome` and `RequestOutcome` are the same class.

@@ -216,7 +216,9 @@ class Scenario:
                     return event
         awaited = f"{kind}{f' of {subject}' if subject else ''} on {node or 'any node'}"
         missed = self.note(Kind.MISSED, f"waited {timeout:.0f} s for {awaited}")
-        raise NotReachedError(f"not reached: {missed.text}; see the events in ./halab fault report {self.path}")
+        error = NotReachedError(f"not reached: {missed.text}; see the events in ./halab fault report {self.path}")
+        error.missed = missed.text
+        raise error
 
     def request_now(self, workload: str) -> None:
         """Have that workload send a request without waiting for its interval."""

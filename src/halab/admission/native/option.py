@@ -62,20 +62,24 @@ class Key:
 
 @dataclass(frozen=True, slots=True)
 class Option:
-    """`why`: the reason for which it is left out, or "". A line that is no option has the name "".
-
-    `supply`: the key that a user can set in place of a template, unless that is the option's own.
-    `is_settable`: whether there is any such key.
-    """
+    """One line of the real cloud's files, and what becomes of it in the lab."""
 
     line: Line
     service: str
     section: str
+    #: "" for a line that is no option.
     name: str
     value: Value
+    #: The reason for which it is left out, or "".
     why: str = ""
+    #: The key that a user can set in place of a template, unless that is the option's own.
     supply: Key | None = None
+    #: Whether there is any key that a user can set in its place.
     is_settable: bool = True
+    #: Whether it is left out because the real cloud's own program takes the value of another line.
+    is_outranked: bool = False
+    #: Whether it is left out because another process has another value, and the lab has one file for both.
+    is_shadowed: bool = False
 
     @classmethod
     def at(cls, line: Line, service: str, section: str, name: str, value: Value) -> Option:
@@ -97,7 +101,15 @@ class Option:
         return replace(self, why=self.why or why)
 
     def outranked_by(self, winner: Option) -> Option:
-        return self.left_out(f"outranked by {winner.line.file}, line {winner.line.number}")
+        if self.why:
+            return self
+        return replace(self, why=f"outranked by {winner.line.file}, line {winner.line.number}", is_outranked=True)
+
+    def shadowed_by(self, winner: Option) -> Option:
+        if self.why:
+            return self
+        why = f"the lab has one file for these processes, and follows {winner.line.file}"
+        return replace(self, why=why, is_shadowed=True)
 
 
 @dataclass(frozen=True, slots=True)

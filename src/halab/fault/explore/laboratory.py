@@ -64,7 +64,7 @@ class Laboratory:
             refuses_every_control = isinstance(error, RefusedError) and attempt.only == ()
             if is_users_cloud or refuses_every_control:
                 raise
-            trial = Trial(attempt, TrialVerdict.UNKNOWN, remark=f"the control did not come up: {_line(error)}")
+            trial = Trial(attempt, TrialVerdict.UNKNOWN, remark=f"the control did not come up: {_first_line(error)}")
         else:
             failed_before = _failed_checks(cloud) if attempt.restored else ()
             trial = replace(self._play(cloud, attempt), failed_before=failed_before)
@@ -148,7 +148,7 @@ class Laboratory:
                 victims = playing.prepare(cloud, plan)
                 instance = held.enter_context(playing.canary(cloud, plan))
             except HalabError as error:
-                return Trial(attempt, TrialVerdict.UNKNOWN, remark=_line(error))
+                return Trial(attempt, TrialVerdict.UNKNOWN, remark=_first_line(error))
             scenario = playing.scenario(cloud, victims, self._seed, instance)
             return self._judge(attempt, plan, scenario, victims)
 
@@ -158,12 +158,12 @@ class Laboratory:
         except NotReachedError as error:
             # Its earlier steps have passed by themselves, and the next trial begins with a health check.
             self._is_sound = True
-            trial = Trial(attempt, TrialVerdict.NOT_REACHED, remark=_line(error))
+            trial = Trial(attempt, TrialVerdict.NOT_REACHED, remark=error.missed)
         except HalabError as error:
             # A later step fails if an earlier one has removed its victim.
             is_later_step = run.path.exists() and len(run.history.of(Kind.INJECT)) > 1
             verdict = TrialVerdict.NOT_REACHED if is_later_step else TrialVerdict.UNKNOWN
-            trial = Trial(attempt, verdict, remark=_line(error))
+            trial = Trial(attempt, verdict, remark=_first_line(error))
         else:
             trial = judged(attempt, run.history, report)
             self._is_sound = all(map(trial.is_outage, trial.failed))
@@ -177,8 +177,5 @@ def _failed_checks(cloud: Cloud) -> tuple[str, ...]:
     return tuple(verdict.name for verdict in standard.verified(cloud) if verdict.state == "fail")
 
 
-def _line(error: HalabError) -> str:
-    """An error shortened for a trial's remark."""
-    first_line = str(error).partition("\n")[0]
-    without_advice = first_line.partition("; see ")[0]
-    return without_advice.removeprefix("not reached: ")
+def _first_line(error: HalabError) -> str:
+    return str(error).partition("\n")[0]

@@ -55,9 +55,7 @@ def _unguarded(all_scopes: Sequence[Scope], types: Queues, lab: Lab) -> Iterator
 
 def _differences(all_scopes: Sequence[Scope], options: Sequence[Option], lab: Lab) -> Iterator[str]:
     running = [scope for scope in all_scopes if lab.runs(scope.service)]
-    differing = {
-        option.service for option in options if option.why.startswith(scopes.ONE_FILE) and failover.governs(option.key)
-    }
+    differing = {option.service for option in options if option.is_shadowed and failover.governs(option.key)}
     if differing:
         yield f"{listed(sorted(differing))}: your processes differ in options of failover, and the lab's do not"
     if overridden := sorted({scope.service for scope in running} - {s.service for s in running if s.is_rendered}):

@@ -12,9 +12,6 @@ from halab.admission.native.oslo import judging, parsing
 from halab.admission.native.source import Source
 from halab.components.variant.own import OPENSTACK
 
-#: How the reason begins for an option in which two processes or nodes differ.
-ONE_FILE = "the lab has one file for these processes"
-
 
 @dataclass(frozen=True, slots=True)
 class Scope:
@@ -53,7 +50,7 @@ def merged(scopes: Sequence[Scope]) -> list[Option]:
         option.key.path: option
         for scope in scopes
         for option in scope.options
-        if option.why != Why.CONDITION and not option.why.startswith("outranked")
+        if option.why != Why.CONDITION and not option.is_outranked
     }
     return [_beside(option, last.get(option.key.path, option), scope) for scope in scopes for option in scope.options]
 
@@ -62,7 +59,7 @@ def _beside(option: Option, winner: Option, scope: Scope) -> Option:
     if (option.value, option.why) == (winner.value, winner.why):
         return option
     if _is_of_one(scope):
-        return option.left_out(f"{ONE_FILE}, and follows {winner.line.file}")
+        return option.shadowed_by(winner)
     return option.outranked_by(winner)
 
 
