@@ -184,9 +184,4 @@ def brought_part(extension: Extension) -> ServicePart:
         with extensions.blamed(file):
             return brought.completed(topology, api, part.steps(topology))
 
-    return ServicePart(
-        service,
-        steps,
-        lambda topology: openstack.resource(topology, api, after=(Service.KEYSTONE,)),
-        lambda topology: openstack.listener(topology, api),
-    )
+    return replace(outlined_part(service), steps=steps)
