@@ -15,7 +15,7 @@ from halab.components.services import openstack
 from halab.components.upgrade.steps import by_phase
 from halab.components.variant import Service
 from halab.errors import RefusedError
-from halab.fault import checkers, experiment, standard, workloads
+from halab.fault import additions, checkers, experiment, standard, workloads
 from halab.fault.injection import Fault
 from halab.fault.runner import Workload
 from halab.fault.verdict import Checker, Report, judge
@@ -182,7 +182,9 @@ def _measure(cloud: Cloud, plan: _Plan, load: Mapping[str, Workload], timeout: f
     releases = checks.running_releases(cloud)
     verdicts = [findings.verdict(phases), *scenario.observed]
     if not timeline.failures:
-        verdicts += judge(history, _checkers(load, plan.fault, scenario.fault)).verdicts
+        own_checkers = _checkers(load, plan.fault, scenario.fault)
+        added_checkers = additions.of(cloud.workspace).checkers
+        verdicts += judge(history, [*own_checkers, *added_checkers]).verdicts
         verdicts += older_token.verdicts(cloud)
         verdicts.append(standard.serves_users(cloud))
         if not plan.stop_after:
