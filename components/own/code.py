@@ -15,9 +15,16 @@ _MODULE = Path(__file__).with_name("halab_libraries.py")
 
 
 def startup_files(stack: Stack, changes: Mapping[str, Any]) -> Iterator[File]:
-    """The files with which each Python of a node finds the libraries of the code among the node's `changes`."""
+    """The files with which each Python of a node finds the code among the node's `changes`, and its libraries.
+
+    Debian's Python needs them only for libraries. That of a release from wheels also needs them for migrations: it
+    would prefer the code in use to the new code.
+    """
     bundles = stack.contents.bundles if stack.contents else ()
-    if not any(isinstance(bundle, Code) and bundle.key in changes["bundles"] for bundle in bundles):
+    code = [bundle for bundle in bundles if bundle.key.startswith("code.") and bundle.key in changes["bundles"]]
+    may_have_libraries = any(isinstance(bundle, Code) for bundle in code)
+    runs_on_wheels = bool(code) and "release" in changes
+    if not may_have_libraries and not runs_on_wheels:
         return
     folders = [f"/usr/local/lib/python{PYTHON}/dist-packages"]
     if "release" in changes:

@@ -16,7 +16,7 @@ from tests.lab.support.colleague import PASSPHRASE, new_installation
 from tests.lab.support.own_changes import UP, change
 from tests.lab.support.plain_pulumi import UP as PULUMI_UP
 from tests.lab.support.plain_pulumi import pulumi, with_pulumi
-from tests.lab.support.releases import locked_version, source_tree
+from tests.lab.support.releases import add_migration, keystone_source, locked_version, source_tree
 from tests.pure.support.own_files import commit, git
 
 pytestmark = [pytest.mark.long("code"), pytest.mark.timeout(2 * LIMIT)]
@@ -155,3 +155,14 @@ def test_the_libraries_go_with_the_code(lab: Cli) -> None:
     assert keystones_answer(lab) is None
     assert lab.ssh("controller-1", f"find /usr/local/lib/halab -name {LIBRARY}") == ""
     lab.run("status", "--drift")
+
+
+def test_a_migration_that_is_added_to_a_checkout_in_use_runs(lab: Cli) -> None:
+    """The cloud is new, because a node keeps the files with which it has found libraries."""
+    lab.down()
+    keystone = keystone_source(lab.folder / "p", "2026.1")
+    change(lab, "code: [keystone]")
+    lab.run(*UP, "--no-verify")
+    add_migration(keystone, "CREATE TABLE mine (id INT PRIMARY KEY)")
+    lab.run(*UP, "--no-verify")
+    assert lab.ssh("controller-1", "mariadb -Ne 'SELECT COUNT(*) FROM keystone.mine'") == "0"

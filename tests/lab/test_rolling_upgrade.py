@@ -21,15 +21,9 @@ from tests.lab.cli import LIMIT, Cli
 from tests.lab.cloud import described, shipped
 from tests.lab.support.own_changes import UP, change
 from tests.lab.support.plain_pulumi import pulumi, with_pulumi
-from tests.lab.support.releases import assert_only, keystone_source, rehearsal
+from tests.lab.support.releases import add_migration, assert_only, keystone_source, rehearsal
 
 pytestmark = [pytest.mark.long("upgrades"), pytest.mark.timeout(2 * LIMIT)]
-MIGRATIONS = "keystone/common/sql/migrations/versions"
-MIGRATION = """from alembic import op
-revision, down_revision = 'a1b2c3d4e5f6', '{head}'
-def upgrade():
-    op.execute('{statement}')
-"""
 
 
 @pytest.fixture(scope="module")
@@ -50,10 +44,7 @@ def lab(built: Cli) -> Cli:
 
 def with_migration(lab: Cli, statement: str) -> None:
     """The stack gets the source of keystone 29 with one more expansion."""
-    source = keystone_source(lab.folder / "p", "2026.1")
-    head = (source / MIGRATIONS / "EXPAND_HEAD").read_text().strip()
-    (folder,) = {file.parent for file in (source / MIGRATIONS).glob(f"*/expand/{head}_*.py")}
-    (folder / "a1b2c3d4e5f6_mine.py").write_text(MIGRATION.format(head=head, statement=statement))
+    add_migration(keystone_source(lab.folder / "p", "2026.1"), statement)
     change(lab, "code: [keystone]")
 
 

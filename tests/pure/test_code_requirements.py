@@ -219,7 +219,14 @@ def test_systemd_awaits_no_word_from_the_users_nova_compute(tmp_path: Path, name
     files = [file for step in read(tmp_path, name=name).plan.steps for file in step.files]
     (drop_in,) = [file for file in files if file.path.endswith("/nova-compute.service.conf")]
     assert ("Type=exec" not in drop_in.content) is is_awaited
-    assert not [file for file in files if "halab_libraries" in file.path]
+
+
+@pytest.mark.parametrize(("release", "is_needed"), [("2025.1", False), ("2026.1", True)])
+def test_code_without_libraries_gets_the_startup_file_only_on_a_release_from_wheels(
+    tmp_path: Path, release: str, is_needed: bool
+) -> None:
+    paths = [file.path for step in read(tmp_path, release=release).plan.steps for file in step.files]
+    assert any(path.endswith("/halab-libraries.pth") for path in paths) is is_needed
 
 
 def test_preview_lists_each_library_that_moves_with_both_versions(tmp_path: Path) -> None:

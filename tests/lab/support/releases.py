@@ -24,6 +24,12 @@ for group in /sys/fs/cgroup/system.slice/{keystone,glance,placement,neutron,cind
     done
 done 2>/dev/null
 """
+_MIGRATIONS = "keystone/common/sql/migrations/versions"
+_MIGRATION = """from alembic import op
+revision, down_revision = 'a1b2c3d4e5f6', '{head}'
+def upgrade():
+    op.execute('{statement}')
+"""
 
 
 def core_processes(lab: Cli, release: str) -> dict[str, set[str]]:
@@ -45,6 +51,13 @@ def assert_only(lab: Cli, release: str) -> None:
 def keystone_source(project: Path, release: str) -> Path:
     """The source tree of the release's keystone, in the project's folder keystone/."""
     return source_tree(project, "keystone", locked_version("keystone", release))
+
+
+def add_migration(keystone: Path, statement: str) -> None:
+    """Gives keystone's source tree one more expansion, which runs the statement."""
+    head = (keystone / _MIGRATIONS / "EXPAND_HEAD").read_text().strip()
+    (folder,) = {file.parent for file in (keystone / _MIGRATIONS).glob(f"*/expand/{head}_*.py")}
+    (folder / "a1b2c3d4e5f6_mine.py").write_text(_MIGRATION.format(head=head, statement=statement))
 
 
 def locked_version(name: str, release: str) -> str:
