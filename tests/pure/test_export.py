@@ -37,6 +37,7 @@ from halab.snapshot.transfer import vetting
 from halab.snapshot.transfer.unpack import ForeignError, Unpacker
 from halab.stack.keys import Keys
 from halab.stack.workspace import DERIVED, Workspace
+from halab.verify import subjects
 from tests.pure.support import extensions
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="snapshots need root")
@@ -189,6 +190,9 @@ def test_an_imported_snapshot_keeps_its_extension_s_service_but_names_no_code(
     assert yaml.safe_load(description.read_text())["config"]["halab:stack"]["extensions"] == []
     with pytest.raises(StackError, match="notes came with an imported snapshot"):
         plan(derive(loading.described("collapsed", description.read_bytes(), "stack")))
+    assert subjects.checks_of(derive(stack))
+    with pytest.raises(StackError, match="notes came with an imported snapshot"):
+        subjects.checks_of(derive(stack), ["notes"])
     assert not (folder / extensions.RAN).exists()
 
 

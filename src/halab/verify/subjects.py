@@ -101,8 +101,7 @@ def checks_of(topology: Topology, only: Collection[str] | None = None) -> Sequen
     Only the extensions that are asked about are imported. Raises RefusedError for an unknown subject, and
     ExtensionError.
     """
-    with_code = [extension for extension in topology.stack.extensions if extension.source]
-    known = sorted({*built_in(), *_SELECTS, *map(_subject_of, with_code)})
+    known = sorted({*built_in(), *_SELECTS, *map(_subject_of, topology.stack.extensions)})
     wanted: set[str] = set()
     for name in known if only is None else only:
         if name not in known:
@@ -113,7 +112,9 @@ def checks_of(topology: Topology, only: Collection[str] | None = None) -> Sequen
     for subject, own in built_in().items():
         if subject in wanted:
             (last if subject in _LAST else checks).extend(own)
-    for extension in with_code:
+    for extension in topology.stack.extensions:
+        if only is None and not extension.source:  # An imported snapshot brings a service, but not its checks.
+            continue
         is_unused = extension.service is not None and not topology.running(extension.service)
         if _subject_of(extension) in wanted and not is_unused:
             checks += of_extension(extension)
