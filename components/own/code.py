@@ -12,6 +12,7 @@ from halab.components.variant.code import PYTHON, Code
 from halab.components.variant.releases import RELEASES, way
 
 _MODULE = Path(__file__).with_name("halab_libraries.py")
+_STARTUP = "import halab_libraries; halab_libraries.prefer_coming_code()\n"
 
 
 def startup_files(stack: Stack, changes: Mapping[str, Any]) -> Iterator[File]:
@@ -32,7 +33,7 @@ def startup_files(stack: Stack, changes: Mapping[str, Any]) -> Iterator[File]:
     for folder in folders:
         yield File(f"{folder}/{_MODULE.name}", _MODULE.read_text())
         # Python reads these files in the order of their names, and halab-code.pth has to be first.
-        yield File(f"{folder}/halab-libraries.pth", f"import {_MODULE.stem}\n")
+        yield File(f"{folder}/halab-libraries.pth", _STARTUP)
 
 
 def unit_type(stack: Stack, project: str, unit: str) -> str:

@@ -25,10 +25,17 @@ class _Activator:
             sys.path.insert(0, folder)
 
 
+def prefer_coming_code() -> None:
+    """Migrations run with PYTHONPATH set to code that is not in use yet. That has to outrank the code in use.
+
+    The .pth file calls this, because Python reads the .pth files of a virtual environment twice, and the code in use
+    comes first again each time.
+    """
+    sys.path[:0] = [folder for folder in os.environ.get("PYTHONPATH", "").split(":") if _CODE in folder]
+
+
 def _code_folders() -> list[str]:
-    """Migrations run with PYTHONPATH set to code that is not in use yet. That has to outrank the code in use."""
-    coming = [folder for folder in os.environ.get("PYTHONPATH", "").split(":") if _CODE in folder]
-    sys.path[:0] = coming
+    prefer_coming_code()
     return [folder for folder in dict.fromkeys(sys.path) if _CODE in folder and os.path.isdir(folder)]
 
 

@@ -209,8 +209,13 @@ def test_only_a_library_of_the_users_changes_what_other_services_import(
 def test_code_that_is_about_to_run_outranks_the_code_in_use_for_its_migrations(tmp_path: Path) -> None:
     code = tmp_path / "usr/local/lib/halab/code"
     put(code, {"old/nova/__init__.py": "print('old')", "new/nova/__init__.py": "print('new')"})
-    in_use = f"import sys; sys.path[:0] = [{str(code / 'old')!r}]; sys.path.append({str(ROOT / 'components/own')!r})"
-    command = [sys.executable, "-SBc", f"{in_use}; import halab_libraries, nova"]
+    site = tmp_path / "site"
+    files = [file for step in read(tmp_path).plan.steps for file in step.files if "/site-packages/" in file.path]
+    put(site, {Path(file.path).name: file.content for file in files})
+    put(site, {"halab-code.pth": f"import sys; sys.path[:0] = [{str(code / 'old')!r}]"})
+    # The nodes' Python reads the .pth files of a virtual environment twice.
+    start = f"import site; site.addsitedir({str(site)!r}); site.addsitedir({str(site)!r})"
+    command = [sys.executable, "-SBc", f"{start}; import nova"]
     assert subprocess.check_output(command, env={"PYTHONPATH": str(code / "new")}, text=True) == "new\n"
 
 
