@@ -1,6 +1,6 @@
 """The example designate: as a package beside an installed halab, and as a folder under plain `pulumi up`.
 
-The tests of the first cloud share it, and run in order.
+The tests of a class share a cloud, and run in order.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ from __future__ import annotations
 import base64
 import shutil
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
@@ -67,9 +68,10 @@ def assert_is_verified(lab: Cli) -> None:
     assert [check["ok"] for check in checks if check["check"].startswith("designate")] == [True, True]
 
 
-@pytest.fixture(scope="module")
-def lab() -> Iterator[Cli]:
-    with described("dns", (EXAMPLE / "Pulumi.dns.yaml").read_text()) as made:
+@contextmanager
+def installed_cloud(text: str) -> Iterator[Cli]:
+    """The cloud of that stack file, built by an installed halab with the example as a package."""
+    with described("dns", text) as made:
         environment = installation.install(made.folder)
         installation.run(environment / "bin/python", "-m", "pip", "install", "--quiet", EXAMPLE, cwd=made.folder)
         for file in (made.folder / "p").iterdir():  # The project of an installed halab has only stacks/.
@@ -84,43 +86,56 @@ def lab() -> Iterator[Cli]:
             installed.run("down")
 
 
-def test_a_cloud_with_an_installed_extension_is_verified_and_needs_no_change(lab: Cli) -> None:
-    assert_is_verified(lab)
-    assert lab.json("preview")["steps"] == []
-    assert "designate" in [line["service"] for line in lab.json("status")["services"]]
+class TestWithInstances:
+    @pytest.fixture(scope="class")
+    @staticmethod
+    def lab() -> Iterator[Cli]:
+        with installed_cloud((EXAMPLE / "Pulumi.dns.yaml").read_text()) as made:
+            yield made
+
+    def test_a_cloud_with_an_installed_extension_is_verified_and_needs_no_change(self, lab: Cli) -> None:
+        assert_is_verified(lab)
+        assert lab.json("preview")["steps"] == []
+        assert "designate" in [line["service"] for line in lab.json("status")["services"]]
+
+    def test_a_record_resolves_from_an_instance_until_a_reset_removes_its_zone(self, lab: Cli) -> None:
+        assert_a_new_record_resolves_from_an_instance(lab)
+        lab.reset()
+        with attach(lab) as cloud:
+            assert list(cloud.openstack().dns.zones()) == []
+            for name_server in name_servers(cloud):
+                assert "status: REFUSED" in lab.ssh("controller-1", f"dig @{name_server} {NAME}")
+
+    def test_status_and_down_work_when_the_extension_is_broken(self, lab: Cli) -> None:
+        (package,) = lab.folder.glob("venv/lib/*/site-packages/halab_designate")
+        (package / "__init__.py").write_text("def (\n")
+        (line,) = lab.run("preview", code=2).strip().splitlines()
+        assert line.endswith("halab_designate/__init__.py:1: SyntaxError: invalid syntax")
+        assert lab.json("status")["well"]
+        shutil.rmtree(package)
+        lab.ssh("controller-1", "systemctl stop designate-mdns")
+        assert "designate-mdns" in lab.run("status", code=1)
+        lab.down()
 
 
-def test_a_record_resolves_from_an_instance_until_a_reset_removes_its_zone(lab: Cli) -> None:
-    assert_a_new_record_resolves_from_an_instance(lab)
-    lab.reset()
-    with attach(lab) as cloud:
-        assert list(cloud.openstack().dns.zones()) == []
-        for name_server in name_servers(cloud):
-            assert "status: REFUSED" in lab.ssh("controller-1", f"dig @{name_server} {NAME}")
+class TestUnderFaults:
+    """The cloud has no nova and no neutron: with those and their probes, two cores are saturated before any fault."""
 
+    @pytest.fixture(scope="class")
+    @staticmethod
+    def lab() -> Iterator[Cli]:
+        with installed_cloud(shipped("collapsed").replace("placement]", "placement, redis, designate]")) as made:
+            yield made
 
-def test_no_acknowledged_record_is_lost_with_a_node(lab: Cli) -> None:
-    result = lab.json("fault", "run", "node-lost", "--no-restore")
-    print(f"[lab] node-lost: {result['probes']['records']}; {result['checks']}")
-    (check,) = (check for check in result["checks"] if check["check"].startswith("designate"))
-    assert check["ok"], check
-    assert not check["evidence"].startswith("0 of 0 ")
+    def test_no_acknowledged_record_is_lost_with_a_node(self, lab: Cli) -> None:
+        result = lab.json("fault", "run", "node-lost", "--no-restore")
+        print(f"[lab] node-lost: {result['probes']['records']}; {result['checks']}")
+        (check,) = (check for check in result["checks"] if check["check"].startswith("designate"))
+        assert check["ok"], check
+        assert not check["evidence"].startswith("0 of 0 ")
 
-
-def test_a_fault_of_ten_lines_runs_and_is_compared(lab: Cli) -> None:
-    own_fault.assert_runs_and_is_compared(lab)
-
-
-def test_status_and_down_work_when_the_extension_is_broken(lab: Cli) -> None:
-    (package,) = lab.folder.glob("venv/lib/*/site-packages/halab_designate")
-    (package / "__init__.py").write_text("def (\n")
-    (line,) = lab.run("preview", code=2).strip().splitlines()
-    assert line.endswith("halab_designate/__init__.py:1: SyntaxError: invalid syntax")
-    assert lab.json("status")["well"]
-    shutil.rmtree(package)
-    lab.ssh("controller-1", "systemctl stop designate-mdns")
-    assert "designate-mdns" in lab.run("status", code=1)
-    lab.down()
+    def test_a_fault_of_ten_lines_runs_and_is_compared(self, lab: Cli) -> None:
+        own_fault.assert_runs_and_is_compared(lab)
 
 
 def test_plain_pulumi_adds_the_service_to_a_running_cloud_and_removes_it() -> None:
