@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib
 import json
 import re
 import signal
@@ -179,7 +178,7 @@ class Live:
         """Have qemu forget the files of a save whose libvirtd died: the next one may give the next file the same number
         (libvirt 11.3), and qemu would write RAM into the old file. Waits for a VM that libvirtd takes up again.
         """
-        ask = importlib.import_module("libvirt_qemu").qemuMonitorCommand
+        ask = api("libvirt_qemu").qemuMonitorCommand
         for one in json.loads(ask(domain, json.dumps({"execute": "query-fdsets"}), 0))["return"]:
             if any(file.get("opaque", "").startswith(_OUTGOING) for file in one["fds"]):
                 ask(domain, json.dumps({"execute": "remove-fd", "arguments": {"fdset-id": one["fdset-id"]}}), 0)

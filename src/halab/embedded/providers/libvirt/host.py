@@ -8,22 +8,42 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable
+from functools import cache
 from typing import Any
 
-from halab import debug
-from halab.embedded.providers.libvirt import ssh
+from halab import debug, tools
+from halab.embedded.providers.libvirt import helper, ssh
 from halab.provider import Call, ProviderError
 
 REFRESH_LIMIT = 120.0
 
+_loading = threading.Lock()
 _CHILD = re.compile(
     r"(?:internal error: )?Child process \((?:\w+=\S* )*(\S+).*\) unexpected exit status (\d+)", re.DOTALL
 )
 
 
-def api() -> Any:
-    """The libvirt module, imported on first use so that a preview needs neither the library nor a daemon."""
-    return importlib.import_module("libvirt")
+def api(module: str = "libvirt") -> Any:
+    """That module of libvirt's binding, loaded on first use so that a preview needs no library and no daemon."""
+    with _loading:
+        return _loaded(module)
+
+
+@cache
+def _loaded(module: str) -> Any:
+    if tools.in_use():
+        return helper.Module(_helper(), module)
+    # libvirt would print each error that it also raises.
+    importlib.import_module("libvirt").registerErrorHandler(lambda _context, _error: None, None)
+    return importlib.import_module(module)
+
+
+@cache
+def _helper() -> helper.Helper:
+    python = tools.root() / tools.PYTHON
+    if not python.exists():
+        raise NoLibvirtError("halab's tools are not set up on this host")
+    return helper.Helper(python)
 
 
 class NoLibvirtError(ProviderError):
@@ -50,7 +70,6 @@ class Host:
         with self._lock:
             if self._connection is not None and alive(self._connection):
                 return self._connection
-            libvirt.registerErrorHandler(lambda _context, _error: None, None)
             with ssh.relayed(self.uri) as (uri, ssh_errors):
                 try:
                     self._connection = libvirt.open(uri)

@@ -17,6 +17,8 @@ from halab.provider import Call, ProviderError
 
 SYSTEM_SOCKET = "/var/run/libvirt/libvirt-sock"
 CHUNK = 32 << 20
+#: The most bytes that every libvirtd takes in one message of a stream.
+_MESSAGE = 262_120
 _LOCAL = {"qemu", "qemu+unix", "lxc", "lxc+unix"}
 _NO_RANGE_COPY = {errno.EXDEV, errno.EINVAL, errno.EOPNOTSUPP, errno.ENOSYS}
 
@@ -133,26 +135,20 @@ def _streamed(host: Host, volume: Any, source: int, size: int, watch: Watch) -> 
     libvirt = api()
     stream = host.connection().newStream(0)
 
-    def data(_stream: Any, length: int, _opaque: None) -> bytes:
-        watch.check()
-        return os.read(source, length)
-
-    def section(_stream: Any, _opaque: None) -> tuple[bool, int]:
-        at = os.lseek(source, 0, os.SEEK_CUR)
-        start, end = next(data_sections(source, size, at), (size, size))
-        os.lseek(source, at, os.SEEK_SET)
-        return (True, end - at) if start == at < size else (False, start - at)
-
-    def skip(_stream: Any, length: int, _opaque: None) -> int:
-        os.lseek(source, length, os.SEEK_CUR)
-        return 0
-
-    os.lseek(source, 0, os.SEEK_SET)
     volume.upload(stream, 0, size, libvirt.VIR_STORAGE_VOL_UPLOAD_SPARSE_STREAM)
     try:
-        stream.sparseSendAll(data, section, skip, None)
+        at = 0
+        for start, end in (*data_sections(source, size), (size, size)):
+            if start > at:
+                stream.sendHole(start - at)
+            at = start
+            while at < end:
+                watch.check()
+                piece = os.pread(source, min(_MESSAGE, end - at), at)
+                watch.copied(len(piece), at)
+                at += stream.send(piece)
         stream.finish()
     except BaseException:
-        with debug.ignoring(libvirt.libvirtError):  # sendAll may have aborted it already
+        with debug.ignoring(libvirt.libvirtError):  # a failed send has aborted it already
             stream.abort()
         raise

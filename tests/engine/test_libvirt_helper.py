@@ -1,0 +1,78 @@
+"""libvirt's binding in a helper process. Here this Python runs the helper, against libvirt's driver for tests."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import libvirt
+import pytest
+
+from halab import children
+from halab.embedded.providers.libvirt.helper import Helper, Module
+from halab.host.waiting import wait_for
+from halab.provider import ProviderError
+
+URI = "test:///default"
+
+
+@pytest.fixture
+def binding() -> Iterator[Module]:
+    helper = Helper(Path(sys.executable))
+    yield Module(helper, "libvirt")
+    helper.process.kill()
+    helper.process.wait()
+
+
+def test_objects_values_and_constants_are_those_of_the_binding(binding: Module) -> None:
+    connection = binding.open(URI)
+    (domain,) = connection.listAllDomains(binding.VIR_CONNECT_LIST_DOMAINS_ACTIVE)
+    assert (domain.name(), domain.state()[0]) == ("test", libvirt.VIR_DOMAIN_RUNNING)
+    assert connection.domainListGetStats([domain], flags=0)[0][0].name() == "test"
+
+
+def test_an_error_has_libvirts_code_and_words(binding: Module) -> None:
+    connection = binding.open(URI)
+    with pytest.raises(binding.libvirtError, match="Domain not found") as raised:
+        connection.lookupByName("absent")
+    assert raised.value.get_error_code() == libvirt.VIR_ERR_NO_DOMAIN
+    assert raised.value.get_error_message() == str(raised.value)
+    with pytest.raises(TypeError):
+        connection.lookupByName()
+
+
+def test_threads_get_their_own_answers(binding: Module) -> None:
+    connection = binding.open(URI)
+
+    def define(name: str) -> str:
+        return str(connection.networkDefineXML(f"<network><name>{name}</name></network>").name())
+
+    names = [f"network-{number}" for number in range(200)]
+    with ThreadPoolExecutor(16) as pool:
+        assert list(pool.map(define, names)) == names
+
+
+def test_an_object_that_is_dropped_here_is_dropped_there(binding: Module) -> None:
+    connection = binding.open(URI)
+    connection.lookupByName("test").name()
+    assert connection.close() == 0  # The number of references that are left.
+
+
+def test_a_helper_that_has_died_is_an_error_with_advice(binding: Module) -> None:
+    connection = binding.open(URI)
+    binding.helper.process.kill()
+    binding.helper.process.wait()
+    with pytest.raises(ProviderError, match="has ended during getURI; run the command again"):
+        connection.getURI()
+
+
+def test_the_helper_ends_with_a_halab_that_is_killed() -> None:
+    program = (
+        "import os, sys; from halab.embedded.providers.libvirt.helper import Helper, Module\n"
+        f"helper = Helper(sys.executable); connection = Module(helper, 'libvirt').open({URI!r})\n"
+        "print(helper.process.pid, flush=True); os.kill(os.getpid(), 9)"
+    )
+    pid = int(children.ask([sys.executable, "-c", program], env=children.environment(**children.modules())).stdout)
+    assert wait_for(lambda: not Path(f"/proc/{pid}/cwd").exists(), 30)
