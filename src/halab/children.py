@@ -21,7 +21,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Any
 
-from halab import debug
+from halab import debug, tools
 from halab.project import MODULES
 
 NOT_FOUND = 127
@@ -44,9 +44,14 @@ def environment(**more: str) -> dict[str, str]:
 
 
 def search() -> str:
-    """PATH plus the sbin folders, which not every caller has."""
-    given = os.environ.get("PATH") or os.defpath
-    return os.pathsep.join([given, *(folder for folder in _SBIN if folder not in given.split(os.pathsep))])
+    """PATH after halab's own tools, plus the sbin folders, which not every caller has."""
+    given = (os.environ.get("PATH") or os.defpath).split(os.pathsep)
+    return os.pathsep.join(dict.fromkeys([*tools.search_path(), *given, *_SBIN]))
+
+
+def which(program: str) -> str | None:
+    """The path of the program that a child would run by this name."""
+    return shutil.which(program, path=search())
 
 
 def daemons() -> dict[str, str]:

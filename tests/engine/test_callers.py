@@ -151,13 +151,6 @@ def test_doctor_tells_of_a_full_state_folder_among_its_rows_and_leaves_nothing_t
     assert {("state", "fail"), ("privilege", "ok")} <= {(row["name"], row["verdict"]) for row in rows}
 
 
-def test_another_system_is_one_row(caller: Caller) -> None:
-    (caller.folder / "fedora").write_text("ID=fedora\nVERSION_ID=42\n")
-    there = ("unshare", "--mount", "sh", "-c", 'mount --bind fedora /etc/os-release && exec "$@"', "sh")
-    (row,) = json.loads(caller.run("doctor --json", 2, there))["checks"]
-    assert "halab runs on Debian 12, Debian 13 or Ubuntu 24.04" in row["seen"]
-
-
 @pytest.mark.parametrize("ten", ["10.0.0.0/8", "10.0.0.0/9 10.128.0.0/9"])
 def test_a_new_stack_has_networks_whatever_a_vpn_routes(caller: Caller, ten: str) -> None:
     routes = f'for to in {ten} 172.16.0.0/12 192.168.0.0/16; do ip route add blackhole $to; done; exec "$@"'

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
 import sys
 
+from halab import children
 from halab.access import ssh
 from halab.backend.hosts import shell
 from halab.backend.interface import Backend
@@ -32,7 +32,7 @@ def run(workspace: Workspace, name: str | None, *, log: bool, lines: int, force:
         return DONE
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise RefusedError(f"{node.name}: a console needs a terminal; its log is in ./halab console {node.name} --log")
-    if shutil.which("virsh") is None:
+    if children.which("virsh") is None:
         raise RefusedError("virsh is not installed; run ./halab doctor")
     backend = running(workspace)
     state = backend.power.states()[node.name]

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import os
 import shlex
-import shutil
 from pathlib import Path
 
-from halab import project
+from halab import children, project
 from halab.backend.interface import Backend
 from halab.components.model.topology import Node, Topology
 from halab.components.variant import Role
@@ -24,7 +23,7 @@ _MOST_NAMES = 24
 def run(workspace: Workspace, name: str | None, arguments: tuple[str, ...]) -> None:
     """Replace this process by ssh."""
     target = node(workspace.topology, name)
-    if shutil.which("ssh") is None:
+    if children.which("ssh") is None:
         raise RefusedError("ssh is not installed; run ./halab doctor")
     with running(workspace).inside():
         words = command(Keys.of(workspace), target)

@@ -11,7 +11,7 @@ from pathlib import Path
 from rich.console import Console, RenderableType
 from rich.text import Text
 
-from halab import engines
+from halab import engines, tools
 from halab.admission import admission, hosts, needs, sharing, starved
 from halab.backend.interface import Backend
 from halab.debug import ignoring
@@ -26,6 +26,7 @@ from halab.screen import text
 from halab.screen.model import table
 from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
+from halab.tools import setup
 
 _ROOM = frozenset({"memory", "cgroup", "disk"})
 #: What the table calls some checks. `--json` keeps their released names.
@@ -40,12 +41,10 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
         packages((Need.ALWAYS, Need.EMBEDDED, Need.EGRESS), workspace.state, yes, console)
         has_fetched_cli = _fetch_pulumi(yes, console)
     about_host = host.examine(demand(_backend(workspace)))
-    supported = not host.failed(about_host[:1])
     danger = starved.check(workspace.topology)
-    about_stack = [*needs.rows(workspace), *_beside_others(workspace), *filter(None, [danger])] if supported else []
-    if supported:
-        about_stack += hosts.checks(workspace)
-        about_stack += _virtualenv(workspace.project, is_asked_for=install or yes)
+    about_stack = [*needs.rows(workspace), *_beside_others(workspace), *filter(None, [danger])]
+    about_stack += hosts.checks(workspace)
+    about_stack += _virtualenv(workspace.project, is_asked_for=install or yes)
     bad = host.failed([*about_host, *about_stack])
     if as_json:
         rows = [
@@ -54,8 +53,6 @@ def run(workspace: Workspace, *, install: bool, yes: bool, as_json: bool) -> int
         print(json.dumps({"ok": not bad, "stack": workspace.stack, "checks": rows}, indent=1))
     else:
         for title, checks in (("this host", about_host), (f"what {workspace.stack} needs", about_stack)):
-            if not checks:
-                continue
             console.print(Text(title, style="bold underline"))
             console.print(findings(checks))
             console.print()
@@ -89,8 +86,6 @@ def require(backend: Backend, install: bool, console: Console, *, is_first_up: b
     if install:
         packages(wanted.needs, wanted.state, True, console)
     checks = host.examine(wanted)
-    if unsupported := [check for check in host.failed(checks) if check.name == "system"]:
-        raise RefusedError(f"this system is {unsupported[0].seen}; add --no-doctor to try anyway")
     if is_first_up:
         for check in checks:
             # up itself says what its nodes are without KVM
@@ -154,8 +149,12 @@ def _backend(workspace: Workspace) -> Backend:
 def packages(needs: Sequence[Need], state: Path, yes: bool, console: Console) -> None:
     """Install what is missing for these needs, after asking unless `yes`. The log goes into the folder `state`.
 
-    Does nothing except as root on a known release. Raises InstallError.
+    Does nothing except as root, and nothing on an unknown relative of Debian. Raises HalabError.
     """
+    if tools.in_use():
+        if os.geteuid() == 0:
+            setup.ensure(console.print)  # This changes only halab's cache, so nobody is asked.
+        return
     lacking = host.lacks(needs)
     release = host.release()
     if not lacking or release is None or os.geteuid() != 0:

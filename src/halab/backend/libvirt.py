@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 from collections.abc import Collection, Iterator
 from contextlib import closing, contextmanager
@@ -32,7 +31,7 @@ def opened(uri: str, action: str = "") -> Iterator[Host]:
 
 def answers(uri: str, timeout: float = 10.0) -> bool:
     """Whether a libvirtd answers at the URI within `timeout` seconds."""
-    virsh = shutil.which("virsh")
+    virsh = children.which("virsh")
     if virsh is None:
         return False
     try:

@@ -6,6 +6,7 @@ import os
 from dataclasses import dataclass
 from typing import Protocol
 
+from halab import tools
 from halab.backend.embedded import Embedded
 from halab.backend.hypervisor import Paths, container
 from halab.backend.hypervisor.paths import EMBEDDED
@@ -172,6 +173,11 @@ def require_compatible(situation: Situation, kind: NodeKind, request: str) -> No
 
 def _place(situation: Situation, kind: NodeKind) -> tuple[Backend, str]:
     name, why = _hypervisor(situation, kind)
+    if tools.in_use() and (name != EMBEDDED or os.geteuid() != 0):
+        raise FixableError(
+            f"{situation.paths.stack}: on this system only the embedded hypervisor runs clouds, and only for root",
+            "run as root, with hypervisor.uri: auto and without hosts",
+        )
     if name == EMBEDDED and os.geteuid() != 0:
         raise FixableError(
             f"{situation.paths.stack}: the embedded hypervisor ({why}) needs root, and nothing answers on {SYSTEM}",
@@ -192,6 +198,8 @@ def _hypervisor(situation: Situation, kind: NodeKind) -> tuple[str, str]:
         return SYSTEM if settings.uri == "system" else settings.uri, "the stack file says so"
     if kind is NodeKind.CONTAINERS:
         return EMBEDDED, "containers need it"
+    if tools.in_use():
+        return EMBEDDED, "it has halab's own tools"
     if situation.system_libvirtd_answers():
         return SYSTEM, "it answers"
     return EMBEDDED, "no system libvirtd answers"

@@ -16,7 +16,8 @@ HELP = options.prose(
 Checks the host's programs, hypervisor, KVM, memory and disk. Then lists the stack's nodes, images, expected build time,
 networks and ports, any conflict with other stacks, and the mistakes in its stack file.
 
-On Debian 12, Debian 13 and Ubuntu 24.04, --install installs the missing packages."""
+On Debian 12, Debian 13 and Ubuntu 24.04, --install installs the missing packages. On other systems it sets up halab's
+own tools in its cache."""
 )
 
 EPILOG = """Examples:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import shutil
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -27,7 +26,7 @@ def without_profiles(stack_folder: Path) -> list[str]:
     service, and libvirtd could not kill it. The command runs in an empty policy namespace, which this creates.
     """
     folder = namespace(stack_folder)
-    if not folder.parent.is_dir() or shutil.which("aa-exec", path=children.search()) is None:
+    if not folder.parent.is_dir() or children.which("aa-exec") is None:
         return []
     folder.mkdir(exist_ok=True)
     return ["aa-exec", f"--namespace={folder.name}", "--profile=unconfined", "--"]

@@ -12,8 +12,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
-from halab import children, debug
-from halab.errors import RefusedError
+from halab import children, tools
 from halab.host import pins, pulumi_cli
 from halab.host.budget import RESERVE
 from halab.host.capacity import existing
@@ -30,8 +29,10 @@ from halab.host.packages.requirements import (
     wanted,
 )
 from halab.host.probe import virt_type
+from halab.tools import setup
 
 INSTALL = "./halab doctor --install"
+OWN_TOOLS = Requirement("halab's tools", "they have libvirt, QEMU and the image builder", (), ())
 #: MiB for a stack's checkpoint, its backup and its logs.
 _STATE = 16
 #: With fewer than the second gRPC itself may not start, and says so in its own words or not at all.
@@ -74,31 +75,24 @@ class Demand:
 
 def release() -> Release | None:
     """This host's release, None when halab does not install packages on it."""
-    return release_of(_os_release())
-
-
-def _os_release() -> str:
-    try:
-        return Path("/etc/os-release").read_text()
-    except OSError:
-        debug.handled()
-        return ""
+    return release_of(tools.os_release())
 
 
 def examine(demand: Demand) -> list[Check]:
     """Every check of this host, in the order a reader wants them. Nothing is changed; the KVM probe boots a guest."""
-    system = judge_system(_os_release())
-    if system.verdict is Verdict.FAIL:
-        return [system]
+    system = judge_system(tools.os_release())
     makes_namespaces = Need.EMBEDDED in demand.needs
     found: list[Check | None] = [system, _privilege(needs_root=makes_namespaces)]
-    requirements = wanted(demand.needs)
-    versions = _versions(requirements)
-    found += [_requirement(one, versions) for one in requirements]
+    if tools.in_use():
+        found.append(judge_tools(setup.versions()))
+    else:
+        requirements = wanted(demand.needs)
+        versions = _versions(requirements)
+        found += [_requirement(one, versions) for one in requirements]
     if exists("qemu-system-x86_64"):
         kvm = virt_type(demand.state)
         found += [_qemu(qemu_version(), kvm.kvm), _kvm(kvm.kvm, f"{kvm.how}: {kvm.seen}")]
-    if makes_namespaces:
+    if makes_namespaces and (exists("ip") or not tools.in_use()):
         found.append(_namespaces())
     found.append(judge_memory(demand.memory, meminfo("MemTotal"), meminfo("MemAvailable")))
     found += [_cgroup_memory(demand.memory), _cores(), _disk(demand)]
@@ -112,6 +106,8 @@ def failed(checks: Iterable[Check]) -> list[Check]:
 
 def lacks(chosen: Sequence[Need]) -> list[Requirement]:
     """The requirements this host does not meet but could, an old QEMU among them."""
+    if tools.in_use():
+        return [] if setup.versions() else [OWN_TOOLS]
     host = release()
     lacking = [one for one in missing(exists, chosen) if host is None or one.packages_on(host)]
     version = qemu_version()
@@ -130,25 +126,23 @@ def how_to_get(requirement: Requirement, host: Release | None, root: bool) -> st
 
 
 def judge_system(os_release: str) -> Check:
-    """Debian's relatives have its paths and users; on other systems no further check would mean anything."""
+    """Debian and its relatives run halab with their own packages, and all other systems with halab's tools."""
     if host := release_of(os_release):
         return Check("system", Verdict.OK, host.value)
-    supported = "Debian 12, Debian 13 or Ubuntu 24.04"
-    if re.search(r"^ID(_LIKE)?=.*(debian|ubuntu)", os_release, re.MULTILINE):
-        return Check("system", Verdict.WARN, f"not {supported}", "install the packages named below by hand")
-    return Check(
-        "system",
-        Verdict.FAIL,
-        f"not supported: halab runs on {supported}",
-        "use one of these systems, natively or in a VM",
-    )
+    if tools.is_like_debian(os_release):
+        seen = "not Debian 12, Debian 13 or Ubuntu 24.04"
+        return Check("system", Verdict.WARN, seen, "install the packages named below by hand")
+    named = re.search(r"^PRETTY_NAME=[\"']?([^\"'\n]+)", os_release, re.MULTILINE)
+    return Check("system", Verdict.OK, f"{named[1] if named else 'Linux'}, on which halab brings its own tools")
 
 
-def require_supported_system() -> None:
-    """Raises RefusedError on a distribution that halab does not run on."""
-    system = judge_system(_os_release())
-    if system.verdict is Verdict.FAIL:
-        raise RefusedError(f"this system is {system.seen}")
+def judge_tools(versions: Mapping[str, str]) -> Check:
+    """`versions` are those of the packages in halab's tree of tools."""
+    if not versions:
+        return Check(OWN_TOOLS.name, Verdict.FAIL, f"not set up; {OWN_TOOLS.why}", f"{INSTALL} as root")
+    libvirt = versions["libvirt-daemon"]
+    qemu = versions["qemu-system-x86"]
+    return Check(OWN_TOOLS.name, Verdict.OK, f"{tools.folder()} (libvirt {libvirt}, QEMU {qemu})")
 
 
 def _privilege(*, needs_root: bool) -> Check:

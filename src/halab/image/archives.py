@@ -50,7 +50,8 @@ def sources(mirror: str) -> dict[str, str]:
 
 
 def _first(archives: Iterable[str], suite: str) -> str:
-    fetch = ["/usr/lib/apt/apt-helper", "-o", "Acquire::Retries=0", "-o", "Acquire::http::Timeout=10", "download-file"]
+    helper = children.which("apt-helper") or "/usr/lib/apt/apt-helper"
+    fetch = [helper, "-o", "Acquire::Retries=0", "-o", "Acquire::http::Timeout=10", "download-file"]
     with tempfile.TemporaryDirectory() as folder:
         for archive in archives:
             if not children.ask([*fetch, f"{archive}/dists/{suite}/InRelease", Path(folder, "release")]).returncode:

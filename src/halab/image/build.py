@@ -17,14 +17,17 @@ from pathlib import Path
 from threading import Event
 from typing import TextIO
 
-from halab import children, debug
+from halab import children, debug, tools
 from halab.errors import HalabError, RefusedError
 from halab.host import rootless
 from halab.image import archives, cache, locks, spec
 from halab.image.kernel import vmlinux
+from halab.project import MODULES
 
 TOOLS = ("mmdebstrap", "unshare")
 _DISK_TOOLS = ("qemu-img", "mke2fs", "zstd")
+#: The variables of a script that name files outside the cache and halab's own folders.
+_HOST_FILES = ("UV", "LOCK", "SSL_CERT_FILE", "SSL_CLIENT_CERT")
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,9 +53,7 @@ def build(
     """
     wanted, root = list(layers), cache.cache_root()
     if missing := cache.to_build(wanted, root, fresh=fresh):
-        tools = (*TOOLS, *(_DISK_TOOLS if any(layer.is_disk for layer in missing) else ()))
-        if absent := [tool for tool in tools if shutil.which(tool) is None]:
-            raise ImageBuildError(f"image build: {', '.join(absent)} not found on PATH; run ./halab doctor")
+        _require_programs(for_disks=any(layer.is_disk for layer in missing))
         if lacking := rootless.lacking():
             raise RefusedError(f"image build: {'; ask the admin for: '.join(lacking)}")
         way_out = archives.way_out()
@@ -69,6 +70,16 @@ def build(
             for old in cache.unused(root):
                 _remove(old.rename(root / "work" / old.name))
     return [_folder(layer, root) for layer in wanted]
+
+
+def _require_programs(*, for_disks: bool) -> None:
+    if tools.in_use():
+        if not tools.folder().exists():
+            raise ImageBuildError("image build: halab's tools are not set up; run ./halab doctor --install")
+        return
+    programs = (*TOOLS, *_DISK_TOOLS) if for_disks else TOOLS
+    if absent := [program for program in programs if shutil.which(program) is None]:
+        raise ImageBuildError(f"image build: {', '.join(absent)} not found on PATH; run ./halab doctor")
 
 
 def _folder(layer: spec.Layer, root: Path) -> Path:
@@ -173,7 +184,7 @@ class _Builder:
         read_end, write_end = os.pipe()
         # dash knows no descriptors of two digits.
         command = ["bash", "-c", f'exec 3>&{write_end} {write_end}>&-; exec "$@"', "bash"]
-        command += ["nice", "-n", "5", *namespaces(), "sh", str(spec.SOURCES / script)]
+        command += ["nice", "-n", "5", *namespaces(), *_among_tools(environment), "sh", str(spec.SOURCES / script)]
         with log.open("w") as log_file, open(read_end, errors="replace") as status:
             process = children.start(
                 command,
@@ -212,6 +223,12 @@ class _Builder:
         if code != 0:
             last = log.read_text(errors="replace").strip().splitlines()[-1:] or ["no output"]
             raise ImageBuildError(f"image {name}: {script} exited with {code}: {last[0]}; see {log}, then build again")
+
+
+def _among_tools(environment: Mapping[str, str]) -> list[str]:
+    """The words that run a script among halab's tools, with halab's own files and those that its variables name."""
+    named = [environment[name] for name in _HOST_FILES if name in environment]
+    return tools.entering(*MODULES, *named)
 
 
 def _describe_disk(folder: Path, name: str, key: str) -> None:

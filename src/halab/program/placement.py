@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import os
-import shutil
 from dataclasses import replace
 from pathlib import Path
 
-from halab import engines
+from halab import children, engines
 from halab.backend import libvirt, selection
 from halab.backend.deployed import Deployed
 from halab.backend.interface import Backend
@@ -44,7 +43,6 @@ def choose(workspace: Workspace, deployed: Deployed, preview: bool, *, add_plugi
 def _require_packages(backend: Backend) -> None:
     lacking = [requirement.name for requirement in doctor.lacks(backend.host_needs) if not requirement.optional]
     if lacking:
-        doctor.require_supported_system()
         raise RefusedError(f"{backend.paths.stack}: this host lacks {', '.join(lacking)}: run {doctor.INSTALL} as root")
 
 
@@ -53,7 +51,7 @@ def _make_usable(backend: Backend) -> None:
     uri = backend.uri
     if backend.is_isolated:
         engines.provide_plugins(Path.cwd(), invocation.halab())
-    elif libvirt.on_this_host(uri) and shutil.which("virsh") and not libvirt.answers(uri):
+    elif libvirt.on_this_host(uri) and children.which("virsh") and not libvirt.answers(uri):
         raise RefusedError(f"{backend.paths.stack}: no libvirtd answers on {uri}: virsh -c {uri} version says why")
 
 

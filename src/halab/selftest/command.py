@@ -7,6 +7,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from halab import tools
 from halab.errors import DONE, FAILED, RefusedError
 from halab.host import doctor
 from halab.host.packages import install
@@ -34,6 +35,8 @@ class Asked:
 def run(workspace: Workspace, asked: Asked) -> int:
     if INSTALLED:
         raise RefusedError("test: the package has no tests; run ./halab test in a checkout")
+    if tools.in_use():
+        raise RefusedError("test: the tests need Debian's packages; run them on Debian 12, Debian 13 or Ubuntu 24.04")
     level = _level(asked)
     chosen = [tier for tier in level.tiers if not asked.tiers or tier in asked.tiers]
     if asked.all_variants:

@@ -91,6 +91,13 @@ PARTS = (
         builds=(_PULUMI_CLI,),
         quiet=True,
     ),
+    Part(
+        "foreign-host",
+        "a host that is not Debian, from an empty cache: a lost node, plain Pulumi, emulated VMs",
+        minutes=15,
+        builds=(_PULUMI_CLI,),
+        quiet=True,
+    ),
     Part("services", "every service, other projects' clients", minutes=50, quiet=True),
     Part("ceph", "Ceph's faults and rebuilds", minutes=45, quiet=True),
     Part("ceph-tempest", "tempest's API and interoperability tests", minutes=50, quiet=True),

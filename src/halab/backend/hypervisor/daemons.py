@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pwd
 import socket
 import struct
 import subprocess
@@ -10,16 +9,16 @@ import time
 import uuid
 from pathlib import Path
 
-from halab import children, debug
+from halab import children, debug, tools
 from halab.backend.hypervisor import container
 from halab.backend.hypervisor.namespaces import inside, tail
 from halab.backend.hypervisor.paths import HypervisorError, Paths
 from halab.host import apparmor
 from halab.host.files import write
 from halab.host.processes import Process
+from halab.tools import QEMU_USER
 
 _UUIDS = uuid.UUID("5a0c9a52-6b3f-4bb8-9f0e-0a5d0b0d7c11")
-QEMU_USER = "libvirt-qemu"
 #: Seconds for a daemon to start. It needs two on an idle host, and many times that while emulated VMs boot.
 START_LIMIT = 60.0
 
@@ -84,10 +83,11 @@ def qemu_conf(user: str, gid: int, *, confined: bool = True) -> str:
 
 def qemu_gid() -> int:
     """The group qemu runs as: the primary group of libvirt-qemu (kvm on Debian and Ubuntu)."""
-    try:
-        return pwd.getpwnam(QEMU_USER).pw_gid
-    except KeyError:
-        raise HypervisorError(f"no user {QEMU_USER}: its package is missing; run halab doctor") from None
+    with debug.ignoring(FileNotFoundError):
+        for account in (tools.root() / "etc/passwd").read_text(errors="replace").splitlines():
+            if account.startswith(f"{QEMU_USER}:"):
+                return int(account.split(":")[3])
+    raise HypervisorError(f"no user {QEMU_USER}: its package is missing; run halab doctor")
 
 
 def lay_out(paths: Paths, *, containers: bool) -> None:

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import glob
 import os
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from halab import children, debug
+from halab import children, debug, tools
 from halab.backend.hypervisor.namespaces import tail
 from halab.backend.hypervisor.paths import HypervisorError, Paths
 from halab.host.files import write
@@ -89,11 +88,12 @@ def _target(link: Path) -> str:
 
 
 def module_path() -> Path:
-    """The folder of fence_virtd's modules."""
-    folders = sorted(glob.glob("/usr/lib/*/fence-virt")) or sorted(glob.glob("/usr/lib*/fence-virt"))
+    """The folder of fence_virtd's modules, as the daemon sees it."""
+    root = tools.root()
+    folders = sorted(root.glob("usr/lib/*/fence-virt")) or sorted(root.glob("usr/lib*/fence-virt"))
     if not folders:
         raise HypervisorError("no modules of fence_virtd in /usr/lib/*/fence-virt: run halab doctor")
-    return Path(folders[0])
+    return "/" / folders[0].relative_to(root)
 
 
 @dataclass(frozen=True, slots=True)

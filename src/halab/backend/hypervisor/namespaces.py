@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from halab import children, debug
+from halab import children, debug, tools
 from halab.backend.hypervisor.paths import HypervisorError, Paths
 from halab.host.processes import Process
 
@@ -18,7 +18,8 @@ _OUTSIDE = "run/host-network"
 
 def inside(process: Process) -> list[str]:
     """The words before a command that make it run in the mount and network namespaces of `process`."""
-    return ["nsenter", "--target", str(process.pid), "--mount", "--net", "--"]
+    words = ["nsenter", "--target", str(process.pid), "--mount", "--net", "--"]
+    return [*words, "/usr/bin/env", "PATH=/usr/sbin:/usr/bin"] if tools.in_use() else words
 
 
 def in_network(process: Process) -> list[str]:
@@ -45,6 +46,7 @@ def hold(paths: Paths, neighbour: Process | None, *, kvm: bool, gid: int, lock: 
         "slave",
         *new_network,
         "--",
+        *tools.entering(paths.state, SETUP.parent),
         str(SETUP),
     ]
     log = paths.log / "namespace.log"

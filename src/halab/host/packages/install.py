@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import glob
-import os
 import pwd
 import shutil
 from collections.abc import Callable, Iterator
@@ -25,7 +24,6 @@ from halab.host.packages.requirements import (
 BACKPORTS_FILE = Path("/etc/apt/sources.list.d/halab-backports.sources")
 POLICY_RC_D = Path("/usr/sbin/policy-rc.d")
 _POLICY = "#!/bin/sh\n# halab, while it installs packages\nexit 101\n"
-_SEARCH = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/local/sbin", "/usr/sbin", "/sbin"])
 
 
 class InstallError(HalabError):
@@ -38,7 +36,7 @@ def find(name: str) -> str | None:
         return name if name.removeprefix("user:") in {entry.pw_name for entry in pwd.getpwall()} else None
     if name.startswith("/"):
         return next(iter(sorted(glob.glob(name))), None)
-    return shutil.which(name, path=_SEARCH)
+    return children.which(name)
 
 
 def exists(name: str) -> bool:

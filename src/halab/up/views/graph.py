@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 import subprocess
 import sys
 from typing import Any, Literal
@@ -75,7 +74,7 @@ def _times(workspace: Workspace) -> dict[str, Any]:
 
 def svg(source: str) -> str:
     """Render a graph in the DOT language as SVG. Raises RefusedError if Graphviz is not installed."""
-    dot = shutil.which("dot")
+    dot = children.which("dot")
     if dot is None:
         raise RefusedError("dot (Graphviz) is not installed; run ./halab doctor, or use --format dot")
     process = children.run([dot, "-Tsvg"], input=source, stdout=subprocess.PIPE, stderr=subprocess.PIPE)

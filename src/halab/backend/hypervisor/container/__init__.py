@@ -8,7 +8,7 @@ import sys
 from functools import cache
 from pathlib import Path
 
-from halab import children
+from halab import children, tools
 from halab.backend.hypervisor.paths import Paths
 
 _HERE = Path(__file__).parent
@@ -19,7 +19,7 @@ _CONTROLLERS = ("memory", "devices", "cpuacct")
 
 def emulator() -> str:
     """The path of libvirt_lxc, which supervises a container; "" if the LXC driver is not installed."""
-    return next(filter(os.path.exists, _EMULATORS), "")
+    return next((path for path in _EMULATORS if (tools.root() / path.lstrip("/")).exists()), "")
 
 
 def programs(paths: Paths) -> dict[str, bytes]:
@@ -27,8 +27,12 @@ def programs(paths: Paths) -> dict[str, bytes]:
 
     They are copied into the stack's folder, so that a fenced node can restart even if the checkout is gone.
     """
-    settings = {"HALAB_ROOT": paths.root, "PYTHON": sys.executable, "EMULATOR": emulator() or _EMULATORS[0]}
-    text = "".join(f"{name}={shlex.quote(os.path.realpath(str(path)))}\n" for name, path in settings.items())
+    settings = {
+        "HALAB_ROOT": os.path.realpath(paths.root),
+        "PYTHON": "/usr/bin/python3" if tools.in_use() else os.path.realpath(sys.executable),
+        "EMULATOR": emulator() or _EMULATORS[0],
+    }
+    text = "".join(f"{name}={shlex.quote(path)}\n" for name, path in settings.items())
     names = ("start.sh", "init.sh", "mount-shared.sh", "cpuset.sh", "idmap.py", "cgroup2.py")
     return {"settings": text.encode(), **{name: (_HERE / name).read_bytes() for name in names}}
 

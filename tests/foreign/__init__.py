@@ -1,0 +1,1 @@
+"""A root of another distribution, without apt, dpkg, a compiler or libvirt."""
