@@ -39,6 +39,8 @@ _UNWANTED = (
     *("adduser", "debconf", "init-system-helpers", "logrotate", "lsb-base", "passwd", "sysvinit-utils", "ucf"),
     *("systemd", "systemd-container", "systemd-sysusers", "dbus", "default-dbus-system-bus", "ovmf"),
 )
+#: The modules that halab's programs for this Python import. Without bytecode, each start would compile them.
+_COMPILED = "contextlib, ctypes, importlib, libvirt_qemu, pathlib, pickle, signal, socket, threading, typing"
 #: No distribution gives out ids from here on, neither to users nor as their subordinate ids.
 _FIRST_QEMU_ID = 1_900_000_000
 
@@ -82,6 +84,7 @@ def _finish(unfinished: Path, folder: Path) -> None:
     # Python finds its library by the path of the script that has started it.
     tree.write_starter(root / tools.PYTHON, tree.loaded(folder / "root", "usr/bin/python3"))
     _run_in(root, "/usr/sbin/libgvc6-config-update", "-c")
+    _run_in(root, "/usr/bin/python3", "-Ic", f"import {_COMPILED}")
 
 
 def _write_starters(scripts: Path, folder: Path) -> None:
