@@ -31,6 +31,8 @@ def test_objects_values_and_constants_are_those_of_the_binding(binding: Module) 
     (domain,) = connection.listAllDomains(binding.VIR_CONNECT_LIST_DOMAINS_ACTIVE)
     assert (domain.name(), domain.state()[0]) == ("test", libvirt.VIR_DOMAIN_RUNNING)
     assert connection.domainListGetStats([domain], flags=0)[0][0].name() == "test"
+    pool = connection.listAllStoragePools()[0]
+    assert pool.createXML("<volume><name>disk</name><capacity>1</capacity></volume>").key().endswith("/disk")
 
 
 def test_an_error_has_libvirts_code_and_words(binding: Module) -> None:
@@ -62,8 +64,8 @@ def test_an_object_that_is_dropped_here_is_dropped_there(binding: Module) -> Non
 
 def test_a_helper_that_has_died_is_an_error_with_advice(binding: Module) -> None:
     connection = binding.open(URI)
-    binding.helper.process.kill()
-    binding.helper.process.wait()
+    binding._helper.process.kill()
+    binding._helper.process.wait()
     with pytest.raises(ProviderError, match="has ended during getURI; run the command again"):
         connection.getURI()
 

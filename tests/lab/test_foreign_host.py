@@ -66,7 +66,7 @@ def with_checkout(cache: Path | None) -> Iterator[ForeignHost]:
 @pytest.mark.thorough
 def test_a_cloud_comes_up_is_fenced_and_goes_on_a_host_without_debians_tools() -> None:
     with with_checkout(cache_root()) as foreign:
-        assert foreign.run("python3 --version").startswith("Python 3.9.")
+        assert foreign.run("python3 -B --version").startswith("Python 3.9.")
         foreign.run("type -P apt-get || type -P dpkg || type -P cc || type -P virsh", code=1)
         report = json.loads(foreign.run("./halab up --stack small --overcommit --no-golden --json 2>/dev/null"))
         assert report["ok"]

@@ -86,23 +86,23 @@ class Helper:
 
 
 class _Held:
-    """Something in the helper."""
+    """Something in the helper. Every name without an underscore is libvirt's, such as a volume's `key`."""
 
     def __init__(self, helper: Helper, key: int | str) -> None:
-        self.helper = helper
-        self.key = key
+        self._helper = helper
+        self._key = key
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
-        return partial(self.helper.call, self, name)
+        return partial(self._helper.call, self, name)
 
 
 class _Object(_Held):
     """A connection, a domain or another of libvirt's objects."""
 
     def __del__(self) -> None:
-        self.helper.dropped.append(int(self.key))
+        self._helper.dropped.append(int(self._key))
 
 
 class Module(_Held):
@@ -113,14 +113,14 @@ class Module(_Held):
     def __getattr__(self, name: str) -> Any:
         if not name.startswith("VIR_"):
             return super().__getattr__(name)
-        constant = self.helper.call(self, name)
+        constant = self._helper.call(self, name)
         setattr(self, name, constant)
         return constant
 
 
 class _Pickler(pickle.Pickler):
     def persistent_id(self, value: object) -> int | str | None:
-        return value.key if isinstance(value, _Held) else None
+        return value._key if isinstance(value, _Held) else None
 
 
 class _Unpickler(pickle.Unpickler):
