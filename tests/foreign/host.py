@@ -29,7 +29,10 @@ PRETTY_NAME="Rocky Linux 9.6 (Blue Onyx)"
 """
 #: root's home. /root is this machine's.
 HOME = "/var/root"
-_PACKAGES = ("base-files", "bash", "coreutils", "dash", "findutils", "grep", "mount", "python3", "sed", "util-linux")
+_PACKAGES = (
+    *("base-files", "bash", "coreutils", "dash", "findutils", "grep", "libc-bin"),
+    *("mount", "python3", "sed", "util-linux"),
+)
 #: The variables by which this machine reaches its package indexes.
 _WAY_OUT = ("PIP_INDEX_URL", "PIP_CERT", "SSL_CERT_FILE", "http_proxy", "https_proxy", "no_proxy")
 _BOOT = f"mount -t tmpfs tmpfs /run && mkdir {HOME} && touch /run/booted && echo && exec cat"

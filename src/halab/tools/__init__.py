@@ -44,7 +44,7 @@ def in_use() -> bool:
 
 @cache
 def _digest() -> str:
-    sources = (PACKAGES, ENTER, _HERE / "setup.py")
+    sources = (PACKAGES, ENTER, _HERE / "setup.py", _HERE / "debian/deb.py")
     return hashlib.sha256(b"".join(source.read_bytes() for source in sources)).hexdigest()[:12]
 
 

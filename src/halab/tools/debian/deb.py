@@ -21,6 +21,10 @@ def prepare(root: Path) -> None:
     for name in _MERGED:
         (root / "usr" / name).mkdir(parents=True)
         (root / name).symlink_to(f"usr/{name}")
+    (root / "run/lock").mkdir(parents=True)
+    (root / "var").mkdir()
+    link(root, "var/run", "/run")
+    link(root, "var/lock", "/run/lock")
 
 
 def unpack(deb: bytes, root: Path) -> None:
