@@ -215,6 +215,7 @@ def embedded_vm() -> dict[str, Any]:
     cloud = start_vm("vm")
     node, ram = cloud.node.name, cloud.workspace.state / "ram"
     seen: dict[str, Any] = {"speaks": speaks(cloud), "label": label(qemu(cloud.own).pid)}
+    seen["user"] = Path(f"/proc/{qemu(cloud.own).pid}/task").stat().st_uid
     ram.mkdir()
     with Site(cloud.workspace, cloud.backend, reporter(True)).live() as live:
         live.suspend([node])

@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Iterable
 from pathlib import Path
 
-from halab import children
+from halab import children, tools
 from halab.debug import ignoring
 
 _KERNEL = Path("/sys/kernel/security/apparmor")
@@ -26,7 +26,8 @@ def without_profiles(stack_folder: Path) -> list[str]:
     service, and libvirtd could not kill it. The command runs in an empty policy namespace, which this creates.
     """
     folder = namespace(stack_folder)
-    if not folder.parent.is_dir() or children.which("aa-exec") is None:
+    has_program = tools.in_use() or children.which("aa-exec") is not None
+    if not folder.parent.is_dir() or not has_program:
         return []
     folder.mkdir(exist_ok=True)
     return ["aa-exec", f"--namespace={folder.name}", "--profile=unconfined", "--"]

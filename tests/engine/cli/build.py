@@ -18,6 +18,8 @@ MODULE = Path(__file__).with_name("go.mod")
 PACKAGE = "github.com/pulumi/pulumi/pkg/v3/cmd/pulumi"
 #: Without it `pulumi version` prints nothing.
 STAMP = "github.com/pulumi/pulumi/sdk/v3/go/common/version.Version"
+#: Like the official build, it then runs on a host with any C library.
+_STATIC = "CGO_ENABLED=0"
 
 
 def reason() -> str:
@@ -48,7 +50,7 @@ def cli() -> Path:
 
 
 def _folder() -> Path:
-    return cache_root() / "pulumi-cli" / hashlib.sha256(MODULE.read_bytes()).hexdigest()[:16]
+    return cache_root() / "pulumi-cli" / hashlib.sha256(MODULE.read_bytes() + _STATIC.encode()).hexdigest()[:16]
 
 
 def _build(folder: Path) -> None:
@@ -58,7 +60,7 @@ def _build(folder: Path) -> None:
     # -mod=mod: Go writes the list of all modules below this one, with their checksums, beside the copy.
     options = ["-mod=mod", "-ldflags", f"-s -w -X {STAMP}={found[1]}", "-o", "pulumi.new"]
     # ended with this process, for `halab test` may be interrupted
-    command = ["setpriv", "--pdeathsig", "KILL", "go", "build", *options, PACKAGE]
+    command = ["setpriv", "--pdeathsig", "KILL", "env", _STATIC, "go", "build", *options, PACKAGE]
     subprocess.run(command, cwd=folder, check=True)
     (folder / "pulumi.new").rename(folder / "pulumi")
 

@@ -103,9 +103,11 @@ def lay_out(paths: Paths, *, containers: bool) -> None:
     for folder in (paths.lib / "dnsmasq", paths.log / "qemu", paths.run / "lock"):
         folder.mkdir(exist_ok=True)
     paths.cache.mkdir(parents=True, exist_ok=True)
+    # The host's policy is written for the host's libvirt, and not for that of halab's tools.
+    is_confined = not (paths.unconfined.exists() or tools.in_use())
     for name, text in {
         "libvirtd.conf": libvirtd_conf(paths.stack),
-        "qemu.conf": qemu_conf(QEMU_USER, qemu_gid(), confined=not paths.unconfined.exists()),
+        "qemu.conf": qemu_conf(QEMU_USER, qemu_gid(), confined=is_confined),
         "virtlogd.conf": _VIRTLOGD_CONF,
     }.items():
         write(paths.etc / name, text.encode())
@@ -134,7 +136,8 @@ def start_daemon(paths: Paths, holder: Process, program: str, lock: int) -> None
         "env",
         # polkit, machined and firewalld of the host must not be asked about this stack
         "DBUS_SYSTEM_BUS_ADDRESS=unix:path=/run/no-bus-in-this-namespace",
-        *(apparmor.without_profiles(paths.root) if paths.driver == "lxc" else _scheduling(holder)),
+        *(apparmor.without_profiles(paths.root) if paths.driver == "lxc" or tools.in_use() else ()),
+        *(_scheduling(holder) if paths.driver == "qemu" else ()),
         program,
         "--daemon",
         "--pid-file",

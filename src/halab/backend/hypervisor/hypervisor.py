@@ -202,7 +202,7 @@ class Hypervisor:
                 return [f"process {process.pid} ({process.role}) does not exit" for process in left]
         if self.paths.driver == "lxc":
             drop_groups()
-            apparmor.remove_namespace(self.paths.root)
+        apparmor.remove_namespace(self.paths.root)
         if self.paths.run.exists():
             shutil.rmtree(self.paths.run)
         (self.paths.root / _RECORD).unlink(missing_ok=True)
