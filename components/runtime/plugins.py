@@ -25,15 +25,20 @@ def is_embedded(uri: str, cloud: str) -> bool:
     return uri.startswith("lxc") or uri.endswith(f"/stacks/{cloud}/run/libvirt/libvirt-sock")
 
 
+def folder(home: Path, package: str) -> Path:
+    """Where the cache in `home` ($PULUMI_HOME) has halab's plugin for that package."""
+    return home / "plugins" / f"resource-{package}-v{OWN[package]}"
+
+
 def install(home: Path, project: Path, halab: str) -> None:
     """Add the plugins to the cache in `home` ($PULUMI_HOME). For `project` they will run the shell words `halab`."""
     key = hashlib.sha256(os.fsencode(f"{project.resolve()}\n")).hexdigest()[:16]
-    for package, own in OWN.items():
-        folder = home / "plugins" / f"resource-{package}-v{own}"
-        folder.mkdir(parents=True, exist_ok=True)
+    for package in OWN:
+        plugin = folder(home, package)
+        plugin.mkdir(parents=True, exist_ok=True)
         for name in (f"halab-{key}", "halab"):
-            _write_script(folder / name, f'#!/bin/sh\nexec {halab} "$@"\n')
-        _write_script(folder / f"pulumi-resource-{package}", Path(__file__).with_name("plugin.sh").read_text())
+            _write_script(plugin / name, f'#!/bin/sh\nexec {halab} "$@"\n')
+        _write_script(plugin / f"pulumi-resource-{package}", Path(__file__).with_name("plugin.sh").read_text())
 
 
 def _write_script(file: Path, text: str) -> None:

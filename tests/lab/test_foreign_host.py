@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from halab.backend.hypervisor import Hypervisor
+from halab.host.processes import running
 from halab.project import ROOT, cache_root
 from halab.selftest.checkout import tracked
 from tests.engine.cli import home
@@ -111,3 +112,12 @@ def test_emulated_vms_run_as_a_user_of_their_own_and_come_back_from_a_snapshot(f
     fresh.run("./halab ssh --stack vm compute-1 -- touch /run/mine; ./halab snapshot save mine --stack vm")
     fresh.run("./halab down --stack vm; ./halab snapshot restore mine --stack vm")
     fresh.run("./halab ssh --stack vm compute-1 -- test -e /run/mine")
+
+
+@long
+def test_uninstall_takes_a_running_cloud_down_and_leaves_only_the_checkout(fresh: ForeignHost) -> None:
+    fresh.run("./halab up --stack small --no-golden --no-fence-proof --no-verify")
+    processes = Hypervisor("small", fresh.checkout.with_name("s")).processes()
+    assert fresh.run("./halab uninstall --yes").endswith("halab is removed\n")
+    assert list(filter(running, processes)) == []
+    assert {path.name for path in fresh.checkout.parent.iterdir()} <= {"halab", "pulumi"}

@@ -23,6 +23,7 @@ COMMANDS = [
     "new",
     "list",
     "prune",
+    "uninstall",
     "preview",
     "status",
     "dashboard",

@@ -34,31 +34,12 @@ from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
 from halab.up import down
 from tests.backends import backend_of
-from tests.pure.support.many_stacks import written
+from tests.pure.support.many_stacks import stand, written
 from tests.pure.support.stacks import PROJECT
 
 
 def description(project: Path, name: str) -> Any:
     return yaml.safe_load(written(project, name).read_text())["config"]["halab:stack"]
-
-
-def stand(project: Path, name: str, days: float, *, variant: str = "collapsed", file: bool = True) -> Workspace:
-    """A stack that came up so many days ago, as its state folder has it; none of its VMs runs."""
-    if file and not written(project, name).exists():
-        shutil.copy(written(project, variant), written(project, name))
-    source = written(project, name) if file else written(project, variant)
-    stack = load(project, name if file else variant)
-    workspace = Workspace(project, derive(stack), Path(os.environ["HALAB_STATE"]))
-    if not file:
-        workspace = Workspace(project, derive(replace(stack, name=name)), workspace.state)
-    begun = f"{datetime.now(UTC) - timedelta(days=days):%Y-%m-%dT%H:%M:%SZ}"
-    workspace.note(hypervisor=EMBEDDED, engine="embedded", owner="somebody", since=begun, built=begun, verified=begun)
-    workspace.description.write_text(source.read_text())
-    machines = workspace.paths.etc / "qemu"
-    machines.mkdir(parents=True)
-    for node in workspace.topology.nodes:
-        (machines / f"{node.domain}.xml").touch()
-    return workspace
 
 
 # new

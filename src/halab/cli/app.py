@@ -25,7 +25,7 @@ GROUPS = {
     "Break it, and measure": ("fault", "upgrade", "node", "compare", "dashboard"),
     "Look at it, and use it": ("status", "verify", "env", "open", "ssh", "console", "logs", "graph"),
     "Repair, save and copy it": ("recover", "replace", "reset", "snapshot", "fork"),
-    "Look after this host": ("doctor", "list", "prune", "image", "release"),
+    "Look after this host": ("doctor", "list", "prune", "image", "release", "uninstall"),
     "Work on halab and its stack files": ("schema", "bench", "test"),
 }
 #: The modules of the commands that only halab's own Pulumi program runs.
@@ -39,10 +39,10 @@ app = typer.Typer(
     name="halab",
     help="Highly available OpenStack test clouds on libvirt, one stack per architecture.\n\nTo begin, "
     "[bold]./halab up[/bold] builds and verifies the default stack, collapsed. docs/tutorial.md goes on from there.",
-    epilog="[bold]Where data is lost:[/bold] down and prune delete a cloud with all its data. snapshot restore, "
-    "fault run and compare --run put a snapshot in place of the cloud. reset deletes what tenants have made. replace "
-    "and up --at-once give nodes empty disks.\n\nExit codes: 0 done, 1 failed, 2 bad input or a missing "
-    "requirement.",
+    epilog="[bold]Where data is lost:[/bold] down, prune and uninstall delete a cloud with all its data. "
+    "snapshot restore, fault run and compare --run put a snapshot in place of the cloud. reset deletes what tenants "
+    "have made. replace and up --at-once give nodes empty disks.\n\nExit codes: 0 done, 1 failed, 2 bad input or a "
+    "missing requirement.",
     no_args_is_help=True,
     rich_markup_mode="rich",
     pretty_exceptions_enable=False,

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import shutil
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -11,8 +14,11 @@ from halab.backend import selection
 from halab.backend.embedded import Embedded
 from halab.backend.hypervisor.paths import EMBEDDED
 from halab.backend.network import routes
+from halab.components.model.topology import derive
+from halab.components.variant import load
 from halab.host import capacity
 from halab.stack import hypervisors
+from halab.stack.workspace import Workspace
 from tests.pure.support.stacks import PROJECT
 
 
@@ -41,3 +47,22 @@ def project(tmp_path: Path, state: Path, monkeypatch: pytest.MonkeyPatch) -> Pat
 
 def written(project: Path, name: str) -> Path:
     return project / "stacks" / f"Pulumi.{name}.yaml"
+
+
+def stand(project: Path, name: str, days: float, *, variant: str = "collapsed", file: bool = True) -> Workspace:
+    """A stack that came up so many days ago, as its state folder has it; none of its VMs runs."""
+    if file and not written(project, name).exists():
+        shutil.copy(written(project, variant), written(project, name))
+    source = written(project, name) if file else written(project, variant)
+    stack = load(project, name if file else variant)
+    workspace = Workspace(project, derive(stack), Path(os.environ["HALAB_STATE"]))
+    if not file:
+        workspace = Workspace(project, derive(replace(stack, name=name)), workspace.state)
+    begun = f"{datetime.now(UTC) - timedelta(days=days):%Y-%m-%dT%H:%M:%SZ}"
+    workspace.note(hypervisor=EMBEDDED, engine="embedded", owner="somebody", since=begun, built=begun, verified=begun)
+    workspace.description.write_text(source.read_text())
+    machines = workspace.paths.etc / "qemu"
+    machines.mkdir(parents=True)
+    for node in workspace.topology.nodes:
+        (machines / f"{node.domain}.xml").touch()
+    return workspace
