@@ -22,7 +22,7 @@ def test_every_command_stands_in_a_group_and_the_groups_keep_their_order(capsys:
 
 
 def test_the_help_says_where_data_is_lost(capsys: pytest.CaptureFixture[str]) -> None:
-    assert "Where data is lost: down and prune" in help_of(capsys)
+    assert "Where data is lost: down, prune and uninstall" in help_of(capsys)
     assert "with all its data" in help_of(capsys, "down")
 
 
