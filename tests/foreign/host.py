@@ -71,8 +71,8 @@ class ForeignHost:
         return done.stdout
 
     def changed_files(self) -> list[str]:
-        """What has changed since its start in /usr, /etc, /var and /run, without the folders that hold that."""
-        return self.run("find / /run -xdev -newer /run/booted ! -type d; find /var -xdev -newer /run/booted").split()
+        """What has changed since its start in /usr, /etc, /var and /run. /var/tmp is this machine's."""
+        return self.run("find /usr /etc /var /run -xdev -newer /run/booted ! -path /var/tmp").split()
 
 
 @contextmanager

@@ -61,7 +61,8 @@ def with_checkout(cache: Path | None) -> Iterator[ForeignHost]:
             finally:
                 for stack in folder.glob("s/stacks/[!.]*"):
                     foreign.run(f"./halab down --stack {stack.name}")
-            assert foreign.changed_files() == []
+            changed = foreign.changed_files()
+            assert not changed, "\n".join(changed)
 
 
 @pytest.mark.thorough
@@ -72,6 +73,7 @@ def test_a_cloud_comes_up_is_fenced_and_goes_on_a_host_without_debians_tools() -
         report = json.loads(foreign.run("./halab up --stack small --overcommit --no-golden --json 2>/dev/null"))
         assert report["ok"]
         assert "compute-1" in report["fence_proof"]
+        assert foreign.run("./halab ssh --stack small compute-1 -- hostname") == "compute-1\n"
 
 
 @pytest.fixture(scope="module")
@@ -84,7 +86,10 @@ def fresh() -> Iterator[ForeignHost]:
 def test_the_readmes_cloud_is_built_from_nothing_and_survives_a_lost_node(fresh: ForeignHost) -> None:
     assert "collapsed is healthy" in fresh.run("./halab up")
     assert "node-lost: survived" in fresh.run("./halab fault run node-lost")
-    assert "admin" in fresh.run("./halab env -- openstack user list")
+    # The client would keep its own cache in the user's home.
+    assert "admin" in fresh.run("XDG_CACHE_HOME=$PWD/.cache ./halab env -- openstack user list")
+    fresh.run("./halab env --format ssh-config >ssh.conf")
+    assert "controller-2" in fresh.run("./halab env -- ssh -F ssh.conf controller-2 hostname")
     assert "<svg" in fresh.run("./halab graph --format svg")
     assert "none left" in fresh.run("./halab down")
 

@@ -32,7 +32,8 @@ def run(workspace: Workspace, name: str | None, *, log: bool, lines: int, force:
         return DONE
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise RefusedError(f"{node.name}: a console needs a terminal; its log is in ./halab console {node.name} --log")
-    if children.which("virsh") is None:
+    virsh = children.which("virsh")
+    if virsh is None:
         raise RefusedError("virsh is not installed; run ./halab doctor")
     backend = running(workspace)
     state = backend.power.states()[node.name]
@@ -43,7 +44,7 @@ def run(workspace: Workspace, name: str | None, *, log: bool, lines: int, force:
     command = ["virsh", "--quiet", "-c", dialled(backend.uri_of(node)), "console", node.domain]
     if force:
         command.append("--force")
-    os.execvp("virsh", command)
+    os.execv(virsh, command)
 
 
 def remote_log(topology: Topology, node: Node) -> str | None:

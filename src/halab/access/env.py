@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NoReturn
 
-from halab import project
+from halab import project, tools
 from halab.access import ssh
 from halab.backend.interface import Backend
 from halab.components.documents import clients
@@ -143,5 +143,6 @@ def _callers_environment(environment: Mapping[str, str]) -> dict[str, str]:
         cleaned.pop("PYTHONPATH", None)
     if callers_modules := cleaned.pop("HALAB_CALLERS_PYTHONPATH", ""):
         cleaned["PYTHONPATH"] = callers_modules
-    cleaned["PATH"] = f"{cleaned.get('PATH', os.defpath)}:{Path(sys.executable).parent}"
+    folders = [cleaned.get("PATH", os.defpath), str(Path(sys.executable).parent), *tools.search_path()]
+    cleaned["PATH"] = os.pathsep.join(folders)
     return cleaned

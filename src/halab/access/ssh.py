@@ -23,14 +23,15 @@ _MOST_NAMES = 24
 def run(workspace: Workspace, name: str | None, arguments: tuple[str, ...]) -> None:
     """Replace this process by ssh."""
     target = node(workspace.topology, name)
-    if children.which("ssh") is None:
+    ssh = children.which("ssh")
+    if ssh is None:
         raise RefusedError("ssh is not installed; run ./halab doctor")
     with running(workspace).inside():
         words = command(Keys.of(workspace), target)
         if arguments:
             words += ["--", *arguments]
         workspace.mark_touched()
-        os.execvp(words[0], words)
+        os.execv(ssh, words)
 
 
 def node(topology: Topology, name: str | None) -> Node:

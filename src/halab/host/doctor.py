@@ -213,7 +213,7 @@ def _namespaces() -> Check:
         return Check("namespaces", Verdict.FAIL, "not root", "run as root, or use a system libvirtd")
     trial = (
         "ip link add name halab-trial type bridge && ip tuntap add dev halab-tap mode tap && "
-        "ip link set halab-tap master halab-trial && mount -t sysfs sysfs /sys && mount -t tmpfs tmpfs /run"
+        "ip link set halab-tap master halab-trial && mount -n -t sysfs sysfs /sys && mount -n -t tmpfs tmpfs /run"
     )
     command = ["unshare", "--net", "--mount", "--propagation", "slave", "--", "sh", "-c", trial]
     done = children.ask(command)

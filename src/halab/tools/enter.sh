@@ -14,18 +14,18 @@ case ${HALAB_MIRROR:-} in
         ;;
 esac
 
-mount -t tmpfs -o mode=0755 tmpfs "$tools/entered"
+mount -n -t tmpfs -o mode=0755 tmpfs "$tools/entered"
 cd "$tools/entered"
 mkdir upper work root
 # The paths are relative because a comma or a colon in them would be taken for a separator.
-mount -t overlay "halab-tools:${tools##*/}" -o lowerdir=../root,upperdir=upper,workdir=work root
+mount -n -t overlay "halab-tools:${tools##*/}" -o lowerdir=../root,upperdir=upper,workdir=work root
 # Otherwise the new root would contain itself, by way of the cache.
-mount --make-unbindable "$tools/entered"
+mount -n --make-unbindable "$tools/entered"
 
 share() {
     [ -e "$1" ] || return 0
     if [ -d "$1" ]; then mkdir -p "root$1"; else install -D /dev/null "root$1"; fi
-    mount --rbind "$1" "root$1"
+    mount -n --rbind "$1" "root$1"
 }
 for path in /* /var/tmp; do
     case $path in
@@ -55,7 +55,8 @@ done
 cd root
 mkdir .host
 pivot_root . .host
-export PATH=/usr/sbin:/usr/bin
+# mount(8) would note the mounts of this namespace in the host's /run.
+export PATH=/usr/sbin:/usr/bin LIBMOUNT_UTAB=/var/utab
 hash -r
 umount --lazy /.host
 cd "$start" 2>/dev/null || cd /

@@ -93,6 +93,7 @@ def _write_starters(scripts: Path, folder: Path) -> None:
     for program in _LOADED:
         tree.write_starter(scripts / Path(program).name, tree.loaded(root, program))
     tree.write_starter(scripts / "mkisofs", tree.loaded(root, "usr/bin/genisoimage"))
+    (scripts / "busybox").symlink_to("../root/usr/bin/busybox")
     enter = ["unshare", "--mount", "--propagation", "slave", "sh", str(folder / tools.ENTER.name), str(folder)]
     cache = folder.parents[1]
     for program in _ENTERED:

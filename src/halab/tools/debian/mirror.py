@@ -7,9 +7,11 @@ import http.client
 import lzma
 import os
 import re
+import ssl
 import urllib.request
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from urllib.error import HTTPError, URLError
 
@@ -19,6 +21,8 @@ from .packages import Package
 #: The keys of the archives of Debian 12 and 13, and of their security updates, from the package debian-archive-keyring.
 DEBIAN_KEYS = Path(__file__).with_name("keys.asc")
 _INDEX = "main/binary-amd64/Packages.xz"
+#: Where distributions keep the authorities that they trust. Debian's Python looks only where Debian has them.
+_AUTHORITIES = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem")
 _TIMEOUT = 60
 _TRIES = 3
 _DISTRUSTED = "nothing of it is used; run the command again, or name another mirror in HALAB_MIRROR"
@@ -91,7 +95,7 @@ def _fetch(url: str) -> bytes:
     """urllib takes its proxies from the environment."""
     for _ in range(_TRIES):
         try:
-            with urllib.request.urlopen(url, timeout=_TIMEOUT) as answer:
+            with urllib.request.urlopen(url, timeout=_TIMEOUT, context=_tls()) as answer:
                 return bytes(answer.read())
         except (OSError, ValueError, http.client.HTTPException) as error:
             reason = error.reason if isinstance(error, URLError) else error
@@ -100,6 +104,14 @@ def _fetch(url: str) -> bytes:
                 break
     failure = _AbsentError if is_absent else SetupError
     raise failure(f"{_without_login(url)}: {reason}; check HALAB_MIRROR and the proxy, then run the command again")
+
+
+@cache
+def _tls() -> ssl.SSLContext:
+    context = ssl.create_default_context()
+    for bundle in filter(os.path.exists, _AUTHORITIES):
+        context.load_verify_locations(bundle)
+    return context
 
 
 def _without_login(url: str) -> str:
