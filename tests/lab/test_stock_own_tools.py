@@ -1,4 +1,4 @@
-"""halab's own tools under systemd, cgroup2, AppArmor and KVM: the stock host calls itself Rocky Linux."""
+"""halab's own tools on the stock host, which calls itself Rocky Linux: with AppArmor, and with SELinux instead."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from halab.image import build, spec
 from halab.project import cache_root
 from halab.tools import setup
 from tests.foreign.host import OS_RELEASE, mirror
-from tests.stock.host import PYTHON, StockHost, booted
+from tests.stock.host import PYTHON, StockHost, booted, guarded_tree
 
 pytestmark = [
     pytest.mark.long("stock-host"),
@@ -25,16 +25,30 @@ pytestmark = [
 ]
 
 
+#: Prints what guards the host.
+_GUARDS = (
+    "getenforce; semodule -l; systemctl is-active firewalld docker; firewall-cmd --list-all-zones; nft -s list ruleset"
+)
+
+
+@pytest.fixture(scope="module", params=["apparmor", "selinux"])
+def policy(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
 @pytest.fixture(scope="module")
-def host() -> Iterator[StockHost]:
+def host(policy: str) -> Iterator[StockHost]:
     """It has no network, so this machine makes its tools."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("HALAB_MIRROR", mirror())
         setup.ensure(print)
     folders = {tools.wanted_folder(): tools.wanted_folder()}
     folders[build([spec.installed("base")])[0] / "root"] = Path("/srv/tree")
-    with booted(folders, 4096) as made:
+    with booted(folders, 4096, root=guarded_tree() if policy == "selinux" else None) as made:
         made.run(f"printf %s {shlex.quote(OS_RELEASE)} >/usr/lib/os-release")
+        if policy == "selinux":
+            made.run(f"restorecon -R /root /etc /srv {tools.wanted_folder().parent}; restorecon / /var /var/cache")
+            made.run(f"setenforce 1; ({_GUARDS}) >/root/guards; grep -x Enforcing /root/guards")
         yield made
 
 
@@ -56,6 +70,9 @@ def test_a_vm_on_kvm_runs_as_a_user_of_its_own_is_forked_and_goes(host: StockHos
     assert seen["left of the fork"] == seen["left"] == []
 
 
-def test_nothing_is_left_and_apparmor_has_denied_nothing(host: StockHost) -> None:
+def test_nothing_is_left_and_the_host_is_guarded_as_before(host: StockHost, policy: str) -> None:
     assert host.leftovers() == []
-    assert host.denials() == []
+    if policy == "apparmor":
+        assert host.denials() == []
+    else:
+        host.run(f"({_GUARDS}) | diff /root/guards -")

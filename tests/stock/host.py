@@ -73,6 +73,20 @@ def _install(folder: Path) -> None:
     shutil.rmtree(folder / "srv/halab")
 
 
+def guarded_tree() -> Path:
+    """The file system of a host with SELinux, firewalld and Docker."""
+    key = hashlib.sha256(bytes(tree()) + (HERE / "guard.sh").read_bytes())
+    return made_once("stock-host-guarded", key.hexdigest(), _guard)
+
+
+def _guard(folder: Path) -> None:
+    subprocess.run(["cp", "-a", tree(), folder], check=True)
+    shutil.copytree(HERE, folder / "srv/halab")
+    done = children.ask([ROOT / "tests/lab/other_host.sh", folder, "./guard.sh"])
+    assert done.returncode == 0, done.stdout[-4000:] + done.stderr[-4000:]
+    shutil.rmtree(folder / "srv/halab")
+
+
 class StockHost:
     """Its only network is SSH on the loopback of a network namespace of its own.
 
@@ -92,6 +106,7 @@ class StockHost:
         self._real_time = real_time
         self._clock = ["-smp", "3"] if real_time else ["-icount", "shift=0"]
         self._kernel = f"{_KERNEL} isolcpus=0" if real_time else _KERNEL
+        self._kernel += f" {_read(root / 'etc/kernel/cmdline').decode().strip()}"
         self._qemu: subprocess.Popen[bytes] | None = None
 
     def __enter__(self) -> Self:
@@ -220,29 +235,34 @@ def write_checkout(srv: Path) -> None:
     subprocess.run([HERE / "bytecode.sh", tree(), srv], check=True)
 
 
-def write_disk(folder: Path, folders: Mapping[Path, Path]) -> None:
-    """Give a host's folder its SSH key and its disk: the tree, the folder's `own`, and `folders` at their places."""
+def write_disk(folder: Path, root: Path, folders: Mapping[Path, Path]) -> None:
+    """Give a host's folder its SSH key and its disk: the tree `root`, the folder's `own`, and `folders` at their places."""
     own = folder / "own"
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "key"], check=True)
     (own / "root").mkdir(mode=0o700)
     (own / "root/.ssh").mkdir()
     shutil.copy(folder / "key.pub", own / "root/.ssh/authorized_keys")
     places = [f"{source}={place}" for source, place in folders.items()]
-    subprocess.run([HERE / "disk.sh", tree(), own, folder / "disk", *places], check=True)
+    subprocess.run([HERE / "disk.sh", root, own, folder / "disk", *places], check=True)
 
 
 @contextmanager
-def installed(folders: Mapping[Path, Path], memory: int, *, real_time: bool, mac: str = "") -> Iterator[StockHost]:
+def installed(
+    folders: Mapping[Path, Path], memory: int, *, real_time: bool, mac: str = "", root: Path | None = None
+) -> Iterator[StockHost]:
     """A new host with this checkout in /srv/halab, and `folders` of this machine at their places. `memory` in MiB."""
-    with own_folder() as folder, StockHost(folder, tree(), memory, real_time=real_time, mac=mac) as host:
+    root = root or tree()
+    with own_folder() as folder, StockHost(folder, root, memory, real_time=real_time, mac=mac) as host:
         write_checkout(folder / "own/srv")
-        write_disk(folder, folders)
+        write_disk(folder, root, folders)
         yield host
 
 
 @contextmanager
-def booted(folders: Mapping[Path, Path], memory: int, *, real_time: bool = False) -> Iterator[StockHost]:
-    with installed(folders, memory, real_time=real_time) as host:
+def booted(
+    folders: Mapping[Path, Path], memory: int, *, real_time: bool = False, root: Path | None = None
+) -> Iterator[StockHost]:
+    with installed(folders, memory, real_time=real_time, root=root) as host:
         host.power_on()
         yield host
 

@@ -110,7 +110,8 @@ class Cloud:
         self._provider.close()
         left = down.take_down(self.workspace, reporter(True)).left
         places = ("/etc/apparmor.d/libvirt/libvirt-*", "/var/log/libvirt/qemu/halab-*", "/sys/fs/cgroup/machine/lxc-*")
-        loaded = Path("/sys/kernel/security/apparmor/profiles").read_text().splitlines()
+        profiles = Path("/sys/kernel/security/apparmor/profiles")
+        loaded = profiles.read_text().splitlines() if profiles.exists() else []
         return [
             *left,
             *(str(path) for place in places for path in Path("/").glob(place[1:])),

@@ -45,7 +45,7 @@ def suspended() -> Path:
 def _boot_and_suspend(folder: Path) -> None:
     (folder / "own/srv/halab").mkdir(parents=True)
     with pulumi_cli() as programs:
-        host.write_disk(folder, _images() | programs)
+        host.write_disk(folder, host.tree(), _images() | programs)
     with StockHost(folder, host.tree(), _MEMORY, real_time=False) as machine:
         machine.power_on()
         machine.suspend()

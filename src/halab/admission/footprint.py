@@ -22,7 +22,7 @@ _OWN_NAMES = frozenset(
         *("build-seconds.json", "checkouts", "debs", "git", "guests", "image-build.lock", "images", "imported"),
         *("layers", "locks", "logs", "own", "pip", "projects", "pycache", "pytest", "tempest.lock", "tools", "venv"),
         *("work", "foreign-host", "policy", "pulumi-cli", "stock-host", "stock-host-suspended", "tests-learned"),
-        "tests-learned.lock",
+        *("stock-host-guarded", "tests-learned.lock"),
     }
 )
 
