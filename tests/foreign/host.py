@@ -71,8 +71,9 @@ class ForeignHost:
         return done.stdout
 
     def changed_files(self) -> list[str]:
-        """What has changed since its start in /usr, /etc, /var and /run. /var/tmp is this machine's."""
-        return self.run("find /usr /etc /var /run -xdev -newer /run/booted ! -path /var/tmp").split()
+        """What has changed since its start in /usr, /etc, /var and /run, apart from this machine's folders."""
+        changed = self.run("find /usr /etc /var /run -xdev -newer /run/booted").splitlines()
+        return [path for path in changed if path not in ("/var/tmp", str(self.checkout), self.variables["HALAB_CACHE"])]
 
 
 @contextmanager

@@ -236,7 +236,7 @@ def write_checkout(srv: Path) -> None:
 
 
 def write_disk(folder: Path, root: Path, folders: Mapping[Path, Path]) -> None:
-    """Give a host's folder its SSH key and its disk: the tree `root`, the folder's `own`, and `folders` at their places."""
+    """Give a host's folder its SSH key and its disk: `root`, the folder's `own`, and `folders` at their places."""
     own = folder / "own"
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "key"], check=True)
     (own / "root").mkdir(mode=0o700)

@@ -93,8 +93,8 @@ PARTS = (
     ),
     Part(
         "foreign-host",
-        "a host that is not Debian, from an empty cache: a lost node, plain Pulumi, emulated VMs",
-        minutes=15,
+        "a host that is not Debian, from an empty cache: a lost node, plain Pulumi, VMs, uninstall",
+        minutes=16,
         builds=(_PULUMI_CLI,),
         quiet=True,
     ),
