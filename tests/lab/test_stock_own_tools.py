@@ -26,9 +26,8 @@ pytestmark = [
 
 
 #: Prints what guards the host.
-_GUARDS = (
-    "getenforce; semodule -l; systemctl is-active firewalld docker; firewall-cmd --list-all-zones; nft -s list ruleset"
-)
+_GUARDS = """getenforce; getsebool -a; systemctl is-active firewalld docker; nft --stateless list ruleset
+find /etc/selinux /etc/firewalld /etc/docker -type f -exec cksum {} +"""
 
 
 @pytest.fixture(scope="module", params=["apparmor", "selinux"])

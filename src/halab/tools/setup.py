@@ -60,7 +60,8 @@ def ensure(say: Callable[[str], None]) -> None:
         tree.make(tree.Recipe("trixie", wanted, _UNWANTED, _finish), folder, mirror, say)
     except SetupError as error:
         raise HalabError(str(error)) from None
-    _remove_unused()
+    with tree.locked(folder.parent):
+        _remove_unused()
 
 
 def versions() -> dict[str, str]:

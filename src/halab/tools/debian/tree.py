@@ -6,8 +6,9 @@ import fcntl
 import os
 import shlex
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -38,13 +39,11 @@ def make(recipe: Recipe, folder: Path, mirror: Mirror, say: Callable[[str], None
 
     The downloads are kept until the tree is whole, so that the call after an interrupt goes on with the rest.
     """
-    folder.parent.mkdir(parents=True, exist_ok=True)
     unfinished = folder.with_name(f".{folder.name}.new")
     downloads = folder.with_name(f".{folder.name}.debs")
     mask = os.umask(0o022)
     try:
-        with (folder.parent / ".lock").open("w") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
+        with locked(folder.parent):
             if folder.exists():
                 return
             chosen = packages.closure(mirror.packages(recipe.suite), recipe.wanted, recipe.unwanted)
@@ -59,6 +58,15 @@ def make(recipe: Recipe, folder: Path, mirror: Mirror, say: Callable[[str], None
             shutil.rmtree(downloads)
     finally:
         os.umask(mask)
+
+
+@contextmanager
+def locked(parent: Path) -> Iterator[None]:
+    """Within the block, no other process makes a tree in this folder."""
+    parent.mkdir(parents=True, exist_ok=True)
+    with (parent / ".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
 
 
 def _fill(root: Path, chosen: Sequence[Package], downloads: Path, say: Callable[[str], None]) -> None:
