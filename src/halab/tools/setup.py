@@ -13,6 +13,7 @@ from pathlib import Path
 
 from halab import debug, tools
 from halab.errors import HalabError, RefusedError
+from halab.tools import selinux
 from halab.tools.debian import SetupError, deb, tree
 from halab.tools.debian.mirror import Mirror
 
@@ -62,6 +63,7 @@ def ensure(say: Callable[[str], None]) -> None:
         raise HalabError(str(error)) from None
     with tree.locked(folder.parent):
         _remove_unused()
+    selinux.label_qemu()
 
 
 def versions() -> dict[str, str]:
@@ -79,6 +81,7 @@ def _finish(unfinished: Path, folder: Path) -> None:
     for name in ("tmp", "var/tmp"):
         (root / name).chmod(0o1777)
     (root / "var/lib/dpkg/status").touch()
+    (root / "usr/bin/qemu-system-i386").unlink()  # libvirt would ask it too what it can.
     (unfinished / "entered").mkdir()
     shutil.copy(tools.ENTER, unfinished)
     _write_starters(unfinished / "bin", folder)

@@ -34,6 +34,7 @@ from halab.host.files import write
 from halab.host.probe import virt_type
 from halab.host.processes import Process, end, namespace_processes, stack_processes
 from halab.host.waiting import wait_for
+from halab.tools import selinux
 
 _RECORD = "namespaces.json"
 #: Seconds without an answer after which libvirtd counts as hung.
@@ -87,6 +88,7 @@ class Hypervisor:
             self._end_orphans()
             self._forget_earlier_boot()
             lay_out(self.paths, containers=self._driver == "lxc")
+            selinux.label_qemu()
             holder = self._ensure_holder(lock)
             restarted = self._ensure_libvirtd(holder, lock)
             if self.paths.driver == "qemu":
