@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 
 from halab import tools
+from halab.host.packages import own_tools
 from halab.image import build, spec
 from halab.project import cache_root
-from halab.tools import setup
 from tests.foreign.host import OS_RELEASE, mirror
 from tests.stock.host import PYTHON, StockHost, booted, guarded_tree
 
@@ -40,7 +40,7 @@ def host(policy: str) -> Iterator[StockHost]:
     """It has no network, so this machine makes its tools."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("HALAB_MIRROR", mirror())
-        setup.ensure(print)
+        own_tools.ensure(print)
     folders = {tools.wanted_folder(): tools.wanted_folder()}
     folders[build([spec.installed("base")])[0] / "root"] = Path("/srv/tree")
     with booted(folders, 4096, root=guarded_tree() if policy == "selinux" else None) as made:

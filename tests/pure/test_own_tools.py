@@ -12,11 +12,11 @@ from halab.cli.app import run
 from halab.errors import HalabError, RefusedError
 from halab.host import doctor
 from halab.host.doctor import Verdict
+from halab.host.packages import own_tools
 from halab.host.packages.requirements import Need
 from halab.project import ROOT
 from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
-from halab.tools import setup
 from tests.foreign.host import OS_RELEASE
 from tests.pure.support.debian_mirror import publish
 from tests.pure.support.own_files import put
@@ -40,13 +40,13 @@ def test_only_debian_and_its_relatives_use_their_own_packages(release: str, is_l
 def test_the_doctor_accepts_the_system_and_asks_for_the_tools() -> None:
     system = doctor.judge_system(OS_RELEASE)
     assert (system.verdict, system.seen) == ("ok", "Rocky Linux 9.6 (Blue Onyx), on which halab brings its own tools")
-    assert doctor.judge_tools(setup.versions()).verdict is Verdict.FAIL
+    assert doctor.judge_tools(own_tools.versions()).verdict is Verdict.FAIL
     assert doctor.lacks([Need.ALWAYS]) == [doctor.OWN_TOOLS]
 
 
 def test_without_a_mirror_the_set_up_is_refused_and_creates_nothing(tmp_path: Path) -> None:
     with pytest.raises(RefusedError, match=r"^HALAB_MIRROR: '': "):
-        setup.ensure(print)
+        own_tools.ensure(print)
     assert not (tmp_path / "cache").exists()
 
 
@@ -54,7 +54,7 @@ def test_a_mirror_that_debian_has_not_signed_gives_no_tools(tmp_path: Path, monk
     publish(tmp_path / "debian", "trixie")
     monkeypatch.setenv("HALAB_MIRROR", f"file:{tmp_path}/debian")
     with pytest.raises(HalabError, match="has no valid signature of Debian's"):
-        setup.ensure(print)
+        own_tools.ensure(print)
     assert tools.made_folders() == []
 
 

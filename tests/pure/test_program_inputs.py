@@ -67,7 +67,7 @@ def test_where_only_halab_could_bring_it_up_the_program_says_so_and_touches_noth
 ) -> None:
     monkeypatch.setattr(hypervisors, "SOCKETS", ())
     monkeypatch.setattr(libvirt, "answers", lambda uri: False)
-    monkeypatch.setattr("shutil.which", lambda name: f"/usr/bin/{name}")
+    monkeypatch.setattr("shutil.which", lambda name, path=None: f"/usr/bin/{name}")
     with pytest.raises(RefusedError, match=f"^{said}$"):
         program.hypervisor(on(collapsed, uri, "auto"), preview)
     assert list(host.iterdir()) == []

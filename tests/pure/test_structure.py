@@ -14,9 +14,11 @@ from halab.project import ROOT
 SOURCE = sorted((ROOT / "src/halab").rglob("*.py"))
 #: One file for each command, service or check.
 FLAT_PACKAGES = {"src/halab/cli", "src/halab/verify/checks", "components/services", "components/services/files"}
-#: They run on a lab host or as a hook of libvirt, where halab cannot be imported.
-STANDALONE_PROGRAMS = {"probe_program.py", "cgroup2.py"}
+#: They run on a lab host, among halab's tools or as a hook of libvirt, where halab cannot be imported.
+STANDALONE_PROGRAMS = {"helper_program.py", "probe_program.py", "cgroup2.py"}
 DOMAIN_TYPES = {"lxc", "qemu", "kvm"}
+#: ./halab runs it on a Python that is too old for the rest of halab.
+STANDALONE_PACKAGE = ROOT / "src/halab/tools/debian"
 
 
 def places(files: Iterable[Path], matches: Callable[[ast.AST], bool]) -> list[str]:
@@ -108,7 +110,7 @@ def test_no_package_has_more_than_twenty_modules() -> None:
 
 
 def test_no_exception_is_dropped_without_a_line_in_the_debug_log() -> None:
-    files = [file for file in SOURCE if file.name not in STANDALONE_PROGRAMS]
+    files = [file for file in SOURCE if file.name not in STANDALONE_PROGRAMS and file.parent != STANDALONE_PACKAGE]
     assert places(files, drops_an_exception_silently) == []
 
 

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from halab import tools
-from halab.admission import footprint
 from halab.cli import options
 from halab.cli.app import run
 from halab.components.runtime import plugins
 from halab.embedded.engine.storage.lock import Lock
+from halab.host import footprint
 from halab.image import cache as image_cache
 from tests.pure.support.many_stacks import stand, written
 from tests.pure.support.own_files import put

@@ -31,7 +31,7 @@ def workspace(collapsed: Topology, state: Path, monkeypatch: pytest.MonkeyPatch)
     """A stack that is down; nothing refuses it, and no program replaces this process."""
     monkeypatch.setattr(admission, "refuse", lambda *arguments, **options: [])
     monkeypatch.setattr(tags, "write", lambda workspace: None)
-    monkeypatch.setattr(os, "execvp", lambda *arguments: None)
+    monkeypatch.setattr(os, "execv", lambda *arguments: None)
     return Workspace(ROOT, collapsed, state)
 
 

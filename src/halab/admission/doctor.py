@@ -20,13 +20,13 @@ from halab.host import budget, pulumi_cli, virtualenv
 from halab.host import doctor as host
 from halab.host.doctor import Check, Demand, Verdict
 from halab.host.packages import install as installer
+from halab.host.packages import own_tools
 from halab.host.packages.requirements import Need
 from halab.provider import ProviderError
 from halab.screen import text
 from halab.screen.model import table
 from halab.stack import hypervisors
 from halab.stack.workspace import Workspace
-from halab.tools import setup
 
 _ROOM = frozenset({"memory", "cgroup", "disk"})
 #: What the table calls some checks. `--json` keeps their released names.
@@ -153,7 +153,7 @@ def packages(needs: Sequence[Need], state: Path, yes: bool, console: Console) ->
     """
     if tools.in_use():
         if os.geteuid() == 0:
-            setup.ensure(console.print)  # This changes only halab's cache, so nobody is asked.
+            own_tools.ensure(console.print)  # This changes only halab's cache, so nobody is asked.
         return
     lacking = host.lacks(needs)
     release = host.release()

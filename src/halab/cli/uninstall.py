@@ -15,8 +15,8 @@ from halab.cli.down import take_down
 from halab.errors import DONE, HalabError, RefusedError
 
 if TYPE_CHECKING:
-    from halab.admission.footprint import Trace
     from halab.admission.survey import Row
+    from halab.host.footprint import Trace
 
 HELP = options.prose(
     """Remove what halab has put on this host: its clouds with their data, snapshots, results, images and tools.
@@ -35,7 +35,8 @@ EPILOG = """Examples:
 def uninstall(
     yes: Annotated[bool, typer.Option("--yes", "-y", help="Do not ask.")] = False, as_json: options.Json = False
 ) -> int:
-    from halab.admission import footprint, survey
+    from halab.admission import survey
+    from halab.host import footprint
 
     reporter = options.reporter(as_json)
     rows = survey.survey(project.current(), state_folder())

@@ -17,6 +17,7 @@ from halab.host import pins, pulumi_cli
 from halab.host.budget import RESERVE
 from halab.host.capacity import existing
 from halab.host.machine import meminfo, memory_limit, thread_limit
+from halab.host.packages import own_tools
 from halab.host.packages.install import exists, find, qemu_version
 from halab.host.packages.requirements import (
     QEMU_MINIMUM,
@@ -29,7 +30,6 @@ from halab.host.packages.requirements import (
     wanted,
 )
 from halab.host.probe import virt_type
-from halab.tools import setup
 
 INSTALL = "./halab doctor --install"
 OWN_TOOLS = Requirement("halab's tools", "they have libvirt, QEMU and the image builder", (), ())
@@ -84,7 +84,7 @@ def examine(demand: Demand) -> list[Check]:
     makes_namespaces = Need.EMBEDDED in demand.needs
     found: list[Check | None] = [system, _privilege(needs_root=makes_namespaces)]
     if tools.in_use():
-        found.append(judge_tools(setup.versions()))
+        found.append(judge_tools(own_tools.versions()))
     else:
         requirements = wanted(demand.needs)
         versions = _versions(requirements)
@@ -107,7 +107,7 @@ def failed(checks: Iterable[Check]) -> list[Check]:
 def lacks(chosen: Sequence[Need]) -> list[Requirement]:
     """The requirements this host does not meet but could, an old QEMU among them."""
     if tools.in_use():
-        return [] if setup.versions() else [OWN_TOOLS]
+        return [] if own_tools.versions() else [OWN_TOOLS]
     host = release()
     lacking = [one for one in missing(exists, chosen) if host is None or one.packages_on(host)]
     version = qemu_version()

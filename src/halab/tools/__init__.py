@@ -1,6 +1,6 @@
 """halab's own tools: a tree of Debian 13 in the cache, with libvirt, QEMU, the fence daemon and the image builder.
 
-Debian and its relatives use their own packages instead. `setup` makes the tree.
+Debian and its relatives use their own packages instead. halab.host.packages.own_tools makes the tree.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ def in_use() -> bool:
 
 @cache
 def _digest() -> str:
-    sources = (PACKAGES, ENTER, _HERE / "setup.py", _HERE / "debian/deb.py")
+    sources = (PACKAGES, ENTER, _HERE.parent / "host/packages/own_tools.py", _HERE / "debian/deb.py")
     return hashlib.sha256(b"".join(source.read_bytes() for source in sources)).hexdigest()[:12]
 
 

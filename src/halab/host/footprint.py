@@ -84,4 +84,4 @@ def delete(trace: Trace) -> None:
     is_emptied_mount = trace.path.is_mount() and not any(trace.path.iterdir())
     if done.returncode and not is_emptied_mount:
         problem = done.stderr.partition("\n")[0]
-        raise HalabError(f"{trace.path} is not wholly deleted: {problem}; mend that, and run the command again")
+        raise HalabError(f"{trace.path} is not wholly deleted: {problem}; fix that, and run the command again")

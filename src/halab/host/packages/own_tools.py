@@ -1,4 +1,4 @@
-"""Makes the tree of tools, and removes those that no halab uses any more."""
+"""Makes the tree of halab's own tools, and removes those that no halab uses any more."""
 
 from __future__ import annotations
 
@@ -7,11 +7,10 @@ import itertools
 import pwd
 import shlex
 import shutil
-import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
-from halab import debug, tools
+from halab import children, debug, tools
 from halab.errors import HalabError, RefusedError
 from halab.tools import selinux
 from halab.tools.debian import SetupError, deb, tree
@@ -124,7 +123,7 @@ def _is_free(number: int) -> bool:
 
 
 def _run_in(root: Path, *command: str) -> None:
-    done = subprocess.run(["chroot", root, *command], capture_output=True, text=True, check=False)
+    done = children.ask(["chroot", root, *command])
     if done.returncode:
         raise SetupError(f"{command[0]} does not run in {root}: {' '.join(done.stderr.split())}; run ./halab doctor")
 
