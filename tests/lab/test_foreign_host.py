@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shutil
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -14,7 +13,7 @@ import pytest
 from halab.backend.hypervisor import Hypervisor
 from halab.host.processes import running
 from halab.project import ROOT, cache_root
-from halab.selftest.checkout import tracked
+from halab.selftest.checkout import copy_checkout
 from tests.engine.cli import home
 from tests.foreign import host
 from tests.foreign.host import ForeignHost
@@ -50,9 +49,7 @@ def with_checkout(cache: Path | None) -> Iterator[ForeignHost]:
     require_host("lxc")
     with tempfile.TemporaryDirectory(prefix="hl", dir="/var/tmp") as name:
         folder = Path(name)
-        for file in tracked(ROOT):
-            (folder / "halab" / file).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(ROOT / file, folder / "halab" / file, follow_symlinks=False)
+        copy_checkout(ROOT, folder / "halab")
         (folder / "halab/stacks/Pulumi.small.yaml").write_text(SMALL)
         cache = cache or folder / "c"
         with host.started(folder / "halab", cache, HALAB_CACHE=str(cache), HALAB_STATE=str(folder / "s")) as foreign:

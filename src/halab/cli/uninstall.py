@@ -39,10 +39,12 @@ def uninstall(
     from halab.host import footprint
 
     reporter = options.reporter(as_json)
-    rows = survey.survey(project.current(), state_folder())
-    clouds = _own_clouds(rows)
-    others = [f"the cloud {row.name} of {row.state}" for row in rows if row.state != str(state_folder())]
-    traces = footprint.find(project.current(), state_folder(), project.cache_root(), others)
+    checkout = project.current()
+    state = state_folder()
+    rows = survey.survey(checkout, state)
+    clouds = _clouds([row for row in rows if row.state == str(state)])
+    others = [f"the cloud {row.name} of {row.state}" for row in rows if row.state != str(state)]
+    traces = footprint.find(checkout, state, project.cache_root(), others)
     for cloud in clouds:
         reporter.say(f"goes: the cloud {cloud.name} ({cloud.condition}), with its data")
     for trace in traces:
@@ -54,7 +56,7 @@ def uninstall(
         return DONE
 
     for cloud in clouds:
-        if take_down(survey.workspace(project.current(), cloud), as_json=as_json).left:
+        if take_down(survey.workspace(checkout, cloud), as_json=as_json).left:
             raise HalabError(f"{cloud.name}: something is left, so no folder was deleted; ./halab down -s {cloud.name}")
     for trace in doomed:
         footprint.delete(trace)
@@ -63,9 +65,9 @@ def uninstall(
     return DONE
 
 
-def _own_clouds(rows: Sequence[Row]) -> list[Row]:
-    """The clouds of this state folder. Raises RefusedError if a command is changing one."""
-    clouds = [row for row in rows if row.state == str(state_folder()) and row.condition != "down"]
+def _clouds(rows: Sequence[Row]) -> list[Row]:
+    """The stacks that are not down. Raises RefusedError if a command is changing one."""
+    clouds = [row for row in rows if row.condition != "down"]
     for cloud in clouds:
         if cloud.condition == "busy":
             raise RefusedError(f"uninstall: a command is changing {cloud.name}; nothing was deleted; let it end first")

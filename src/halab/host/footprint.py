@@ -38,7 +38,7 @@ class Trace:
 
 def find(project: Path, state: Path, cache: Path, other_clouds: Sequence[str]) -> list[Trace]:
     """The cache comes last, because this Python may be in it. `other_clouds` run from other state folders."""
-    traces = list(_beside_other_programs(project, state))
+    traces = list(_beside_other_programs(project))
     if state.is_dir():
         traces.append(_folder(state, "snapshots, results, logs and keys"))
     if cache.is_dir():
@@ -48,7 +48,7 @@ def find(project: Path, state: Path, cache: Path, other_clouds: Sequence[str]) -
     return traces
 
 
-def _beside_other_programs(project: Path, state: Path) -> Iterator[Trace]:
+def _beside_other_programs(project: Path) -> Iterator[Trace]:
     if (project / ".venv/halab-environment").exists() and not (project / ".venv").is_symlink():
         yield Trace(project / ".venv", "the Python environment for Pulumi")
     for package, version in plugins.OWN.items():
